@@ -505,6 +505,17 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Members []string `json:"members,omitempty"`
+	// ProvenRevisions has, for each node's name, the StatefulSet revision with which it last signed, or
+	// synced if it is outside the consensus set.
+	// +kubebuilder:validation:MaxProperties=4000
+	// +mapType=atomic
+	// +optional
+	ProvenRevisions map[string]string `json:"provenRevisions,omitempty"`
+	// Rollouts are the changes of the pod templates that are unfinished or have failed, newest first.
+	// +kubebuilder:validation:MaxItems=1000
+	// +listType=atomic
+	// +optional
+	Rollouts []Rollout `json:"rollouts,omitempty"`
 	// FailedRevisions are the StatefulSet revisions with which a validator did not sign, newest
 	// first. Reconcile never rolls them out.
 	// +kubebuilder:validation:MaxItems=32

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -25,16 +26,16 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 	for _, o := range ordinals {
 		set, image := u.Order.StatefulSet(o), u.Each[o].Image
 		if image == "" {
-			if set, image = n.Spec.Workload.Template, u.CopyImage; FailedBefore(n, u, source) {
+			if set, image = n.Spec.Workload.Template, u.CopyImage; rollout.Of(n, u).FailedBefore(source...) {
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s", u.Order.Title(o), set).
 					Hint("fix or revert that pod template, then %s", remedy.CommandAgain)
 			}
-			if r := Predates(n, "", image); r != nil && !u.Each[o].Asked {
+			if r := rollout.Predates(n, "", image); r != nil && !u.Each[o].Asked {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q", u.Order.Title(o), image, set, r.Name).
 					Hint("put the upgraded image into the manifest of that StatefulSet, apply it, and %s", remedy.CommandAgain)
 			}
 		}
-		for _, entry := range FutureUpgrades(n) {
+		for _, entry := range rollout.FutureUpgrades(n) {
 			if !u.Each[o].Asked && !running[image] && (entry.Image == "" || entry.Image == image) {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s belongs to upgrade %q and cannot run before its height", u.Order.Title(o), image, set, entry.Name).
 					Hint("wait for the upgrade, or restore the current image in that StatefulSet and name the new image in spec.upgrades")

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -23,7 +24,7 @@ func HaltUpgrade(height int64, image string) v1alpha1.UpgradeSpec {
 // NextHaltHeight returns the lowest halt height of spec.upgrades that has not started and is not
 // below a height; 0 if there is none.
 func NextHaltHeight(n *v1alpha1.ValidatorNetwork, height int64) (next int64) {
-	for _, entry := range FutureUpgrades(n) {
+	for _, entry := range rollout.FutureUpgrades(n) {
 		if entry.HaltHeight >= max(1, height) && (next == 0 || entry.HaltHeight < next) {
 			next = entry.HaltHeight
 		}
@@ -119,7 +120,7 @@ func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Cen
 // upgrade, or nil. A later upgrade or a pod with its image shows that only the record is missing.
 func MissedHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census) *v1alpha1.UpgradeSpec {
 	var last v1alpha1.UpgradeSpec
-	for _, entry := range FutureUpgrades(n) {
+	for _, entry := range rollout.FutureUpgrades(n) {
 		if last.HaltHeight < entry.HaltHeight && entry.HaltHeight+1 < c.Height { // a node may halt one block late
 			last = entry
 		}

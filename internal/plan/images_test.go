@@ -40,62 +40,6 @@ func TestAStagedImageIsNotCopied(t *testing.T) {
 	}
 }
 
-func TestTheRevisionThatGetsAnUpgradesImage(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		pods, image        string // a letter for each pod's revision; the template's is t
-		failed, superseded []string
-		jailed, onTrial    bool // the last validator
-		want               string
-	}{
-		"every pod has the template":       {pods: "ttt", image: "v2"},
-		"an untried template":              {pods: "aaa", image: "v2", want: "a"},
-		"the most common revision":         {pods: "abb", image: "v2", want: "b"},
-		"half of the pods":                 {pods: "aatt", image: "v2", want: "a"},
-		"most pods have the template":      {pods: "att", image: "v2"},
-		"most pods have a failed template": {pods: "att", image: "v2", failed: []string{"t"}, want: "a"},
-		"the template has the image":       {pods: "aaa", image: "v1"},
-		"a run without an image":           {pods: "aaa"},
-		"one pod has migrated":             {pods: "aat", image: "v2", superseded: []string{"a"}},
-		"a migration and a later edit":     {pods: "aab", image: "v2", superseded: []string{"a"}, want: "b"},
-		"a migration that has failed":      {pods: "aat", image: "v2", superseded: []string{"a"}, failed: []string{"t"}, want: "a"},
-		"only a jailed validator has it":   {pods: "aat", image: "v2", superseded: []string{"a"}, jailed: true, want: "a"},
-		"its trial has no result":          {pods: "aat", image: "v2", superseded: []string{"a"}, onTrial: true, want: "a"},
-		"no migrated pod is left":          {pods: "aaa", image: "v2", superseded: []string{"a"}, want: "a"},
-	} {
-		n, u := network(), &workload.Units{Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
-		n.Status.FailedRevisions, n.Status.SupersededRevisions = c.failed, c.superseded
-		for o, revision := range c.pods {
-			u.Each[o] = workload.Unit{Image: "v1", Revision: string(revision), Template: "t"}
-			n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Power: 1})
-		}
-		if last := &n.Status.Roster[len(c.pods)-1]; c.jailed {
-			last.Power = 0
-		} else if c.onTrial {
-			last.Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "b", ToRevision: "t"}
-		}
-		require.Equal(t, c.want, plan.RunningRevision(n, u, 0, c.image), name)
-	}
-}
-
-func TestATrialStaysUnprovenWhenAnUpgradeOrARecoverySupersedesIt(t *testing.T) {
-	t.Parallel()
-	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRecover} {
-		n, u := network(), &workload.Units{Set: &appsv1.StatefulSet{}, Each: map[int]workload.Unit{}}
-		n.Status.SupersededRevisions = []string{"a"}
-		for o, revision := range []string{"a", "a", "t"} {
-			unit := unitWith("v1", revision)
-			unit.Template, unit.Pod.UID = "t", "pod"
-			u.Each[o] = unit
-			superseding := &v1alpha1.Transition{Kind: kind, FromRevision: "a", Pod: "pod"}
-			n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(o), Power: 1, Transition: superseding})
-		}
-		require.Equal(t, "a", plan.RunningRevision(n, u, 0, "v2"), kind)
-		n.Status.Roster[2].Transition.FromRevision = "t"
-		require.Empty(t, plan.RunningRevision(n, u, 0, "v2"), "%s: the template was proven before", kind)
-	}
-}
-
 func TestARecoveryDeploysNoImageFromBeforeAnUpgrade(t *testing.T) {
 	t.Parallel()
 	n := rostered(1)
@@ -116,13 +60,6 @@ func TestOnlyAMovedValidatorThatMissedAnUpgradeIsToBeRemoved(t *testing.T) {
 	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "restore the temporary key", "its key is yet to arrive")
 	n.Status.Roster[1].RemoteSigner = true
 	require.ErrorContains(t, plan.RefuseRevision(n, u, 1, "a", chain.Upgrade{}), "kubectl rollcall remove validator-1")
-}
-
-func TestAMemberAboveTheReplicasHasNoPendingTemplate(t *testing.T) {
-	t.Parallel()
-	u := running(4).replicas(1).Units
-	u.Each = map[int]workload.Unit{0: {Asked: true, Image: "chain:v1", Revision: "v1", Template: "v1"}}
-	require.Empty(t, plan.RunningRevision(network(), u, 3, "chain:v2"))
 }
 
 func TestAnImageFromBeforeAnUpgradeIsNotCopied(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -58,7 +58,7 @@ func LacksPods(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ord
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
 	for _, o := range u.AskedNodes().And(MissingPods(n, u, wanted)) {
 		e := network.Entry(n, o)
-		if e != nil && (u.Set != nil || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) && PodPredates(n, u.Each[o]) == nil {
+		if e != nil && (u.Set != nil || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) && rollout.PodPredates(n, u.Each[o]) == nil {
 			all = append(all, o)
 		}
 	}
@@ -87,10 +87,10 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals ro
 		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").Hint("find the cause with: %s", remedy.Doctor())
 	}
 	// A recovery with an image leaves a failed template out.
-	deployed := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return RunningRevision(n, u, o, image) != "" })
-	if FailedBefore(n, u, deployed) && !control.Disabled("recover-failed-template") {
-		return fault.New(fault.Refused, "a validator did not sign with the current pod template, and a recovery would give it to all validators").
-			Hint("fix or revert the pod template, then %s", remedy.CommandAgain)
+	facts := rollout.Of(n, u)
+	deployed := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return facts.Withheld(o, image) != "" })
+	if err := RefuseWithoutTrial(facts, deployed, "a recovery would give it to all validators"); err != nil {
+		return err
 	}
 	for _, o := range ordinals {
 		unit := u.Each[o]

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -31,6 +32,8 @@ type Rolling struct {
 	AllowPause bool `json:"allowPause,omitempty"`
 	// Template stands for the templates that Fresh pods are to get.
 	Template string `json:"template,omitempty"`
+	// Revisions are those templates. status.rollouts records them, because a plan has no room.
+	Revisions []string `json:"-"`
 	// Since is when the newest pod was made before the first restart, by the cluster's clock.
 	Since time.Time `json:"since"`
 	// Run is the UID of the run that planned this.
@@ -56,6 +59,16 @@ func (r Rolling) Left(c *census.Census) (left roster.Ordinals) {
 	return left
 }
 
+// pending returns the templates that the roll gives to some nodes.
+func (r Rolling) pending(c *census.Census, nodes roster.Ordinals) (revisions []string) {
+	for _, o := range nodes {
+		if unit := c.Units.Each[o]; r.Fresh && unit.Old {
+			revisions = append(revisions, unit.Template)
+		}
+	}
+	return revisions
+}
+
 // Plain returns the roll as one that keeps each pod's revision.
 func (r Rolling) Plain() Rolling {
 	r.Fresh, r.Template = false, ""
@@ -78,7 +91,7 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, v := range c.Validators {
-		if unit := c.Units.Each[v.Ordinal]; unit.Asked && (c.Units.Set != nil && PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
+		if unit := c.Units.Each[v.Ordinal]; unit.Asked && (c.Units.Set != nil && rollout.PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
 			others = append(others, v.Ordinal)
 		}
 	}
@@ -286,6 +299,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 			p.change(c, v, what, v.Power())
 		}
 	}
+	r.Revisions = r.pending(c, left)
 	if c.Halted() && len(left) > 0 {
 		batch, err := RestartsWhileHalted(c, left)
 		if err != nil {

@@ -9,8 +9,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Finisher is the operation whose steps finish a transition of a kind.
@@ -52,24 +50,6 @@ func Noun(kind v1alpha1.TransitionKind) string {
 		return "recovery"
 	}
 	return strings.ToLower(string(kind))
-}
-
-// Unpinned returns the validators whose StatefulSet has its template in every pod, and would
-// still create a lost pod from an earlier revision: one of its pods is not ready.
-func Unpinned(n *v1alpha1.ValidatorNetwork, u *workload.Units) (ordinals roster.Ordinals) {
-	unproven := network.InTransition(n)
-	var unfinished roster.Ordinals
-	for _, o := range u.AskedNodes() {
-		switch unit := u.Each[o]; {
-		case unit.Old || unit.Pod == nil || unproven.Has(o) || slices.Contains(n.Status.FailedRevisions, unit.Template):
-			unfinished = append(unfinished, o)
-		case unit.Paused && unit.Next != unit.Template:
-			ordinals = append(ordinals, o)
-		}
-	}
-	return slices.DeleteFunc(ordinals, func(o int) bool {
-		return slices.ContainsFunc(unfinished, func(other int) bool { return u.SameSet(o, other) })
-	})
 }
 
 // Obsolete reports whether a transition is the stalled restart or key change of a validator that a user has removed

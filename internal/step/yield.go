@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -39,7 +39,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 			case <-ctx.Done():
 			case <-time.After(yieldEvery):
 				// A failed request is no reason to stop the run; the next check repeats it.
-				if n, err := store.Get(ctx); err == nil && len(plan.FutureUpgrades(n)) > 0 {
+				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
 					if u, due := dueUpgrade(ctx, adapter, n); due && takesPlace(ctx, clients, n, u) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", u.Name, u.Height).
 							Hint("reconcile continues the accepted work after the upgrade; otherwise %s then", remedy.CommandAgain))
@@ -85,7 +85,7 @@ func dueUpgrade(ctx context.Context, a chain.Adapter, n *v1alpha1.ValidatorNetwo
 			continue
 		}
 		u, _ = upgrader.PlannedUpgradeAt(ctx, e) // a chain without x/upgrade may still have a halt height
-		for _, entry := range plan.FutureUpgrades(n) {
+		for _, entry := range rollout.FutureUpgrades(n) {
 			if entry.HaltHeight >= max(1, node.Height) && (u.Height == 0 || entry.HaltHeight < u.Height) {
 				u = chain.Upgrade{Name: entry.Name, Height: entry.HaltHeight}
 			}

@@ -35,7 +35,7 @@ func TestAFenceHoldsBelowAPartitionAfterAnApply(t *testing.T) {
 		require.NoError(t, err)
 		return pod.Spec.SchedulingGates
 	}
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	revision := r.unit(t, 0).Revision
 	require.NoError(t, workload.Fence(t.Context(), clients, "validator", r.c))
 	require.Eventually(t, func() bool { return r.StatefulSet(t, "validator").Status.CurrentRevision != revision }, time.Minute, 50*time.Millisecond)

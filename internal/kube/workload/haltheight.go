@@ -5,13 +5,11 @@ import (
 	"slices"
 	"strconv"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // haltVariable returns the entry of a container's environment that sets its halt height, if any.
@@ -48,23 +46,4 @@ func PendingChange(ctx context.Context, c *kube.Clients, u Unit) (bool, error) {
 		both = append(both, t)
 	}
 	return !apiequality.Semantic.DeepEqual(both[0], both[1]), nil
-}
-
-// SetHaltHeight implements Workloads.
-func (w sets) SetHaltHeight(ctx context.Context, ordinals roster.Ordinals, height int64, c Change) error {
-	variable := map[string]string{"name": nodeapi.HaltHeightVariable, "value": strconv.FormatInt(height, 10)}
-	if height == 0 {
-		variable = map[string]string{"name": nodeapi.HaltHeightVariable, "$patch": "delete"}
-	}
-	return w.forEach(w.namesOf(ordinals), func(set *statefulSet) error {
-		_, err := set.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-			node := templateNode(s)
-			if HaltHeight(node) == height {
-				return nil, nil
-			}
-			container := map[string]any{"name": node.Name, "env": []map[string]string{variable}}
-			return templatePatch(s, map[string]any{"containers": []map[string]any{container}}), nil
-		})
-		return err
-	})
 }

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/control"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -88,47 +87,4 @@ func (w sets) Image(ctx context.Context, ordinal int) (string, error) {
 		return "", err
 	}
 	return templateNode(s).Image, nil
-}
-
-// SetImage implements Workloads.
-func (w sets) SetImage(ctx context.Context, ordinals roster.Ordinals, image string, c Change) error {
-	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.setImage(ctx, image, c) })
-}
-
-func (w *statefulSet) setImage(ctx context.Context, image string, c Change) error {
-	_, err := w.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		old := templateNode(s).Image
-		if old == image {
-			return nil, nil
-		}
-		// Other containers, such as one that prepares the volume, often run the same binary.
-		renew := func(all []corev1.Container) (changed []map[string]string) {
-			for _, c := range all {
-				if c.Image == old {
-					changed = append(changed, map[string]string{"name": c.Name, "image": image})
-				}
-			}
-			return changed
-		}
-		pod := map[string]any{"containers": renew(s.Spec.Template.Spec.Containers)}
-		if first := renew(s.Spec.Template.Spec.InitContainers); first != nil {
-			pod["initContainers"] = first
-		}
-		return templatePatch(s, pod), nil
-	})
-	return err
-}
-
-// templatePatch returns the spec fields that change a StatefulSet's pod spec and restart no pod.
-func templatePatch(s *appsv1.StatefulSet, pod map[string]any) map[string]any {
-	return pausedPatch(s, map[string]any{"spec": pod})
-}
-
-// pausedPatch returns the spec fields that patch a StatefulSet's pod template and restart no pod.
-func pausedPatch(s *appsv1.StatefulSet, template map[string]any) map[string]any {
-	spec := map[string]any{"template": template}
-	if !paused(s) { // a manifest was applied since the last pause
-		spec["updateStrategy"] = map[string]any{"rollingUpdate": map[string]int{"partition": pausePartition}}
-	}
-	return spec
 }

@@ -217,7 +217,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	s := newSite(t)
 	w := s.workload(t, "imager")
 	c := workload.Change{Token: 7, Check: allowed}
-	require.NoError(t, w.Pause(t.Context(), both, c))
+	require.NoError(t, write(t.Context(), w, c, workload.SetPlan{Strategy: workload.Pause}))
 	_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{"spec":{
 		"initContainers":[{"name":"first","image":"none"}],
 		"containers":[{"name":"node","env":[{"name":"A","value":"1"}]},{"name":"beside","image":"other"}]}}}}`), metav1.PatchOptions{})
@@ -230,7 +230,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	}
 	before := pods()
 
-	require.NoError(t, w.SetImage(t.Context(), both, "chain:2", c))
+	require.NoError(t, write(t.Context(), w, c, workload.SetPlan{Image: "chain:2"}))
 	image, err := w.Image(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, "chain:2", image)
@@ -240,7 +240,7 @@ func TestANewImageComesToNoPodByItself(t *testing.T) {
 	require.Equal(t, []corev1.EnvVar{{Name: "A", Value: "1"}}, pod.Containers[0].Env)
 	require.Equal(t, before, pods())
 
-	err = w.SetImage(t.Context(), both, "chain:3", workload.Change{Token: 6, Check: allowed})
+	err = write(t.Context(), w, workload.Change{Token: 6, Check: allowed}, workload.SetPlan{Image: "chain:3"})
 	require.Equal(t, fault.LockLost, fault.CodeOf(err), "%v", err)
 }
 
@@ -314,7 +314,7 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 				}
 				return w.Recreate(t.Context(), []workload.Replacement{{Pod: p, Revision: revision}}, c)
 			}
-			require.NoError(t, w.Pause(t.Context(), both, c))
+			require.NoError(t, write(t.Context(), w, c, workload.SetPlan{Strategy: workload.Pause}))
 			s.template(t, "2")
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "parked, nobody moves")
 
@@ -324,7 +324,9 @@ func TestWhichTemplateARestartedPodGets(t *testing.T) {
 			require.Equal(t, fault.LockLost, fault.CodeOf(restart(w, 0, true, workload.Change{Token: 6, Check: allowed})))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "an older run restarts nobody")
 
-			meddler := kubetest.Before(http.MethodDelete, func() { require.NoError(t, w.Pause(context.Background(), both, c)) })
+			meddler := kubetest.Before(http.MethodDelete, func() {
+				require.NoError(t, write(context.Background(), w, c, workload.SetPlan{Strategy: workload.Pause}))
+			})
 			require.NoError(t, restart(s.workload(t, "meddled", meddler), 0, true, c))
 			require.Equal(t, [2]string{"", ""}, s.versions(t), "somebody parked it again too early")
 

@@ -21,9 +21,9 @@ func TestWorkloadsAreChangedAfterAReset(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t)
 			r.w = r.workload(t, "run", kubetest.Reset{Method: http.MethodPatch, Applied: applied}.Edit, kubetest.Reset{Method: http.MethodDelete, Applied: applied}.Edit)
-			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 			r.template(t, "2")
-			require.NoError(t, r.w.Pause(t.Context(), both, r.c)) // waits for the controller
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause})) // waits for the controller
 			require.NoError(t, r.w.MayRestart(t.Context(), r.unit(t, 0).Pod))
 			require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
 			require.Equal(t, [2]string{"2", ""}, r.versions(t))
@@ -43,7 +43,7 @@ func TestADeletionIsNotRepeatedWithoutTheLock(t *testing.T) {
 	r := newRollout(t)
 	r.c.Check = func(context.Context) error { return lost }
 	r.w = r.workload(t, "run", kubetest.Reset{Method: http.MethodDelete, Meanwhile: func() { lost = fault.New(fault.LockLost, "taken over") }}.Edit)
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	before := r.unit(t, 0)
 	require.ErrorContains(t, r.recreate(t, 0, before.Revision), "connection reset", "the outcome is unknown")
 	after := r.unit(t, 0).Pod

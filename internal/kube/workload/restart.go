@@ -28,7 +28,7 @@ type Replacement struct {
 	Revision string
 	// GraceSeconds replaces the pod's own grace period if it is positive.
 	GraceSeconds int64
-	// Pin leaves the StatefulSet pinned if it needs OnDelete for the revision: see Workloads.Pin.
+	// Pin leaves the StatefulSet pinned if it needs OnDelete for the revision.
 	Pin bool
 	// Deadline is when the facts that permit the deletion are outdated; zero for never.
 	Deadline time.Time
@@ -76,16 +76,6 @@ func (w sets) namesOf(ordinals roster.Ordinals) (names []string) {
 		}
 	}
 	return names
-}
-
-// Pause implements Workloads.
-func (w sets) Pause(ctx context.Context, ordinals roster.Ordinals, c Change) error {
-	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.pause(ctx, c) })
-}
-
-// Pin implements Workloads.
-func (w sets) Pin(ctx context.Context, ordinals roster.Ordinals, c Change) error {
-	return w.forEach(w.namesOf(ordinals), func(s *statefulSet) error { return s.pin(ctx, c) })
 }
 
 // Recreate implements Workloads.
@@ -154,13 +144,13 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	return w.replace(ctx, pods, true, c)
 }
 
-// restoreStrategy is setStrategy for a run that may be ending. An OnDelete that remained would give the
+// restoreStrategy sets the strategy in a run that may be ending. An OnDelete that remained would give the
 // template to every lost pod, so it repeats a failed request.
 func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Change) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
 	defer cancel()
 	return retry.Do(ctx, retry.WithMaxDuration(restoreLimit/2, retry.NewConstant(time.Second)), func(ctx context.Context) error {
-		_, err := w.setStrategy(ctx, reason, c)
+		_, err := w.write(ctx, c, func(*appsv1.StatefulSet) setWrite { return setWrite{strategy: &reason} })
 		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
@@ -168,17 +158,17 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Ch
 	})
 }
 
-// setStrategyUnlessEdited is setStrategy for the pod template of checked. Under OnDelete, a template that
+// setStrategyUnlessEdited sets the strategy for the pod template of checked. Under OnDelete, a template that
 // was edited since would reach every lost pod.
 func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason Override, c Change) error {
 	edited := func(now *appsv1.StatefulSet) bool {
 		return reason != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, checked.Spec.Template) && !control.Disabled("recheck-template")
 	}
-	now, err := w.update(ctx, c, func(now *appsv1.StatefulSet) (map[string]any, map[string]string) {
+	now, err := w.write(ctx, c, func(now *appsv1.StatefulSet) setWrite {
 		if edited(now) {
-			return nil, nil
+			return setWrite{}
 		}
-		return strategyFor(now, reason)
+		return setWrite{strategy: &reason}
 	})
 	if err != nil || !edited(now) {
 		return err

@@ -110,43 +110,9 @@ func pinIsStale(s *appsv1.StatefulSet) bool {
 
 func observed(s *appsv1.StatefulSet) bool { return s.Status.ObservedGeneration >= s.Generation }
 
-// pause leaves the StatefulSet with a strategy that restarts no pod, and ends an override that
-// has served its purpose.
-func (w *statefulSet) pause(ctx context.Context, c Change) error {
-	s, err := w.awaitObserved(ctx)
-	if err != nil {
-		return err
-	}
-	pinned := override(s) == OverridePinned && !passedPin(s)
-	if pinned && !rolledOut(s) {
-		return w.disown(ctx, s, c)
-	}
-	if s, err = w.setStrategy(ctx, "", c); err != nil {
-		return err
-	}
-	if pinned && s.Status.CurrentRevision != s.Status.UpdateRevision { // a pod stopped in between
-		_, err = w.setStrategy(ctx, OverridePinned, c)
-	}
-	return err
-}
-
-// pin makes recreated pods get the template until every replica has it.
-func (w *statefulSet) pin(ctx context.Context, c Change) error {
-	if control.Disabled("pin-revision") {
-		return w.pause(ctx, c)
-	}
-	_, err := w.setStrategy(ctx, OverridePinned, c)
-	return err
-}
-
-// setStrategy sets OnDelete for a reason, or the partition when the reason is empty. It returns
-// the StatefulSet once its controller has observed the strategy.
-func (w *statefulSet) setStrategy(ctx context.Context, reason Override, c Change) (*appsv1.StatefulSet, error) {
-	return w.update(ctx, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) { return strategyFor(s, reason) })
-}
-
-// strategyFor returns the spec fields and annotations that setStrategy writes; nil if there are none.
-func strategyFor(s *appsv1.StatefulSet, reason Override) (map[string]any, map[string]string) {
+// strategyFor returns the spec fields and annotations that set OnDelete for a reason, or the partition for
+// none; nil if nothing is to be written. newTemplate is true if the same write changes the template.
+func strategyFor(s *appsv1.StatefulSet, reason Override, newTemplate bool) (map[string]any, map[string]string) {
 	unmark := map[string]string{OverrideAnnotation: "", pinnedFromAnnotation: ""}
 	mark := map[string]string{OverrideAnnotation: string(reason), pinnedFromAnnotation: ""}
 	if reason == OverridePinned {
@@ -154,7 +120,7 @@ func strategyFor(s *appsv1.StatefulSet, reason Override) (map[string]any, map[st
 	}
 	own := override(s)
 	switch {
-	case own == OverridePinned && reason == own && pinIsStale(s) && s.Status.CurrentRevision != s.Status.UpdateRevision:
+	case own == OverridePinned && reason == own && pinIsStale(s) && (newTemplate || s.Status.CurrentRevision != s.Status.UpdateRevision):
 		return map[string]any{}, mark
 	case onDelete(s) && own == "" && !control.Disabled("respect-on-delete"), own == reason && paused(s):
 		if own == "" && s.Annotations[OverrideAnnotation] != "" {
@@ -167,19 +133,6 @@ func strategyFor(s *appsv1.StatefulSet, reason Override) (map[string]any, map[st
 	return map[string]any{"updateStrategy": map[string]any{
 		"type": appsv1.RollingUpdateStatefulSetStrategyType, "rollingUpdate": map[string]int{"partition": pausePartition},
 	}}, mark
-}
-
-// update changes the strategy or the template, waits for the controller, and gives up the
-// ownership of what was written.
-func (w *statefulSet) update(ctx context.Context, c Change, to func(*appsv1.StatefulSet) (map[string]any, map[string]string)) (*appsv1.StatefulSet, error) {
-	if _, err := w.change(ctx, "update", c, to); err != nil {
-		return nil, err
-	}
-	s, err := w.awaitObserved(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return s, w.disown(ctx, s, c)
 }
 
 // controllerLimit is how long the StatefulSet controller may take to observe a change.

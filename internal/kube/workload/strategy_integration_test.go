@@ -3,6 +3,7 @@
 package workload_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -46,6 +47,11 @@ func (r rollout) recreate(t *testing.T, ordinal int, revision string) error {
 	return r.w.Recreate(t.Context(), []workload.Replacement{{Pod: r.unit(t, ordinal).Pod, Revision: revision}}, r.c)
 }
 
+func write(ctx context.Context, w workload.Workloads, c workload.Change, p workload.SetPlan) error {
+	_, err := w.Apply(ctx, []workload.SetPlan{p}, c)
+	return err
+}
+
 // apply is a server-side apply without force, as Helm 4 does it.
 func (r rollout) apply(t *testing.T, spec string) error {
 	t.Helper()
@@ -62,15 +68,15 @@ func TestTheOwnersOnDeleteIsLeftAlone(t *testing.T) {
 	require.NoError(t, err)
 	old := r.unit(t, 0).Revision
 	r.template(t, "2")
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
-	require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
 	require.Equal(t, fault.Refused, fault.CodeOf(r.recreate(t, 0, old)), "the pod would get the template")
 	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
 	require.Equal(t, [2]string{"2", ""}, r.versions(t))
 
-	restored, err := r.w.RestoreTemplate(t.Context(), 0, old, r.c)
+	restored, err := r.w.Apply(t.Context(), []workload.SetPlan{{Base: old, Strategy: workload.Pin}}, r.c)
 	require.NoError(t, err)
-	require.Equal(t, old, restored)
+	require.Equal(t, old, restored[0])
 	require.NoError(t, r.recreate(t, 0, old))
 	require.Equal(t, [2]string{"", ""}, r.versions(t))
 	set := r.StatefulSet(t, "validator")
@@ -81,12 +87,12 @@ func TestTheOwnersOnDeleteIsLeftAlone(t *testing.T) {
 func TestAnImageIsAddedToARestoredRevisionInOneWrite(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	old, want := r.unit(t, 0).Revision, r.StatefulSet(t, "validator").Spec.Template
 	r.template(t, "2")
 	before := r.StatefulSet(t, "validator").Generation
 
-	require.NoError(t, r.w.RestoreWithImage(t.Context(), 0, old, "chain:next", r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Base: old, Image: "chain:next"}))
 	set := r.StatefulSet(t, "validator")
 	want.Spec.Containers[0].Image = "chain:next"
 	require.Equal(t, want, set.Spec.Template)
@@ -94,14 +100,41 @@ func TestAnImageIsAddedToARestoredRevisionInOneWrite(t *testing.T) {
 	require.Equal(t, old, r.unit(t, 0).Next, "a recreated pod keeps its revision")
 }
 
+func TestAWholePlanIsOneWrite(t *testing.T) {
+	t.Parallel()
+	for name, restore := range map[string]bool{"on the template": false, "on an earlier revision": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRollout(t)
+			want := r.StatefulSet(t, "validator").Spec.Template
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{HaltHeight: new(int64(90))}))
+			require.EqualValues(t, 90, r.unit(t, 0).HaltHeight)
+			require.True(t, r.unit(t, 0).Paused, "a new template restarts no pod")
+			p := workload.SetPlan{Image: "chain:next", HaltHeight: new(int64(0)), Strategy: workload.Pin}
+			if restore {
+				p.Base = r.unit(t, 0).Template
+				r.template(t, "2")
+			}
+			before := r.StatefulSet(t, "validator").Generation
+
+			require.NoError(t, write(t.Context(), r.w, r.c, p))
+			set := r.StatefulSet(t, "validator")
+			want.Spec.Containers[0].Image = "chain:next"
+			require.Equal(t, want, set.Spec.Template)
+			require.Equal(t, before+1, set.Generation)
+			require.Equal(t, workload.OverridePinned, r.unit(t, 0).Override)
+		})
+	}
+}
+
 func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	r.template(t, "2")
-	require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
 	require.NoError(t, r.recreate(t, 0, r.unit(t, 0).Template))
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	require.Equal(t, [2]string{"2", ""}, r.versions(t))
 
 	require.NoError(t, r.Admin().CoreV1().Pods(r.NS).Delete(t.Context(), "validator-0", metav1.DeleteOptions{}))
@@ -109,7 +142,7 @@ func TestAPinLastsUntilEveryPodHasTheTemplate(t *testing.T) {
 
 	require.NoError(t, r.recreate(t, 1, r.unit(t, 1).Template))
 	require.Eventually(t, func() bool { return r.unit(t, 0).Unpinnable }, time.Minute, 50*time.Millisecond)
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	u := r.unit(t, 0)
 	require.Empty(t, u.Override)
 	require.True(t, u.Paused)
@@ -122,9 +155,9 @@ func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t)
-			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 			r.template(t, "2")
-			require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
 			deployed := r.unit(t, 0).Template
 			require.NoError(t, r.recreate(t, 0, deployed))
 			require.NoError(t, r.recreate(t, 1, deployed))
@@ -133,9 +166,9 @@ func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
 
 			r.template(t, "3")
 			if pinAgain {
-				require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+				require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
 			}
-			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 			want := r.unit(t, 0).Template
 			if advanced && !pinAgain {
 				want = deployed
@@ -149,8 +182,8 @@ func TestAPinEndsAlthoughTheTemplateWasEditedAfterItsRollout(t *testing.T) {
 func TestAManifestAppliesWithoutConflictAfterwards(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, r.w.SetImage(t.Context(), both, "chain:2", r.c))
-	require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Image: "chain:2"}))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
 	require.NoError(t, r.apply(t, `{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":2000}},"template":{"spec":{"containers":[{"name":"node","image":"chain:3"}]}}}`))
 	require.Equal(t, [2]string{"", ""}, r.versions(t))
 }
@@ -158,11 +191,11 @@ func TestAManifestAppliesWithoutConflictAfterwards(t *testing.T) {
 func TestTheImageGoesToTheNodeAndNotToASidecar(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)
-	require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 	_, err := r.Admin().AppsV1().StatefulSets(r.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType, []byte(`{"spec":{"template":{
 		"metadata":{"annotations":{"kubectl.kubernetes.io/default-container":"node"}},"spec":{"containers":[{"name":"exporter","image":"other"}]}}}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
-	require.NoError(t, r.w.SetImage(t.Context(), both, "chain:2", r.c))
+	require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Image: "chain:2"}))
 	images := []string{}
 	for _, c := range r.StatefulSet(t, "validator").Spec.Template.Spec.Containers {
 		images = append(images, c.Name+"="+c.Image)
@@ -180,10 +213,10 @@ func TestOnDeleteEndsAlthoughAGitOpsToolHasCopiedIt(t *testing.T) {
 		t.Run(manager, func(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t)
-			require.NoError(t, r.w.Pin(t.Context(), both, r.c))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pin}))
 			r.sync(t, manager, `{"updateStrategy":{"type":"OnDelete"}}`)
 			require.Eventually(t, func() bool { return r.StatefulSet(t, "validator").Status.ReadyReplicas == 2 }, time.Minute, 50*time.Millisecond)
-			require.NoError(t, r.w.Pause(t.Context(), both, r.c))
+			require.NoError(t, write(t.Context(), r.w, r.c, workload.SetPlan{Strategy: workload.Pause}))
 			require.Equal(t, want, r.StatefulSet(t, "validator").Spec.UpdateStrategy.Type)
 		})
 	}

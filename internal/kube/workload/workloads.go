@@ -35,27 +35,14 @@ type Workloads interface {
 	// MayRun asks the API server whether it would let this run do that, by its rights and the
 	// admission rules. It changes nothing.
 	MayRun(ctx context.Context, wanted roster.Ordinals) error
-	// Pause leaves the validators' StatefulSets with an update strategy that restarts no pod
-	// when the template changes. A pinned StatefulSet stays pinned until it is rolled out.
-	Pause(ctx context.Context, ordinals roster.Ordinals, c Change) error
-	// Pin is Pause for StatefulSets whose current revision must not run again: every recreated
-	// pod gets the template.
-	Pin(ctx context.Context, ordinals roster.Ordinals, c Change) error
+	// Apply changes pod templates and update strategies, with one write for each StatefulSet. Of several plans
+	// for one StatefulSet, the first counts. It returns each template's revision, by the node of its plan.
+	Apply(ctx context.Context, plans []SetPlan, c Change) (templates map[int]string, err error)
 	// Recreate deletes pods so that their successors get the given revisions, which their units
 	// must be able to create. The caller verifies the result: another writer may interfere.
 	Recreate(ctx context.Context, pods []Replacement, c Change) error
-	// RestoreTemplate writes the pod template of an earlier revision into a validator's
-	// StatefulSet, and returns the revision that it has now. It restarts no pod.
-	RestoreTemplate(ctx context.Context, ordinal int, revision string, c Change) (string, error)
-	// RestoreWithImage is RestoreTemplate and SetImage in one write. Between two writes, a GitOps tool
-	// could apply the pending template again, which would then get the image.
-	RestoreWithImage(ctx context.Context, ordinal int, revision, image string, c Change) error
 	// Image is that of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
-	// SetImage changes that image. It restarts no pod.
-	SetImage(ctx context.Context, ordinals roster.Ordinals, image string, c Change) error
-	// SetHaltHeight sets the node's halt height in the pod templates; 0 removes it. It restarts no pod.
-	SetHaltHeight(ctx context.Context, ordinals roster.Ordinals, height int64, c Change) error
 	// SetRunning starts or stops the pod of a validator that has a StatefulSet of its own, whoever
 	// manages that StatefulSet.
 	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
@@ -143,6 +130,9 @@ type Unit struct {
 
 // CanCreate reports whether Recreate can give the pod a revision.
 func (u Unit) CanCreate(revision string) bool { return revision == u.Template || revision == u.Current }
+
+// OverrideEnded reports whether the OnDelete that Rollcall has set is no longer needed.
+func (u Unit) OverrideEnded() bool { return u.Override == OverrideRestart || u.Unpinnable }
 
 // unitOf is the unit at an index of a StatefulSet, counted from its first ordinal.
 func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {

@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -277,7 +278,7 @@ func (f *finder) template() {
 	var waiting roster.Ordinals
 	for _, o := range plan.Covered(f.n, f.c, f.wanted) {
 		// A pod from before an upgrade is reported with that upgrade.
-		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && plan.PodPredates(f.n, unit) == nil {
+		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && rollout.PodPredates(f.n, unit) == nil {
 			lack[f.order.StatefulSet(o)]++
 			pods, waiting = pods+1, append(waiting, o)
 		}
@@ -315,7 +316,7 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer remedy.Advice, rolls b
 		return remedy.New("not repaired: run %s, or set spec.drift.roll", f.roll()), false
 	case f.o.Upgrades.Planned != "":
 		return remedy.Text("deferred until after " + f.o.Upgrades.Planned), false
-	case slices.ContainsFunc(plan.Covered(f.n, f.c, f.wanted), func(o int) bool { return plan.PodPredates(f.n, f.c.Units.Each[o]) != nil }):
+	case slices.ContainsFunc(plan.Covered(f.n, f.c, f.wanted), func(o int) bool { return rollout.PodPredates(f.n, f.c.Units.Each[o]) != nil }):
 		return remedy.Text("deferred until all nodes have the binary of the last upgrade"), false // the roll would be refused
 	case f.awaitedCluster() != "":
 		return remedy.Text("deferred while " + f.awaitedCluster()), false
@@ -342,7 +343,7 @@ func (f *finder) failed(waiting roster.Ordinals) bool {
 	if control.Disabled("failed-revisions") {
 		return false
 	}
-	if plan.FailedBefore(f.n, f.c.Units, waiting) {
+	if rollout.Of(f.n, f.c.Units).FailedBefore(waiting...) {
 		return true
 	}
 	// Earlier releases recorded a failed template only in the last operation.

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -103,20 +104,21 @@ func (f *finder) strategies() (correctable bool) {
 	if units.Unobserved() || len(network.InTransition(f.n)) > 0 {
 		return false
 	}
-	unpinned := plan.Unpinned(f.n, units)
+	facts := rollout.Of(f.n, units)
+	pins := facts.Pins()
 	var reported []string
 	for _, o := range units.AskedNodes() {
 		unit, set := units.Each[o], "StatefulSet "+units.Order.StatefulSet(o)
 		switch {
 		case slices.Contains(reported, set):
 			continue
-		case unit.Override == workload.OverrideRestart || unit.Unpinnable:
+		case unit.OverrideEnded():
 			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
-		case !unit.Paused || unit.Pod == nil || unit.Revision == unit.Next || unit.Next == unit.Template:
+		case !facts.Exposed(o):
 			continue
-		case unpinned.Has(o) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
-			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready", remedy.Text("repair: set OnDelete until all pods are ready"))
+		case slices.Contains(pins, workload.SetPlan{Node: o, Strategy: workload.Pin}) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
+			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated", remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true
 		default:
 			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", remedy.New("not repaired: run %s", f.roll()))

@@ -49,7 +49,7 @@ func TestAcceptedWorkIsFinishedUnderEveryPolicy(t *testing.T) {
 func TestAFailedRevisionOutlivesOtherOperations(t *testing.T) {
 	t.Parallel()
 	s := settled(5).waits(5).rolls()
-	network.NoteFailedRevisions(s.n, "new")
+	network.FailRollout(s.n, "new")
 	s.ended("scale-up", 5, v1alpha1.OperationSucceeded)
 	r := drift.Find(s.n, s.c, s.o)
 	require.Nil(t, r.Repair)

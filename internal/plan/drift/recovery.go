@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -48,7 +49,7 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 	}
 	failed := f.failed(h.Pods)
 	if h.Removes() { // the nodes would stop, so only a template that is known to fail ends the removal
-		failed = plan.FailedBefore(f.n, f.c.Units, h.Pods)
+		failed = rollout.Of(f.n, f.c.Units).FailedBefore(h.Pods...)
 	}
 	switch refusal := f.o.Upgrades.HaltRefusal; {
 	case h.Empty():

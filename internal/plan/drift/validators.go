@@ -2,7 +2,6 @@ package drift
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -10,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Halted is the difference of a chain that produces no blocks.
@@ -93,7 +93,7 @@ func (f *finder) jailed(v *census.Validator, name string) {
 		f.add(Jailed, name, found, remedy.New("not repaired: fix the cause, then run %s, or set spec.safety.unjail", remedy.Unjail(name)))
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 		// Each jailing slashes the stake again.
-	case slices.Contains(f.n.Status.FailedRevisions, f.c.Units.Each[v.Ordinal].Revision):
+	case network.Failed(f.n, f.c.Units.Each[v.Ordinal].Revision):
 		f.add(Jailed, name, found, remedy.New("not repaired: its pod has a template that has failed; fix that template, or run %s", remedy.Unjail(name)))
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 	case plan.FailedJoins(f.n, f.c, v) >= maxFailedJoins:

@@ -35,6 +35,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	n.Labels, n.Annotations = d.Network.Labels, d.Network.Annotations
 	wanted := network.Target(n, network.Facts{})
 	dropPodTransitions(n.Status.Roster)
+	n.Status.ProvenRevisions = nil // they describe the pods of that time
 	if existing == nil {
 		n.Spec.Validators = wanted
 		return n, nil
@@ -74,6 +75,9 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses, func(u v1alpha1.UpgradeStatus) string { return u.Name })
 	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxRevisions, func(name string) string { return name })
 	status.SupersededRevisions = union(status.SupersededRevisions, n.Status.SupersededRevisions, maxRevisions, func(name string) string { return name })
+	if len(status.Rollouts)+len(status.ProvenRevisions) == 0 {
+		status.Rollouts = n.Status.Rollouts
+	}
 	status.Storage = union(status.Storage, n.Status.Storage, network.MaxStorage, func(s v1alpha1.StorageStatus) string { return s.Layout })
 	n.Status = status
 	return n, nil

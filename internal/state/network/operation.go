@@ -236,6 +236,9 @@ func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 // Entry returns the roster's entry of a validator, or of the validator of a further node; nil if there is none.
 func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	ordinal = validatorOf(n, ordinal)
+	if all := n.Status.Roster; ordinal >= 0 && ordinal < len(all) && int(all[ordinal].Ordinal) == ordinal { // a roster usually has no gaps
+		return &all[ordinal]
+	}
 	for i := range n.Status.Roster {
 		if int(n.Status.Roster[i].Ordinal) == ordinal {
 			return &n.Status.Roster[i]

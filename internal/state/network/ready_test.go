@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 func TestReadyNamesTheTransitionInProgress(t *testing.T) {
@@ -18,6 +19,6 @@ func TestReadyNamesTheTransitionInProgress(t *testing.T) {
 		SetTransition(n, ordinal, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart})
 		count(n)
 		require.Equal(t, want, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady).Message)
-		CompleteTransition(n, ordinal)
+		CompleteTransition(n, &workload.Units{}, ordinal)
 	}
 }

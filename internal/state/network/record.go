@@ -2,6 +2,7 @@ package network
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -44,6 +45,8 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 			st.Validators++
 		}
 	}
+	observeRevisions(n, c)
+	pruneRollouts(n, c.Units)
 	count(n)
 	f := Facts{Runs: int32(c.Running())}
 	observe(n, f)
@@ -105,6 +108,10 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 	Record(after, c)
 	was, is := &n.Status, &after.Status
 	if was.Validators != is.Validators || was.Bonded != is.Bonded || was.Signing != is.Signing || was.Jailed != is.Jailed {
+		return true
+	}
+	// An older CRD prunes the field, and each reconciliation would write it again.
+	if len(was.ProvenRevisions) > 0 && !maps.Equal(was.ProvenRevisions, is.ProvenRevisions) {
 		return true
 	}
 	for _, e := range was.Roster {

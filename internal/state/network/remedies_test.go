@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -44,8 +45,8 @@ func TestARemedyLastsAsLongAsItsMessage(t *testing.T) {
 	}
 	network.Begin(n, v1alpha1.Operation{Type: "scale-up", Token: 2}, time.Now())
 	require.Equal(t, []string{"Stalled TransitionStalled: " + resync}, advised(n))
-	network.CompleteTransition(n, 0)
-	network.CompleteTransition(n, 1)
+	network.CompleteTransition(n, &workload.Units{}, 0)
+	network.CompleteTransition(n, &workload.Units{}, 1)
 	require.Empty(t, advised(n))
 }
 

@@ -4,25 +4,77 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
+
+// This file keeps status.provenRevisions and status.supersededRevisions.
 
 // maxRevisions is the CRD's limit for each list of revisions.
 const maxRevisions = 32
 
-// NoteFailedRevisions records revisions with which a validator did not sign.
-func NoteFailedRevisions(n *v1alpha1.ValidatorNetwork, revisions ...string) {
-	for _, revision := range slices.Backward(revisions) {
-		n.Status.FailedRevisions = withNewest(n.Status.FailedRevisions, revision)
+// Migrates reports whether a transition deploys a revision after which the previous one may not open the data. t may be nil.
+func Migrates(t *v1alpha1.Transition) bool {
+	return t != nil && t.Kind == v1alpha1.TransitionRestart && t.NoRollback && t.FromRevision != t.ToRevision
+}
+
+// noteProven records the revision with which a node works. migrated is true if its previous revision must not run again.
+func noteProven(n *v1alpha1.ValidatorNetwork, node, previous, revision string, migrated bool) {
+	st := &n.Status
+	if st.ProvenRevisions == nil {
+		st.ProvenRevisions = map[string]string{}
+	}
+	if st.ProvenRevisions[node] = revision; previous == "" || previous == revision {
+		return
+	}
+	// A node that returns to a superseded revision shows that it opens the data.
+	if st.SupersededRevisions = withoutRevision(st.SupersededRevisions, revision); migrated || Irreversible(n, revision) {
+		st.SupersededRevisions = withNewest(st.SupersededRevisions, previous)
 	}
 }
 
-// NoteProvenRevision records that a validator signs with the new revision of a restart.
-func NoteProvenRevision(n *v1alpha1.ValidatorNetwork, t *v1alpha1.Transition) {
-	n.Status.FailedRevisions = withoutRevision(n.Status.FailedRevisions, t.ToRevision)
-	n.Status.SupersededRevisions = withoutRevision(n.Status.SupersededRevisions, t.ToRevision)
-	if t.NoRollback {
+// keepEvidence stores what only a node's pending restart shows, before another transition replaces it.
+func keepEvidence(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
+	t := Transition(n, ordinal)
+	if t == nil || next == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision || next.FromRevision != t.ToRevision {
+		return
+	}
+	if name := roster.OrderOf(n).Name(ordinal); n.Status.ProvenRevisions[name] == "" {
+		noteProven(n, name, "", t.FromRevision, false)
+	}
+	if Migrates(t) && (next.Kind == v1alpha1.TransitionUpgrade || next.Kind == v1alpha1.TransitionRecover) {
 		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, t.FromRevision)
 	}
+}
+
+// observeRevisions records the pods that work without a transition: those of an adopted or restored
+// network, and those that another tool or an earlier version of Rollcall has replaced.
+func observeRevisions(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+	for _, nodes := range [][]census.Validator{c.Validators, c.Further} {
+		for _, v := range nodes {
+			unit, name := c.Units.Each[v.Ordinal], c.Units.Order.Name(v.Ordinal)
+			switch stored := n.Status.ProvenRevisions[name]; {
+			case stored == unit.Revision, unit.Unknown != nil, Transition(n, v.Ordinal) != nil:
+			case unit.Pod == nil && !unit.Asked:
+				delete(n.Status.ProvenRevisions, name)
+			case unit.Revision != "" && works(c, v):
+				noteProven(n, name, stored, unit.Revision, false)
+			}
+		}
+	}
+}
+
+// works reports whether a member has signed from its current pod, or any other node is synced.
+func works(c *census.Census, v census.Validator) bool {
+	if !workload.Ready(v.Pod) {
+		return false
+	}
+	if v.Member != nil && !v.SharesSigner {
+		return c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	}
+	synced, _ := c.Synced(&v)
+	return synced
 }
 
 func withNewest(revisions []string, revision string) []string {

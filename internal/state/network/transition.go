@@ -1,10 +1,12 @@
 package network
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -53,6 +55,7 @@ func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transi
 	if t = t.DeepCopy(); t != nil {
 		t.Stalled = clip(t.Stalled)
 	}
+	keepEvidence(n, ordinal, t)
 	e := Ensure(n, ordinal)
 	e.FurtherNodes = slices.DeleteFunc(e.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool {
 		o, described := furtherNode(n, *e, node.Name)
@@ -66,11 +69,18 @@ func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transi
 	}
 }
 
-// CompleteTransition removes a proven transition and records its result.
-func CompleteTransition(n *v1alpha1.ValidatorNetwork, ordinal int) {
+// CompleteTransition removes a proven transition and records its result. u has the pod of the proof.
+func CompleteTransition(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) {
 	t := Transition(n, ordinal)
 	if t == nil {
 		return
+	}
+	if unit, name := u.Each[ordinal], u.Order.Name(ordinal); workload.Ready(unit.Pod) { // the node of a moved key need not start
+		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
+		if Migrates(t) {
+			previous = t.FromRevision
+		}
+		noteProven(n, name, previous, unit.Revision, Migrates(t))
 	}
 	if t.ToKey != "" {
 		Entry(n, ordinal).RemoteSigner = t.RemoteSigner

@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -166,32 +166,38 @@ func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
 	return u, err
 }
 
+// Facts returns the input of the decision about revisions.
+func (g *Gate) Facts(u *workload.Units) *rollout.Facts { return rollout.Of(g.s.Network, u) }
+
+// Apply changes pod templates and update strategies.
+func (g *Gate) Apply(ctx context.Context, plans []workload.SetPlan) error {
+	_, err := g.s.Workload.Apply(ctx, plans, g.s.Change())
+	return err
+}
+
+// ReportReverted emits an event for each pending template of u that the plans have replaced.
+func ReportReverted(ctx context.Context, s *step.Session, u *workload.Units, plans []workload.SetPlan) {
+	for _, p := range plans {
+		if p.Base != "" {
+			s.Event(ctx, network.Warning, "TemplateReverted", rollout.Reverted(u, p.Node, p.Image))
+		}
+	}
+}
+
 // Pause stops Kubernetes from restarting the network's validators when a template changes.
 func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	u, err := g.Units(ctx)
 	if err != nil {
 		return nil, err
 	}
-	open := g.unpaused(u)
-	if len(open) == 0 {
+	pauses := g.Facts(u).Pauses(g.s.WantedNodes())
+	if len(pauses) == 0 {
 		return u, nil
 	}
-	if err := g.s.Workload.Pause(ctx, open, g.s.Change()); err != nil {
+	if err := g.Apply(ctx, pauses); err != nil {
 		return nil, err
 	}
 	return g.Units(ctx)
-}
-
-// unpaused returns the nodes whose StatefulSets Pause has to change.
-func (g *Gate) unpaused(u *workload.Units) (open roster.Ordinals) {
-	wanted := g.s.WantedNodes()
-	for _, o := range u.AskedNodes() {
-		unit := u.Each[o]
-		if (wanted.Has(o) || network.Entry(g.s.Network, o) != nil) && !unit.Paused || unit.Override == workload.OverrideRestart || unit.Unpinnable {
-			open = append(open, o)
-		}
-	}
-	return open
 }
 
 // Settle leaves each StatefulSet with the strategy under which a lost pod keeps its revision.
@@ -200,7 +206,7 @@ func (g *Gate) Settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return g.s.Workload.Pin(ctx, plan.Unpinned(g.s.Network, u), g.s.Change())
+	return g.Apply(ctx, g.Facts(u).Pins())
 }
 
 // recreateBefore deletes the pods that the validators' transitions replace, if they still exist.
@@ -235,12 +241,11 @@ func (g *Gate) replacements(u *workload.Units, ordinals roster.Ordinals, deadlin
 			continue
 		}
 		revision := t.ToRevision
-		if t.Kind != v1alpha1.TransitionRestart && (!unit.CanCreate(revision) || u.Unpins(o, revision) && plan.PodPredates(g.s.Network, unit) != nil) {
+		if t.Kind != v1alpha1.TransitionRestart && (!unit.CanCreate(revision) || u.Unpins(o, revision) && rollout.PodPredates(g.s.Network, unit) != nil) {
 			revision = unit.Next // the pod is of no use as it is
 		}
 		// The previous binary must not open data that the new one may have migrated.
-		migrates := t.Kind == v1alpha1.TransitionRestart && t.NoRollback && t.FromRevision != t.ToRevision
-		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, Pin: migrates, GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
+		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, Pin: network.Migrates(t), GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
 	}
 	return pods
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -28,13 +29,11 @@ func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha
 }
 
 // Supersede is Start for an upgrade or a recovery, which replaces the pending transition, if any. Its
-// FromRevision stays the last proven revision, so that a template on trial does not pass for that.
-func Supersede(pending *v1alpha1.Transition, kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha1.Transition {
-	t := Start(kind, height, u)
-	if t.ToRevision, t.NoRollback = "", true; plan.OnTrial(pending, u) {
-		t.FromRevision = pending.FromRevision
-	}
-	if pending != nil && pending.Kind == kind { // a repeated command still compares with the first pod
+// FromRevision is the one that the node needs, so that a template on trial does not pass for that.
+func Supersede(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, kind v1alpha1.TransitionKind, height int64) *v1alpha1.Transition {
+	t := Start(kind, height, u.Each[ordinal])
+	t.FromRevision, t.ToRevision, t.NoRollback = rollout.Of(n, u).Needs(ordinal), "", true
+	if pending := network.Transition(n, ordinal); pending != nil && pending.Kind == kind { // a repeated command still compares with the first pod
 		t.Before = pending.Before
 	}
 	return t
@@ -62,7 +61,8 @@ func RestartOf(ordinal int, t *v1alpha1.Transition, skip ...restartcheck.Name) r
 func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, intent Intent) (*v1alpha1.Transition, error) {
 	unit := c.Units.Each[v.Ordinal]
 	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
-	t.NoRollback = intent.NoRollback
+	target := rollout.Of(s.Network, c.Units).Target(v.Ordinal, rollout.Request{Fresh: intent.Fresh, NoRollback: intent.NoRollback})
+	t.FromRevision, t.ToRevision, t.NoRollback = target.From, target.Run, target.NoRollback
 	switch {
 	case unit.Pod == nil && !unit.Asked && roster.IsFurther(v.Ordinal):
 		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).Hint("start it with the tool that manages its workload")
@@ -71,10 +71,6 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	case unit.Pod == nil && !unit.Asked:
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
 			Hint("finish the scale-up first: %s", remedy.Scale(len(s.Wanted)))
-	case unit.Pod == nil:
-		t.FromRevision, t.ToRevision = unit.Next, unit.Next
-	case intent.Fresh || control.Disabled("keep-revision") && unit.Old:
-		t.FromRevision, t.ToRevision = plan.RollbackRevision(s.Network, c.Units, v.Ordinal), unit.Template
 	}
 	return t, s.Overlap(
 		func() error { return s.Checks(c.Units).Refuse(ctx, RestartOf(v.Ordinal, t)) },

@@ -54,7 +54,7 @@ func (g *Gate) mayReuseLast() bool {
 		return false
 	}
 	u := g.Last.Units
-	return len(u.Unknown()) == 0 && !u.Unobserved() && len(g.unpaused(u)) == 0
+	return len(u.Unknown()) == 0 && !u.Unobserved() && len(g.Facts(u).Pauses(g.s.WantedNodes())) == 0
 }
 
 // deadline returns when facts from a time become too old for a deletion; zero for never.

@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -219,7 +220,7 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
 	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || Untouched(unit, t)):
 		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
-	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || plan.PodPredates(g.s.Network, unit) != nil:
+	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || rollout.PodPredates(g.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
 	case u.Unpins(ordinal, unit.Revision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
@@ -242,25 +243,16 @@ func (g *Gate) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
 }
 
-// RevertEdit makes the revision of an upgraded validator the template again.
-func (g *Gate) RevertEdit(ctx context.Context, u *workload.Units, ordinal int) error {
-	unit := u.Each[ordinal]
-	if _, err := g.s.Workload.RestoreTemplate(ctx, ordinal, unit.Revision, g.s.Change()); err != nil {
-		return err
-	}
-	g.s.Event(ctx, network.Warning, "TemplateReverted", fmt.Sprintf("the pending change of StatefulSet %s (revision %s) is reverted, so that %s keeps its revision; apply it again after the upgrade",
-		u.Order.StatefulSet(ordinal), unit.Template, u.Order.Name(ordinal)))
-	return nil
-}
-
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
 func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) (deleted bool, _ error) {
 	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
-		if err := g.RevertEdit(ctx, u, ordinal); err != nil {
+		plans := g.Facts(u).Return(ordinal, unit.Revision)
+		if err := g.Apply(ctx, plans); err != nil {
 			return false, err
 		}
+		ReportReverted(ctx, g.s, u, plans)
 	}
 	if g.Pending(ordinal) == nil {
 		var height int64

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -153,7 +154,7 @@ func (g *Gate) restoreStrayed(ctx context.Context, failed roster.Ordinals) (rest
 	if err != nil || !g.Strayed(ordinal, u.Each[ordinal]) {
 		return false, err
 	}
-	if err := g.NoteFailure(ctx, failed, nil); err != nil {
+	if err := g.NoteFailure(ctx, u, failed, nil); err != nil {
 		return false, err
 	}
 	return true, g.RestoreRevision(ctx, ordinal)
@@ -162,14 +163,18 @@ func (g *Gate) restoreStrayed(ctx context.Context, failed roster.Ordinals) (rest
 // revertOrStall rolls back the failed restarts that allow it, and stalls the others. blameless is true
 // if their pods only found no Kubernetes node, and halted if the batch began on a halted chain.
 func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause error, blameless, halted bool) error {
+	u, err := g.Units(ctx)
+	if err != nil {
+		return err
+	}
 	var reverting, changed roster.Ordinals
 	for _, o := range left {
 		t := g.Pending(o)
 		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
 			changed = append(changed, o)
-			if why := g.lostFallback(ctx, o, t); why != "" {
+			if why := g.lostFallback(ctx, u, o, t); why != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, why)
-			} else if g.mayRollBack(o, t) {
+			} else if Revertible(t) && g.Facts(u).MayReturn(o, t.FromRevision) && !control.Disabled("rollback") {
 				reverting = append(reverting, o)
 			}
 		}
@@ -182,11 +187,11 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 	if blameless && len(bystanders) == 0 {
 		changed = nil // the rollback only ensures that the pod has a proven revision once it is scheduled
 	}
-	if err := g.NoteFailure(ctx, changed, reverting); err != nil {
+	if err := g.NoteFailure(ctx, u, changed, reverting); err != nil {
 		return err
 	}
 	if len(reverting) > 0 {
-		cause = g.RollBack(ctx, reverting, cause)
+		cause = g.RollBack(ctx, u, reverting, cause)
 	}
 	if stuck := left.Without(reverting); len(stuck) > 0 && ctx.Err() == nil {
 		advice := g.remedy(ctx, stuck, cause)
@@ -211,11 +216,11 @@ func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean boo
 			switch t := network.Transition(n, o); {
 			case t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision:
 			case !clean:
-				network.NoteFailedRevisions(n, t.ToRevision)
+				network.FailRollout(n, t.ToRevision)
 			case network.Entry(n, o).Power > 0 && !g.outsideSet(o): // the roster may predate a jailing
-				network.NoteProvenRevision(n, t)
+				network.ProveRollout(n, t.ToRevision)
 			}
-			network.CompleteTransition(n, o)
+			network.CompleteTransition(n, g.Last.Units, o)
 		}
 	})
 	if err == nil && clean {
@@ -234,38 +239,20 @@ func (g *Gate) outsideSet(ordinal int) bool {
 }
 
 // NoteFailure records the failed revisions and, in the same write, the rollbacks.
-func (g *Gate) NoteFailure(ctx context.Context, changed, reverting roster.Ordinals) error {
+func (g *Gate) NoteFailure(ctx context.Context, u *workload.Units, changed, reverting roster.Ordinals) error {
 	if len(changed)+len(reverting) == 0 {
 		return nil
 	}
-	u, err := g.Units(ctx)
-	if err != nil {
-		return err
-	}
 	var failed []string
 	for _, o := range changed {
-		failed = append(failed, g.Pending(o).ToRevision)
-	}
-	if len(changed) > 0 {
-		failed = append(failed, waitingTemplates(u, changed[0])...)
+		failed = append(failed, g.Facts(u).Change(o, g.Pending(o).ToRevision)...)
 	}
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		network.NoteFailedRevisions(n, failed...)
+		network.FailRollout(n, failed...)
 		for _, o := range reverting {
 			t := network.Transition(n, o)
 			t.Kind, t.FromRevision, t.ToRevision = v1alpha1.TransitionRollback, t.ToRevision, t.FromRevision
 			network.SetTransition(n, o, t)
 		}
 	})
-}
-
-// waitingTemplates returns the pending templates of the other StatefulSets, which usually have the change
-// with which a validator has failed.
-func waitingTemplates(u *workload.Units, failed int) (revisions []string) {
-	for _, o := range u.AskedNodes() {
-		if u.Each[o].Old && (u.Set == nil || !u.SameSet(o, failed)) {
-			revisions = append(revisions, u.Each[o].Template)
-		}
-	}
-	return revisions
 }

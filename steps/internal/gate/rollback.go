@@ -12,7 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -22,48 +21,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// mayRollBack reports whether a failed restart returns to its previous revision. Restoring a template that has
-// failed as well would expose the other pods to it, which is pointless for a node without voting power.
-func (g *Gate) mayRollBack(ordinal int, t *v1alpha1.Transition) bool {
-	n := g.s.Network
-	pointless := network.Entry(n, ordinal).Power == 0 && slices.Contains(n.Status.FailedRevisions, t.FromRevision)
-	return Revertible(t) && !pointless && g.outlawedBy(ordinal, t.FromRevision) == nil && !control.Disabled("rollback")
-}
-
 // lostFallback returns why the revision of a rollback cannot run again; empty if nothing is known against it.
-func (g *Gate) lostFallback(ctx context.Context, ordinal int, t *v1alpha1.Transition) string {
-	if g.Last == nil || !Revertible(t) {
+func (g *Gate) lostFallback(ctx context.Context, u *workload.Units, ordinal int, t *v1alpha1.Transition) string {
+	if !Revertible(t) {
 		return ""
 	}
-	unit := g.Last.Units.Each[ordinal]
-	if unit.Controller != "" && !reachable(unit, t.FromRevision) {
+	if unit := u.Each[ordinal]; unit.Controller != "" && len(g.Facts(u).Return(ordinal, t.FromRevision)) > 0 {
 		return "only " + unit.Controller + " can restore the pod template"
 	}
 	// After a failed request, the rollback is still the validator's best chance.
-	r, _ := g.s.Checks(g.Last.Units).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: t.FromRevision})
+	r, _ := g.s.Checks(u).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: t.FromRevision})
 	if r.Verdict != restartcheck.Refused {
 		return ""
 	}
 	return r.Message
-}
-
-// reachable reports whether a StatefulSet can create a pod of a revision without a change of its template.
-func reachable(unit workload.Unit, revision string) bool {
-	return unit.Next == revision || unit.Current == revision && unit.Override == ""
-}
-
-// outlawedBy returns the upgrade that forbids a validator's return to a revision, or nil. A node that
-// is still below the height needs the previous binary, but a shared StatefulSet would give that binary to
-// every pod that is lost.
-func (g *Gate) outlawedBy(ordinal int, revision string) *v1alpha1.UpgradeStatus {
-	upgrade := plan.Predates(g.s.Network, revision, "")
-	if g.Last == nil || control.Disabled("rollback-below-an-upgrade") {
-		return upgrade
-	}
-	if u := g.Last.Units; !u.Shared(ordinal) && plan.PodPredates(g.s.Network, u.Each[ordinal]) == upgrade {
-		return nil
-	}
-	return upgrade
 }
 
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
@@ -71,10 +42,10 @@ const rollbackAttempts = 3
 
 // RollBack gives validators with a Rollback transition their previous revision, and returns the
 // error of the restart: cause, and whether the rollback worked.
-func (g *Gate) RollBack(ctx context.Context, ordinals roster.Ordinals, cause error) error {
+func (g *Gate) RollBack(ctx context.Context, units *workload.Units, ordinals roster.Ordinals, cause error) error {
 	all := g.Names(ordinals)
 	for _, o := range ordinals {
-		if u := g.outlawedBy(o, g.Pending(o).ToRevision); u != nil {
+		if u := g.Facts(units).Crosses(o, g.Pending(o).ToRevision); u != nil {
 			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q", all, u.Name).Wrap(cause).
 				Hint("%s", g.overtakenRemedy(o, u.Height)))
 		}
@@ -168,7 +139,7 @@ func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 			return err
 		}
 		t, unit := g.Pending(o), u.Each[o]
-		if t.ToRevision, err = g.makeReachable(ctx, o, unit, t.ToRevision); err != nil {
+		if t.ToRevision, err = g.Reach(ctx, u, o, t.ToRevision); err != nil {
 			return err
 		}
 		if unit.Pod != nil && unit.Revision != t.ToRevision {
@@ -183,16 +154,8 @@ func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 	return g.Recreate(ctx, ordinals)
 }
 
-// makeReachable lets a validator's StatefulSet create pods of an earlier revision, and returns the
-// name that the revision has then. Kubernetes forgets the previous revision once every pod of the
-// StatefulSet is ready with the new one, and under OnDelete it only ever uses the template.
-func (g *Gate) makeReachable(ctx context.Context, ordinal int, unit workload.Unit, revision string) (string, error) {
-	if reachable(unit, revision) || control.Disabled("restore-template") {
-		return revision, nil
-	}
-	restored, err := g.s.Workload.RestoreTemplate(ctx, ordinal, revision, g.s.Change())
-	if err != nil {
-		return "", err
-	}
-	return restored, g.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, g.s.Change())
+// Reach lets a node's StatefulSet create pods of an earlier revision, and returns the name that the revision has then.
+func (g *Gate) Reach(ctx context.Context, u *workload.Units, ordinal int, revision string) (string, error) {
+	templates, err := g.s.Workload.Apply(ctx, g.Facts(u).Return(ordinal, revision), g.s.Change())
+	return cmp.Or(templates[ordinal], revision), err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -29,7 +30,7 @@ func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 	fromTemplate := !unit.Old || unit.Next == t.FromRevision || unit.Current == "" || t.Resync != nil && t.Resync.Home != ""
 	keepsRevision := (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
 	changed := unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate
-	mayRollBack := !t.NoRollback && plan.Predates(g.s.Network, t.FromRevision, "") == nil
+	mayRollBack := !t.NoRollback && rollout.Predates(g.s.Network, t.FromRevision, "") == nil
 	return keepsRevision && changed && mayRollBack && !control.Disabled("stray-revision")
 }
 
@@ -44,7 +45,7 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 			return err
 		}
 		unit = u.Each[ordinal]
-		if revision, err = g.makeReachable(ctx, ordinal, unit, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
+		if revision, err = g.Reach(ctx, u, ordinal, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
 			return err
 		}
 		return g.Delete(ctx, u, []workload.Replacement{{Pod: unit.Pod, Revision: revision, Deadline: deadline}})
@@ -71,7 +72,7 @@ func (g *Gate) refuseEarlyImage(ordinal int, unit workload.Unit) error {
 	if t := g.Pending(ordinal); !RestartsOnly(t) || !Revertible(t) {
 		return nil
 	}
-	for _, entry := range plan.FutureUpgrades(g.s.Network) {
+	for _, entry := range rollout.FutureUpgrades(g.s.Network) {
 		if entry.HaltHeight > 0 && entry.Image == workload.NodeContainer(unit.Pod).Image {
 			return fault.New(fault.TimedOut, "the new pod of %s got image %s of upgrade %q before its height", g.s.Order.Title(ordinal), entry.Image, entry.Name)
 		}

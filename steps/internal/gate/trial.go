@@ -103,8 +103,8 @@ func (g *Gate) RecheckTrials(ctx context.Context, c *census.Census) error {
 			continue
 		}
 		if t.FromRevision != t.ToRevision {
-			failed := append([]string{t.ToRevision}, waitingTemplates(c.Units, o)...)
-			if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.NoteFailedRevisions(n, failed...) }); err != nil {
+			failed := g.Facts(c.Units).Change(o, t.ToRevision)
+			if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, failed...) }); err != nil {
 				return err
 			}
 		}

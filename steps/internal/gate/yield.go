@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -43,7 +43,7 @@ func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 	if err != nil {
 		return false
 	}
-	upgrades := plan.FutureUpgrades(n)
+	upgrades := rollout.FutureUpgrades(n)
 	if observed && !g.Last.Halted() {
 		// The roll that sets a halt height stops proposers, and a chain's timeout for one may look like a halt.
 		upgrades = slices.DeleteFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.HaltHeight > g.Last.Height+1 })
@@ -78,7 +78,7 @@ func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
 // an entry in spec.upgrades. A node that replays old blocks exits for a past upgrade instead.
 func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
 	n := g.s.Network
-	upgrades := plan.FutureUpgrades(n)
+	upgrades := rollout.FutureUpgrades(n)
 	if exit := workload.LastExit(pod); exit != nil {
 		if m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded); m.Height > 0 && m.Height >= n.Status.Height && network.UpgradeRecord(n, m.Upgrade) == nil {
 			upgrades = append(upgrades, v1alpha1.UpgradeSpec{Name: m.Upgrade})
@@ -105,7 +105,7 @@ func (g *Gate) unprepared() *metav1.Condition {
 
 // straggles reports whether a node has exited for an upgrade that has started without it.
 func (g *Gate) straggles(unit workload.Unit) bool {
-	return plan.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)
+	return rollout.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)
 }
 
 // Overtaken returns an error if the external validators have applied an entry of spec.upgrades
@@ -122,7 +122,7 @@ func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) err
 	if err != nil {
 		return nil //nolint:nilerr // the next poll checks again
 	}
-	for _, u := range plan.FutureUpgrades(n) {
+	for _, u := range rollout.FutureUpgrades(n) {
 		at, err := history.AppliedUpgrade(ctx, sources[0].Endpoint, u.Name)
 		stopped := v.Node != nil && v.Node.Height == at || v.Node == nil && v.Pod != nil && workload.CrashLooping(v.Pod)
 		if err == nil && at > 0 && at >= g.Pending(ordinal).Height && stopped {
@@ -138,7 +138,7 @@ func (g *Gate) upgradeHint(unit workload.Unit) remedy.Advice {
 	if c := g.unprepared(); c != nil {
 		return network.Advice(g.s.Network, c.Message)
 	}
-	if len(plan.FutureUpgrades(g.s.Network)) == 0 && !g.straggles(unit) {
+	if len(rollout.FutureUpgrades(g.s.Network)) == 0 && !g.straggles(unit) {
 		return remedy.New("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return remedy.New("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())

@@ -183,7 +183,7 @@ func reopen(t *v1alpha1.Transition) {
 	}
 	switch t.Kind {
 	case v1alpha1.TransitionRollback: // a user has chosen what runs
-		t.Kind, t.NoRollback = v1alpha1.TransitionRestart, true
+		t.Kind, t.FromRevision, t.NoRollback = v1alpha1.TransitionRestart, t.ToRevision, true
 	case v1alpha1.TransitionResync: // its request was withdrawn
 		t.Kind, t.Resync, t.FromRevision = v1alpha1.TransitionRestart, nil, t.ToRevision
 	}

@@ -80,6 +80,9 @@ func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		return fmt.Errorf("encode plan: %w", err)
 	}
 	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		if r := p.Rolling; r != nil && len(r.Revisions) > 0 {
+			network.AcceptRollout(n, r.Revisions, r.NoRollback)
+		}
 		return network.Planned(n, s.Common.RunUID, string(b))
 	})
 	return err

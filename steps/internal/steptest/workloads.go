@@ -16,7 +16,7 @@ import (
 
 const image = "chain:v1"
 
-// fakeWorkloads replaces a deleted pod immediately. A change of a StatefulSet panics.
+// fakeWorkloads replaces a deleted pod immediately. Of the changes of a StatefulSet, it only notes pins.
 type fakeWorkloads struct {
 	workload.Workloads
 	f     *Fake
@@ -62,10 +62,15 @@ func (w fakeWorkloads) List(context.Context) (*workload.Units, error) {
 	return u, nil
 }
 
-// Pin implements workload.Workloads.
-func (w fakeWorkloads) Pin(_ context.Context, ordinals roster.Ordinals, _ workload.Change) error {
-	w.f.Pinned = w.f.Pinned.And(ordinals)
-	return nil
+// Apply implements workload.Workloads.
+func (w fakeWorkloads) Apply(_ context.Context, plans []workload.SetPlan, _ workload.Change) (map[int]string, error) {
+	templates := map[int]string{}
+	for _, p := range plans {
+		if templates[p.Node] = p.Base; p.Strategy == workload.Pin {
+			w.f.Pinned = w.f.Pinned.And(roster.Ordinals{p.Node})
+		}
+	}
+	return templates, nil
 }
 
 // Recreate implements workload.Workloads.

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -67,7 +68,7 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 			Hint("delete its pod now, and remove any copy of the key from its volume")
 	}
 	v.Identity.Address = id.Address
-	if u := plan.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil { // an upgrade changes only the nodes of the roster
+	if u := rollout.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil { // an upgrade changes only the nodes of the roster
 		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", c.Title(ordinal), u.Name).
 			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s", moveCommand(s, ordinal, t.ToCluster))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -84,7 +85,7 @@ func (m *mover) begin(ctx context.Context) error {
 	}
 	e, t := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
 	// A stalled release starts over with another restart, unless only an upgrade may replace the pod.
-	restarts := m.Floor == 0 && plan.PodPredates(m.s.Network, u.Each[m.Ordinal]) == nil
+	restarts := m.Floor == 0 && rollout.PodPredates(m.s.Network, u.Each[m.Ordinal]) == nil
 	if t == nil || t.Kind != v1alpha1.TransitionHandover || t.MinSigningHeight != m.Floor || t.Stalled != "" && restarts {
 		t = gate.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
 		t.ToKey, t.RemoteSigner, t.MinSigningHeight = e.Address, true, m.Floor

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -101,7 +100,7 @@ func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err erro
 	p.unknown = nil
 	for _, o := range running {
 		pod := pods[o]
-		p.stopped[pod.UID] = p.stopped[pod.UID] || !nodeRuns(pod)
+		p.stopped[pod.UID] = p.stopped[pod.UID] || workload.NodeStatus(pod).State.Running == nil
 		n, responds := nodes[o]
 		p.see(n.Height)
 		down := responds && (n.Peers == 0 || n.CatchingUp) || !responds && p.stopped[pod.UID] && !workload.Ready(pod)
@@ -153,11 +152,6 @@ func (p *haltProof) starting(u *workload.Units) string {
 		}
 	}
 	return ""
-}
-
-func nodeRuns(p *corev1.Pod) bool {
-	name := workload.NodeContainer(p).Name
-	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == name && c.State.Running != nil })
 }
 
 // passed reports whether a node that takes part in consensus has a block above a height.

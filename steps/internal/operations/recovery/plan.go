@@ -47,9 +47,6 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 		return step.Result{}, err
 	}
 	diagnosis, err := explainHalt(ctx, s, height)
-	if err == nil && s.Held != nil {
-		err = rec.CompleteMigrations(ctx)
-	}
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -83,7 +80,7 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 			return nil, err
 		}
 	}
-	unasked, err := upgrade.UnaskedTemplates(ctx, s, u, ordinals, image, true)
+	bases, err := upgrade.Bases(ctx, s, u, ordinals, image, upgrade.AtHalt)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +88,7 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 	if err != nil {
 		return nil, err
 	}
-	if f, blocks := hazards.Blocking(len(unasked) == 0); blocks {
+	if f, blocks := hazards.Blocking(len(bases) == 0); blocks {
 		// No roll is possible on a halted chain.
 		fix := f.Fix.Map(func(c remedy.Command) remedy.Advice {
 			if c.Is(remedy.Roll()) {
@@ -101,7 +98,7 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		})
 		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
 	}
-	restarts := upgrade.Restarts(s, u, ordinals, image, unasked)
+	restarts := upgrade.Restarts(s, u, ordinals, image, bases)
 	if err := s.Checks(u).Refuse(ctx, restarts...); err != nil {
 		return nil, err
 	}
@@ -109,9 +106,7 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 	if s.HasRunAccount() {
 		err = workload.MayStartHeldBack(ctx, s.Clients, u)
 	}
-	for _, o := range slices.Sorted(maps.Keys(unasked)) {
-		warnings = append(warnings, plan.Discarded(u, o, image))
-	}
+	warnings = append(warnings, upgrade.DescribeReverted(u, bases, image)...)
 	if image != "" {
 		warnings = append(warnings, plan.CosmovisorWarnings(u, ordinals)...)
 	}

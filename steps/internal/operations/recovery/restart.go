@@ -15,11 +15,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
 // planTransitions returns the transitions that restart a chain which is halted at a height. It refuses a
@@ -31,7 +33,7 @@ func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, he
 	}
 	batch := map[int]*v1alpha1.Transition{}
 	for _, o := range ordinals {
-		t := gate.Supersede(network.Transition(s.Network, o), v1alpha1.TransitionRecover, height, u.Each[o])
+		t := gate.Supersede(s.Network, u, o, v1alpha1.TransitionRecover, height)
 		t.Image = image
 		if err := gate.IntendRecordedKey(ctx, s, u, o, t); err != nil {
 			return nil, err
@@ -67,9 +69,6 @@ func (r *recovery) begin(ctx context.Context, u *workload.Units, batch map[int]*
 	if height := batch[ordinals[0]].Height; r.passed(ctx, ordinals, height) {
 		return fault.New(fault.Refused, "%w any more: it has passed height %d", errNotHalted, height).
 			Hint("to restart the validators of a running chain, run: %s", remedy.Roll())
-	}
-	if err := r.withdrawTrials(ctx, ordinals, batch[ordinals[0]].Image); err != nil {
-		return err
 	}
 	r.takeBaselines(ctx, u, batch)
 	if err := r.Begin(ctx, batch); err != nil {
@@ -175,24 +174,20 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 	if err := r.recheck(ctx, u, batch); err != nil {
 		return err
 	}
-	if u, err = r.setImage(ctx, u, batch, t.Image); err != nil {
+	d := rollout.Deployment{Image: t.Image, Halted: batch}
+	if d.Bases, err = upgrade.Bases(ctx, r.s, u, batch, t.Image, upgrade.AtHalt); err != nil {
 		return err
 	}
-	sets := withStatefulSet(u, batch)
-	var halting roster.Ordinals
-	for _, o := range batch {
-		if h := u.Each[o].HaltHeight; h > 0 && h != plan.NextHaltHeight(r.s.Network, t.Height) {
-			halting = append(halting, o) // its upgrade was cancelled too late for a roll
-		}
+	// A later scale-up needs the image too.
+	d.Nodes = batch.And(slices.DeleteFunc(slices.Sorted(maps.Keys(u.Each)), func(o int) bool { return u.Each[o].Asked }))
+	// The upgrade of any other halt height was cancelled too late for a roll.
+	d.SpentHeights = slices.DeleteFunc(r.Facts(u).HaltHeights(), func(h int64) bool { return h == plan.NextHaltHeight(r.s.Network, t.Height) })
+	plans := r.Facts(u).Deploy(d)
+	if err := r.Apply(ctx, plans); err != nil {
+		return err
 	}
-	err = r.s.Workload.SetHaltHeight(ctx, halting, 0, r.s.Change())
-	if err == nil {
-		err = r.s.Workload.Pin(ctx, sets, r.s.Change())
-	}
-	if err == nil {
-		u, err = r.Units(ctx)
-	}
-	if err != nil {
+	gate.ReportReverted(ctx, r.s, u, plans)
+	if u, err = r.Units(ctx); err != nil {
 		return err
 	}
 	return r.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {

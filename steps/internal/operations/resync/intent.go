@@ -1,6 +1,7 @@
 package resync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -10,11 +11,13 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -82,14 +85,14 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 // the new data, or the pod crashes and its StatefulSet can only create the template.
 func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census.Validator) (*v1alpha1.Transition, error) {
 	unit := c.Units.Each[v.Ordinal]
-	if plan.PodPredates(rs.s.Network, unit) == nil {
+	if rollout.PodPredates(rs.s.Network, unit) == nil {
 		// No roll could deploy the template first: it would fail on the damaged data, and be rolled back.
 		fresh := unit.Next == unit.Template && !unit.CanCreate(unit.Revision) && unit.Pod != nil && workload.CrashLooping(unit.Pod)
 		return gate.PlanRestart(ctx, rs.s, c, v, gate.Intent{Fresh: fresh, NoRollback: fresh})
 	}
-	if u := plan.Predates(rs.s.Network, unit.Template, unit.Image); u != nil {
-		return nil, fault.New(fault.Refused, "the pod template of %s predates upgrade %q, and cannot run on current chain data", c.Title(v.Ordinal), u.Name).
-			Hint("put the upgraded image into StatefulSet %s, then %s", c.Units.Order.StatefulSet(v.Ordinal), remedy.CommandAgain)
+	untried := plan.RefuseWithoutTrial(rs.Facts(c.Units), roster.Ordinals{v.Ordinal}, "a resync past an upgrade could not roll it back")
+	if err := cmp.Or(plan.RefuseTemplate(rs.s.Network, c.Units, v.Ordinal, chain.Upgrade{}), untried); err != nil {
+		return nil, err
 	}
 	t := gate.Start(v1alpha1.TransitionResync, c.Height, unit)
 	t.ToRevision, t.NoRollback = unit.Template, true
@@ -145,7 +148,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 			return false, "", err
 		}
 		if passesHaltHeight(c, ordinal, t) {
-			return false, "a pod template without the halt height", rs.s.Workload.SetHaltHeight(ctx, roster.Ordinals{ordinal}, 0, rs.s.Change())
+			return false, "a pod template without the halt height", rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, HaltHeight: new(int64(0))}})
 		}
 		rs.Permit(ordinal, c.Taken)
 		t.Pause = pauses
@@ -183,7 +186,7 @@ func passesHaltHeight(c *census.Census, ordinal int, t *v1alpha1.Transition) boo
 func (rs *resyncer) recordStart(ctx context.Context, ordinal int, t *v1alpha1.Transition) error {
 	err := rs.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: t})
 	if err == nil && t.FromRevision != t.ToRevision { // the binary from before an upgrade must not open the new data
-		err = rs.s.Workload.Pin(ctx, roster.Ordinals{ordinal}, rs.s.Change())
+		err = rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, Strategy: workload.Pin}})
 	}
 	return err
 }

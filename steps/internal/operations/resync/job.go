@@ -24,7 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/operation"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -156,7 +156,7 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 // refuseOvertaken ends a resync whose Job would start after an upgrade that the stopped node has missed.
 // The previous binary cannot open the new data, and the new binary cannot return to the previous data.
 func (r *jobReplacer) refuseOvertaken(ctx context.Context) error {
-	u, ns := plan.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
+	u, ns := rollout.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
 	if u == nil {
 		return nil
 	}

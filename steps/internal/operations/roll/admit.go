@@ -10,7 +10,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -30,6 +35,9 @@ func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, r pla
 	if err != nil {
 		return nil, err
 	}
+	if err := refuseSilentConsent(s, c, r, left); err != nil {
+		return nil, err
+	}
 	var checks []func() error
 	var mutex sync.Mutex
 	transitions := map[int]*v1alpha1.Transition{}
@@ -45,6 +53,19 @@ func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, r pla
 	return transitions, s.Overlap(checks...)
 }
 
+// refuseSilentConsent refuses to try an irreversible change again without --no-rollback, if no node has worked
+// with it. The consent of the first request would cost one validator after another.
+func refuseSilentConsent(s *step.Session, c *census.Census, r plan.Rolling, left roster.Ordinals) error {
+	facts := rollout.Of(s.Network, c.Units)
+	for _, o := range left {
+		if r.Fresh && !r.NoRollback && facts.Irreversible(o) && facts.FailedBefore(o) && facts.Base(o) != c.Units.Each[o].Template {
+			return fault.New(fault.Refused, "a validator did not sign with the pod template, which was requested with --no-rollback").
+				Hint("fix the pod template, then run: %s; to try the same template again without a rollback, run: %s", remedy.Roll(s.Common.Names...), remedy.Roll(s.Common.Names...).With(operation.ParamNoRollback, true))
+		}
+	}
+	return nil
+}
+
 // preview adds the warnings and the trial to a plan. A dry run also gets the check that a run makes
 // right before its first restart.
 func preview(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
@@ -56,6 +77,9 @@ func preview(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Censu
 		restarts = append(restarts, gate.RestartOf(o, transitions[o]))
 	}
 	p.Warnings = s.Checks(c.Units).Warnings(ctx, restarts, restartcheck.Liveness, restartcheck.Digests)
+	if !p.Rolling.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.Migrates) {
+		p.Warnings = append(p.Warnings, "the pod template was requested with --no-rollback before, so this roll does not roll it back either")
+	}
 	first := p.Changes[0].Ordinal
 	t := transitions[first]
 	if t == nil || c.Halted() {

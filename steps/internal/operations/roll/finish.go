@@ -40,8 +40,8 @@ func FinishRestart(ctx context.Context, _ *step.Session, g *gate.Gate, batch ros
 }
 
 // FinishRollback continues the rollbacks of an earlier run.
-func FinishRollback(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, _ *workload.Units) error {
-	return g.RollBack(ctx, batch, errors.New("an earlier run found that the new pod did not sign"))
+func FinishRollback(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+	return g.RollBack(ctx, u, batch, errors.New("an earlier run found that the new pod did not sign"))
 }
 
 // startHeldBack creates the pods of plan.HeldBack in a run of reconcile, before a stalled transition ends that run.

@@ -34,7 +34,7 @@ func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 	if 2*len(templates) <= len(c.Units.Pods()) || int64(len(templates))*each <= height-c.Height {
 		return nil
 	}
-	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.NoteFailedRevisions(n, templates...) }); err != nil {
+	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, templates...) }); err != nil {
 		return err
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s", height, plan.Count(len(templates), "more validator"), census.Blocks(int(each), c.Interval)).

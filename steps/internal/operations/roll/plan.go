@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -84,7 +85,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 
 // repeatsFailure reports whether a roll would deploy a template with which a validator has failed.
 func repeatsFailure(s *step.Session, c *census.Census, r plan.Rolling) bool {
-	return r.Fresh && plan.FailedBefore(s.Network, c.Units, r.Left(c)) && !control.Disabled("failed-revisions")
+	return r.Fresh && rollout.Of(s.Network, c.Units).FailedBefore(r.Left(c)...) && !control.Disabled("failed-revisions")
 }
 
 // observedCensus returns a census in which the revisions are those of the StatefulSets' current specs.

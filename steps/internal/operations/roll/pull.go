@@ -37,7 +37,7 @@ func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transit
 // refusePull records the template as failed, so that reconcile does not roll it out again.
 func (r *roller) refusePull(ctx context.Context, u *workload.Units, ordinal int, cause string) error {
 	unit := u.Each[ordinal]
-	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.NoteFailedRevisions(n, unit.Template) }); err != nil {
+	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, unit.Template) }); err != nil {
 		return err
 	}
 	return fault.New(fault.Refused, "Kubernetes node %s cannot pull a new image of %s, so no ready validator was restarted", unit.Pod.Spec.NodeName, u.Order.Title(ordinal)).

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -59,21 +60,22 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 	if err != nil {
 		return err
 	}
-	running := slices.ContainsFunc(u.AskedNodes(), func(o int) bool { return plan.RunningRevision(s.Network, u, o, image) != "" })
+	facts := rollout.Of(s.Network, u)
+	running := slices.ContainsFunc(u.AskedNodes(), func(o int) bool { return facts.Withheld(o, image) != "" })
 	if f, blocks := hazards.Blocking(replaced && !running); blocks {
 		return fault.New(fault.Refused, "%s", f.Message).Hint("%s", f.Fix)
 	}
 	if !replaced {
 		return nil
 	}
-	unasked, err := UnaskedTemplates(ctx, s, u, u.AskedNodes(), image, false)
+	bases, err := Bases(ctx, s, u, u.AskedNodes(), image, beforeHalt)
 	if err != nil && !fault.Is(err, fault.Config) { // the upgrade deploys the template if a revision is unreadable
 		return err
 	}
 	if err := preflight(ctx, s, u); err != nil {
 		return err
 	}
-	return s.Checks(u).Refuse(ctx, Restarts(s, u, u.AskedNodes(), image, unasked)...)
+	return s.Checks(u).Refuse(ctx, Restarts(s, u, u.AskedNodes(), image, bases)...)
 }
 
 // Warnings returns the hazards of a network for the plan of an upgrade or a recovery.

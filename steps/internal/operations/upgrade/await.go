@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -347,6 +347,6 @@ func (w *waiter) reverted(u *workload.Units) bool {
 		unit := u.Each[o]
 		// A tool that reverts each write usually does so while the deleted pods stop.
 		coming := w.pending(o) && unit.Asked && (unit.Pod == nil || unit.Pod.DeletionTimestamp != nil)
-		return (coming || unit.Pod != nil && !w.needs(o, unit)) && fixable(w.s.Network, w.record, unit) && plan.NextPredates(w.s.Network, unit) != nil
+		return (coming || unit.Pod != nil && !w.needs(o, unit)) && fixable(w.s.Network, w.record, unit) && rollout.NextPredates(w.s.Network, unit) != nil
 	})
 }

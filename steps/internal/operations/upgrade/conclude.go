@@ -27,7 +27,7 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 		}
 		// A validator that a scale-down has removed since is no longer in the scope.
 		for _, o := range transitions(n).Without(last.unproven) {
-			network.CompleteTransition(n, o)
+			network.CompleteTransition(n, last.units, o)
 		}
 		for _, o := range transitions(n) {
 			if c := d.gate.Last; c != nil && plan.Obsolete(c, o, network.Transition(n, o)) {

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -44,13 +45,10 @@ func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handov
 	}
 	d := &deployment{
 		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units).And(units.Unknown()),
-		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
+		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, reported: map[string]bool{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
 	}
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && !requested
-	}
-	if !d.record.Applied {
-		d.trials = OpenTrials(s.Network, units)
 	}
 	// A user has repeated the command, and the gate reconnects no node whose transition has stalled.
 	if stalled := slices.DeleteFunc(d.stallable(d.scope), func(o int) bool { return g.Pending(o).Stalled == "" }); d.retry && len(stalled) > 0 {
@@ -85,7 +83,7 @@ type deployment struct {
 	proof      *gate.Proof
 	starts     *gate.Starts
 	scope      roster.Ordinals
-	trials     map[string]string // at the upgrade's start; a GitOps tool may apply their withdrawn templates again
+	reported   map[string]bool // the templates whose reversion has an event
 
 	record  v1alpha1.UpgradeStatus
 	started bool // the status has the record
@@ -146,7 +144,7 @@ func (d *deployment) needs(ordinal int, u workload.Unit) bool {
 	case d.following.Has(ordinal): // replacing all such pods at once would halt the chain again
 		return false
 	}
-	reverted := plan.Predates(d.s.Network, u.Template, u.Image) != nil && !control.Disabled("upgrade-keeps-running-pods")
+	reverted := rollout.Predates(d.s.Network, u.Template, u.Image) != nil && !control.Disabled("upgrade-keeps-running-pods")
 	return d.pending(ordinal) && (d.retry && !reverted || d.record.Image != "" && image != d.record.Image)
 }
 
@@ -203,16 +201,21 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 			}
 		}
 		for _, o := range halted {
-			// A key transition or a resync outlives the upgrade; a restart is superseded by it.
-			t := network.Transition(n, o)
-			outlives := t != nil && (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync)
-			if !outlives && (u.Set != nil || d.s.WantedNodes().Has(o) || network.Entry(n, o) != nil) {
-				t = gate.Supersede(t, v1alpha1.TransitionUpgrade, d.record.Height, u.Each[o])
+			if takesTransition(d.s, n, u, o) {
+				t := gate.Supersede(n, u, o, v1alpha1.TransitionUpgrade, d.record.Height)
 				d.gate.Baselines.Take(o, t, u.Each[o].Pod, d.record.Height)
 				network.SetTransition(n, o, t)
 			}
 		}
 	})
+}
+
+// takesTransition reports whether a halted node gets an Upgrade transition. That supersedes a restart, but a key
+// transition or a resync outlives the upgrade. A spare node has no entry in the roster.
+func takesTransition(s *step.Session, n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) bool {
+	t := network.Transition(n, ordinal)
+	outlives := t != nil && (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync)
+	return !outlives && (u.Set != nil || s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil)
 }
 
 // replacements bounds how often one validator's pod is replaced by one run.
@@ -226,16 +229,12 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 	if d.started && time.Now().After(d.deadline) {
 		return fault.New(fault.TimedOut, "%w the pod template", errReverted)
 	}
-	first := !d.started
 	// A node that halts late needs as long to start as the others.
-	if first || slices.ContainsFunc(next.halted, func(o int) bool { return !d.halted.Has(o) }) {
+	if !d.started || slices.ContainsFunc(next.halted, func(o int) bool { return !d.halted.Has(o) }) {
 		d.halted = d.halted.And(next.halted)
 		d.deadline = time.Now().Add(d.gate.StartLimit())
 	}
-	if err := d.begin(ctx, next); err != nil {
-		return err
-	}
-	if err := d.prepareTemplates(ctx, next.units, next.halted, first); err != nil {
+	if err := d.writeTemplates(ctx, next); err != nil {
 		return err
 	}
 	u, err := d.gate.Units(ctx)
@@ -253,7 +252,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 			revision = unit.Current
 		case d.record.Image == "" && slices.Contains(d.record.PreviousRevisions, revision):
 			return nothingStaged(u, o)
-		case d.record.Image != "" && unit.Image != d.record.Image && plan.Predates(d.s.Network, "", unit.Image) != nil:
+		case d.record.Image != "" && unit.Image != d.record.Image && rollout.Predates(d.s.Network, "", unit.Image) != nil:
 			continue // reverted again; the next poll sets it again
 		}
 		if d.replaced[o]++; d.replaced[o] > replacements {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -133,7 +133,7 @@ func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.
 
 // registered reports whether an upgrade that has not started has an entry with the image.
 func registered(n *v1alpha1.ValidatorNetwork, image string) bool {
-	return slices.ContainsFunc(plan.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
+	return slices.ContainsFunc(rollout.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
 }
 
 // refuseLaterImage refuses to give an applied upgrade the image of a later one, which the chain does not plan yet.
@@ -220,18 +220,20 @@ func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *p
 		all = append(all, describeDeferred(u, unknown)+"; the upgrade continues in the other clusters")
 	}
 	if network.UpgradeRecord(s.Network, up.Name) == nil {
-		unasked, err := UnaskedTemplates(ctx, s, u, u.AskedNodes(), up.Requested, halted)
+		phase := beforeHalt
+		if halted {
+			phase = AtHalt
+		}
+		bases, err := Bases(ctx, s, u, u.AskedNodes(), up.Requested, phase)
 		if err != nil {
 			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
 		}
-		for _, o := range slices.Sorted(maps.Keys(unasked)) {
-			all = append(all, plan.Discarded(u, o, up.Requested))
-		}
+		all = append(all, DescribeReverted(u, bases, up.Requested)...)
 		var skip []restartcheck.Name
 		if up.Itself { // no pod is deleted
 			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References}
 		}
-		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, u.AskedNodes(), up.Requested, unasked), skip...)...)
+		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, u.AskedNodes(), up.Requested, bases), skip...)...)
 	}
 	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
 	if err != nil { // the admission fails on this error before the height
@@ -263,7 +265,7 @@ func staged(s *step.Session, next Next, u *workload.Units) string {
 		return ""
 	}
 	for _, o := range u.AskedNodes() {
-		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && plan.Predates(s.Network, "", unit.Image) == nil {
+		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && rollout.Predates(s.Network, "", unit.Image) == nil {
 			return unit.Image
 		}
 	}

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -114,17 +112,4 @@ func (f *Facts) haltedLate(ctx context.Context, ordinal int, u chain.Upgrade) bo
 		st = f.explain(log)
 	}
 	return st.kind == haltedFor && st.Name == u.Name
-}
-
-// clearHaltHeight removes the upgrade's halt height from the templates that have its image, or have
-// just got it. In the other order, a lost pod could pass the height with the previous binary.
-func (d *deployment) clearHaltHeight(ctx context.Context, u *workload.Units, renewed roster.Ordinals) error {
-	entry := network.UpgradeEntry(d.s.Network, d.record.Name)
-	halting := slices.DeleteFunc(slices.Clone(d.scope), func(o int) bool {
-		unit := u.Each[o]
-		// A renewed template may be a restored revision, whose setting u does not show.
-		has := unit.HaltHeight == d.record.Height || entry != nil && entry.HaltHeight > 0 && (renewed.Has(o) || unit.HaltHeight == entry.HaltHeight)
-		return !has || !renewed.Has(o) && unit.Image != d.record.Image
-	})
-	return d.s.Workload.SetHaltHeight(ctx, halting, 0, d.s.Change())
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -34,7 +35,7 @@ func Away(height, head int64, interval time.Duration) time.Duration {
 func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.Upgrade, error) {
 	a, ok := Upgrader(s)
 	sources := s.Sources(c)
-	if !ok || len(plan.FutureUpgrades(s.Network)) == 0 || len(sources) == 0 {
+	if !ok || len(rollout.FutureUpgrades(s.Network)) == 0 || len(sources) == 0 {
 		return chain.Upgrade{}, nil
 	}
 	u, err := a.PlannedUpgradeAt(ctx, sources[0].Endpoint)

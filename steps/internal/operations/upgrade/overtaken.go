@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -39,9 +39,6 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 	if err != nil {
 		return err
 	}
-	if err := withdrawTrials(ctx, s, g, u, upgrade); err != nil {
-		return tolerate(ctx, s, err, "the withdrawal of an unproven pod template")
-	}
 	var trials, failed roster.Ordinals
 	for _, o := range network.InTransition(s.Network) {
 		t, unit := g.Pending(o), u.Each[o]
@@ -58,7 +55,7 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 		return nil
 	}
 	s.Event(ctx, network.Warning, "PutBack", g.Names(failed)+" is rolled back before the upgrade, because its new pod cannot start")
-	if err = g.NoteFailure(ctx, trials, trials); err == nil {
+	if err = g.NoteFailure(ctx, u, trials, trials); err == nil {
 		err = g.Revert(ctx, failed)
 	}
 	if err == nil {
@@ -79,45 +76,6 @@ func awaitRevisions(ctx context.Context, s *step.Session, g *gate.Gate, nodes ro
 func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.UpgradeSpec) bool {
 	onTrial := t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t) && unit.Revision == t.ToRevision
 	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
-}
-
-// OpenTrials maps each revision whose trial in a StatefulSet of one node has no result, or is not rolled
-// back yet, to the proven one.
-func OpenTrials(n *v1alpha1.ValidatorNetwork, u *workload.Units) map[string]string {
-	trials := map[string]string{}
-	for _, o := range network.InTransition(n) {
-		switch t := network.Transition(n, o); {
-		case t.Stalled != "" || u.Shared(o):
-		case t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t):
-			trials[t.ToRevision] = t.FromRevision
-		case t.Kind == v1alpha1.TransitionRollback && u.Each[o].Revision == t.FromRevision:
-			trials[t.FromRevision] = t.ToRevision
-		// An interrupted run has withdrawn the trial, and has not written the image yet.
-		case t.Kind == v1alpha1.TransitionUpgrade && plan.OnTrial(t, u.Each[o]) && u.Each[o].Template == t.FromRevision:
-			trials[u.Each[o].Revision] = t.FromRevision
-		}
-	}
-	return trials
-}
-
-// withdrawTrials restores the proven template of each validator with a StatefulSet of its own whose
-// trial has no result. Its pod would otherwise pass for the running revision, and get the image.
-func withdrawTrials(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, upgrade v1alpha1.UpgradeSpec) error {
-	if upgrade.Image == "" {
-		return nil
-	}
-	trials := OpenTrials(s.Network, u)
-	for _, o := range network.InTransition(s.Network) {
-		t, unit := g.Pending(o), u.Each[o]
-		if trials[unit.Template] == "" || unit.Image == upgrade.Image || !workload.Ready(unit.Pod) && failsTrial(t, unit, upgrade) {
-			continue
-		}
-		if _, err := s.Workload.RestoreTemplate(ctx, o, trials[unit.Template], s.Change()); err != nil {
-			return err
-		}
-		s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, upgrade.Image))
-	}
-	return nil
 }
 
 // tolerate logs the failure of work that a later run can repeat, and returns any other error.
@@ -145,7 +103,7 @@ func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handover
 	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
 	// A template with another image may be staged for next.
 	staged := func(o int) bool { return f.Units.Each[o].Image != record.Image }
-	late := slices.DeleteFunc(f.Units.AskedNodes(), func(o int) bool { return plan.PodPredates(n, f.Units.Each[o]) == nil || !f.halted(ctx, o, previous) })
+	late := slices.DeleteFunc(f.Units.AskedNodes(), func(o int) bool { return rollout.PodPredates(n, f.Units.Each[o]) == nil || !f.halted(ctx, o, previous) })
 	switch {
 	case len(late) == 0 || slices.ContainsFunc(f.Units.AskedNodes(), staged):
 	case f.Head > 0 && f.Head < next.Height:
@@ -159,10 +117,18 @@ func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handover
 // replaceUnproven gives nodes the binary of the previous upgrade while the chain is halted for the next
 // one, so that no block can prove them. They then halt for that upgrade, whose run proves them.
 func replaceUnproven(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, late roster.Ordinals) error {
-	late = slices.DeleteFunc(late, func(o int) bool { return plan.NextPredates(s.Network, u.Each[o]) != nil || holdsSignersKey(ctx, s, o) })
+	late = slices.DeleteFunc(late, func(o int) bool {
+		return rollout.NextPredates(s.Network, u.Each[o]) != nil || holdsSignersKey(ctx, s, o)
+	})
 	var pods []workload.Replacement
+	batch := map[int]*v1alpha1.Transition{}
 	for _, o := range late {
-		pods = append(pods, workload.Replacement{Pod: u.Each[o].Pod, Revision: u.Each[o].Next})
+		if pods = append(pods, workload.Replacement{Pod: u.Each[o].Pod, Revision: u.Each[o].Next}); takesTransition(s, s.Network, u, o) {
+			batch[o] = gate.Supersede(s.Network, u, o, v1alpha1.TransitionUpgrade, s.Network.Status.Upgrades[0].Height)
+		}
+	}
+	if err := g.Begin(ctx, batch); err != nil {
+		return err
 	}
 	if err := g.Delete(ctx, u, pods); err != nil {
 		return err

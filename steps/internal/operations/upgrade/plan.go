@@ -33,11 +33,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target)
 		}
 	}
 	if entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
-		g := gate.New(s, opts.Patience)
-		if err := g.CompleteMigrations(ctx); err != nil {
-			return step.Result{}, err
-		}
-		if err := revertFailedTrials(ctx, s, g, *entry); err != nil {
+		if err := revertFailedTrials(ctx, s, gate.New(s, opts.Patience), *entry); err != nil {
 			return step.Result{}, err
 		}
 	}

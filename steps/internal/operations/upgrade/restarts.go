@@ -9,21 +9,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Restarts describes the restarts of an upgrade or a recovery for the checks. unasked is the result of
-// UnaskedTemplates. Scheduling is skipped, because the pod of a halted node is of no use.
-func Restarts(s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, unasked map[int]string) (all []restartcheck.Restart) {
-	reverted, wanted := map[string]string{}, s.WantedNodes()
-	for o, revision := range unasked {
-		reverted[u.Each[o].Template] = revision
-	}
+// Restarts describes the restarts of an upgrade or a recovery for the checks. bases is the result of
+// Bases. Scheduling is skipped, because the pod of a halted node is of no use.
+func Restarts(s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, bases map[string]string) (all []restartcheck.Restart) {
+	wanted := s.WantedNodes()
 	for _, o := range ordinals {
 		unit := u.Each[o]
 		r := restartcheck.Restart{
-			Ordinal: o, Revision: cmp.Or(reverted[unit.Template], unit.Template), Edits: image != "" && unit.Image != image,
+			Ordinal: o, Revision: cmp.Or(bases[unit.Template], unit.Template), Edits: image != "" && unit.Image != image,
 			Skip: []restartcheck.Name{restartcheck.Scheduling, restartcheck.Rollback, restartcheck.Digests},
 		}
 		if !wanted.Has(o) { // the keys of a retired validator may have been destroyed
@@ -47,8 +45,10 @@ func refuseHalted(ctx context.Context, s *step.Session, u *workload.Units, ordin
 	r := Restarts(s, u, roster.Ordinals{ordinal}, image, nil)[0]
 	r.Skip = append(r.Skip, restartcheck.References)
 	err := s.Checks(u).Refuse(ctx, r)
-	if running := plan.RunningRevision(s.Network, u, ordinal, image); err != nil && running != "" { // the template may be reverted
-		r.Revision = running
+	if err == nil {
+		return nil
+	}
+	if r.Revision = rollout.Of(s.Network, u).Withheld(ordinal, image); r.Revision != "" { // the template may be reverted
 		err = s.Checks(u).Refuse(ctx, r)
 	}
 	return err

@@ -2,13 +2,12 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -24,24 +23,18 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 		return c, plan.HaltHeightChange{}, nil
 	}
 	var err error
-	switch {
-	case h.Height > 0:
+	if h.Height > 0 {
 		// The roll has other work then, and may be the remedy for the refusal.
 		if _, err = AdmitHaltHeight(ctx, s, c); fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 			s.Log.Warn("this roll does not set the halt height", "reason", step.Line(err))
 			return c, plan.HaltHeightChange{}, nil
 		}
-	case s.Common.Resume:
-		err = revertPending(ctx, s, c.Units, &h)
 	}
 	if err == nil && h.Abandoned > 0 {
 		s.Event(ctx, network.Warning, "HaltHeightAbandoned", "the halt height is removed from the nodes: "+step.Line(h.RefuseLate(s.Network, c)))
 	}
 	if err == nil {
-		err = s.Workload.SetHaltHeight(ctx, h.Templates, h.Height, s.Change())
-	}
-	if err == nil {
-		_, err = gate.New(s, patience).Units(ctx)
+		err = writeHaltHeight(ctx, s, gate.New(s, patience), c.Units, h)
 	}
 	if err == nil {
 		c, err = planning.Census(ctx, s)
@@ -49,27 +42,32 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	return c, h, err
 }
 
-// revertPending reverts the pending changes that the removal of a halt height would deploy. That
-// removal cannot wait for a user, and no user has asked for them.
-func revertPending(ctx context.Context, s *step.Session, u *workload.Units, h *plan.HaltHeightChange) error {
-	seen := map[string]bool{}
-	for _, o := range h.Pods {
-		unit := u.Each[o]
+// writeHaltHeight changes the templates. A removal by reconcile reverts the pending changes that it would
+// deploy: it cannot wait for a user, and no user has asked for them.
+func writeHaltHeight(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, h plan.HaltHeightChange) error {
+	var plans []workload.SetPlan
+	facts, seen := g.Facts(u), map[string]bool{}
+	for _, o := range slices.Concat(h.Pods, h.Templates) {
+		unit, p := u.Each[o], workload.SetPlan{Node: o, HaltHeight: &h.Height}
 		if seen[unit.Template] {
 			continue
 		}
-		seen[unit.Template] = true
-		pending, err := workload.PendingChange(ctx, s.Clients, unit)
-		if err == nil && pending {
-			_, err = s.Workload.RestoreTemplate(ctx, o, unit.Revision, s.Change())
+		if seen[unit.Template] = true; h.Height == 0 && s.Common.Resume && h.Pods.Has(o) {
+			unit.Revision = facts.Base(o)
+			if pending, err := workload.PendingChange(ctx, s.Clients, unit); err != nil {
+				return err
+			} else if pending {
+				p.Base = unit.Revision
+			}
 		}
-		if err != nil {
-			return err
-		}
-		if pending {
-			h.Templates = h.Templates.And(roster.Ordinals{o})
-			s.Event(ctx, network.Warning, "TemplateReverted", fmt.Sprintf("the pending change of StatefulSet %s (revision %s) is reverted to remove the halt height; apply it again afterwards", u.Order.StatefulSet(o), unit.Template))
+		if p.Base != "" || h.Templates.Has(o) {
+			plans = append(plans, p)
 		}
 	}
-	return nil
+	if err := g.Apply(ctx, plans); err != nil {
+		return err
+	}
+	gate.ReportReverted(ctx, s, u, plans)
+	_, err := g.Units(ctx)
+	return err
 }

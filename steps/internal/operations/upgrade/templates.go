@@ -7,141 +7,57 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file writes the pod templates of an upgrade.
+// This file describes an upgrade for the decision about its pod templates.
 
-// prepareTemplates writes the image, and makes the previous revision unreachable. A StatefulSet
-// of one validator whose node has not halted must keep creating the previous revision.
-func (d *deployment) prepareTemplates(ctx context.Context, u *workload.Units, halted roster.Ordinals, first bool) error {
-	var images, pins roster.Ordinals
-	for _, o := range d.scope {
-		unit := u.Each[o]
-		if unit.Image == "" || unit.Controller != "" && d.lacksImage(unit, true) { // its StatefulSet is unknown, gone, or an operator's
-			continue
-		}
-		behind := !u.Shared(o) && !halted.Has(o) && d.awaitsHeight(o, unit)
-		keepsPrevious := unit.Asked && unit.Current != "" && unit.Override == "" // even with the image in its template
-		if d.lacksImage(unit, halted.Has(o)) && (!behind || keepsPrevious) {
-			images = append(images, o)
-		}
-		if !behind && unit.Asked && (halted.Has(o) || plan.NextPredates(d.s.Network, unit) != nil) {
-			pins = append(pins, o)
-		}
+// planTemplates returns the changes that write the image, and make the previous revision unreachable.
+func (d *deployment) planTemplates(next action, bases map[string]string) []workload.SetPlan {
+	facts := d.gate.Facts(next.units)
+	var spent []int64
+	if declared := haltHeightOf(d.s, d.record.Name); declared > 0 || d.record.Image != "" && slices.Contains(facts.HaltHeights(), d.record.Height) {
+		spent = []int64{d.record.Height, cmp.Or(declared, d.record.Height)}
 	}
-	if err := d.setImage(ctx, u, images, first); err != nil {
-		return err
-	}
-	restored, err := d.revertFailed(ctx, u, halted.Without(images))
-	if err != nil {
-		return err
-	}
-	if err := d.clearHaltHeight(ctx, u, images.And(restored)); err != nil {
-		return err
-	}
-	if err := d.revertUntried(ctx, u, pins.Without(images), halted); err != nil {
-		return err
-	}
-	return d.s.Workload.Pin(ctx, pins, d.s.Change())
+	return facts.Deploy(rollout.Deployment{
+		Image: d.record.Image, Bases: bases, Applied: d.record.Applied, Requested: d.retry, SpentHeights: spent,
+		Nodes: d.scope, Halted: next.halted, Following: d.following,
+		Behind: slices.DeleteFunc(d.scope.Without(next.halted), func(o int) bool { return !d.awaitsHeight(o, next.units.Each[o]) }),
+	})
 }
 
-// revertFailed adds the image to the running revision of late nodes whose own StatefulSets have a template
-// that has failed since the upgrade. It returns those nodes.
-func (d *deployment) revertFailed(ctx context.Context, u *workload.Units, halted roster.Ordinals) (restored roster.Ordinals, _ error) {
-	for _, o := range halted {
-		if !d.late || d.record.Image == "" || u.Shared(o) || !plan.FailedBefore(d.s.Network, u, roster.Ordinals{o}) {
-			continue
-		}
-		if err := d.s.Workload.RestoreWithImage(ctx, o, u.Each[o].Revision, d.record.Image, d.s.Change()); err != nil {
-			return nil, err
-		}
-		d.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, d.record.Image))
-		restored = append(restored, o)
+// writeTemplates records the upgrade, and then changes its StatefulSets. The pending templates are judged first,
+// because the record lists all of them as previous revisions.
+func (d *deployment) writeTemplates(ctx context.Context, next action) error {
+	phase := AtHalt
+	if d.started {
+		phase = afterStart
 	}
-	return restored, nil
-}
-
-// revertUntried reverts the pending templates of StatefulSets that are pinned again after their pods
-// were upgraded. The pin would give such a template to every lost pod.
-func (d *deployment) revertUntried(ctx context.Context, u *workload.Units, pins, halted roster.Ordinals) error {
-	var reverted roster.Ordinals
-	for _, o := range pins {
-		unit := u.Each[o]
-		keeps := slices.ContainsFunc(u.AskedNodes(), func(other int) bool {
-			return u.SameSet(o, other) && (halted.Has(other) || reverted.Has(other) || u.Each[other].Revision == unit.Template)
-		})
-		if keeps || unit.Next == unit.Template || !d.following.Has(o) {
-			continue
-		}
-		if err := d.gate.RevertEdit(ctx, u, o); err != nil {
-			return err
-		}
-		reverted = append(reverted, o)
+	bases, err := Bases(ctx, d.s, next.units, d.scope, d.record.Image, phase)
+	if fault.Is(err, fault.Config) { // the chain stays halted without the image
+		d.s.Log.Warn("the upgrade deploys a pending pod template, because the running revision is unreadable", "error", step.Line(err))
+	} else if err != nil {
+		return err
 	}
+	if err := d.begin(ctx, next); err != nil {
+		return err
+	}
+	plans := d.planTemplates(next, bases)
+	if err := d.gate.Apply(ctx, plans); err != nil {
+		return err
+	}
+	// A GitOps tool may apply the same template many times.
+	plans = slices.DeleteFunc(plans, func(p workload.SetPlan) bool { return p.Base == "" || d.reported[next.units.Each[p.Node].Template] })
+	for _, p := range plans {
+		d.reported[next.units.Each[p.Node].Template] = true
+	}
+	gate.ReportReverted(ctx, d.s, next.units, plans)
 	return nil
 }
 
 // awaitsHeight reports whether a validator's current or next pod still runs the previous binary.
 func (d *deployment) awaitsHeight(ordinal int, unit workload.Unit) bool {
 	return (unit.Asked || d.stoppedForResync(ordinal, unit)) && !d.pending(ordinal) && (unit.Pod == nil || d.needs(ordinal, unit))
-}
-
-// lacksImage reports whether a template must get the upgrade's image. After the upgrade is applied, a
-// later image stays, unless a user retries the upgrade for a halted node.
-func (d *deployment) lacksImage(unit workload.Unit, halted bool) bool {
-	outdated := !d.record.Applied || d.retry && halted || plan.Predates(d.s.Network, unit.Template, unit.Image) != nil
-	return d.record.Image != "" && unit.Image != d.record.Image && outdated
-}
-
-// setImage adds the image to the running revision where the template has a change from before the halt, or
-// one that has failed. The image would otherwise carry that change to every validator at once. A later
-// change is the user's remedy.
-func (d *deployment) setImage(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, first bool) error {
-	seen, rest := map[string]bool{}, slices.Clone(ordinals)
-	for _, o := range ordinals {
-		template := u.Each[o].Template
-		running := plan.RunningRevision(d.s.Network, u, o, d.record.Image)
-		running = cmp.Or(d.trials[template], d.trials[running], running)
-		if running == "" || seen[template] {
-			continue
-		}
-		seen[template] = true
-		unasked, err := d.unasked(ctx, u, o, first)
-		if err == nil && unasked {
-			var gone bool
-			gone, err = cannotStart(ctx, d.s, u, o, running)
-			unasked = !gone
-		}
-		if err == nil && unasked {
-			err = d.s.Workload.RestoreWithImage(ctx, o, running, d.record.Image, d.s.Change())
-		}
-		switch {
-		case fault.Is(err, fault.Config): // the chain stays halted without the image
-			d.s.Log.Warn("the upgrade deploys the pending pod template, because the running revision is unreadable", "error", step.Line(err))
-		case err != nil:
-			return err
-		case unasked:
-			rest = slices.DeleteFunc(rest, func(other int) bool { return u.SameSet(o, other) })
-			if first {
-				d.s.Event(ctx, network.Warning, "TemplateReverted", plan.Discarded(u, o, d.record.Image))
-			}
-		}
-	}
-	return d.s.Workload.SetImage(ctx, rest, d.record.Image, d.s.Change())
-}
-
-func (d *deployment) unasked(ctx context.Context, u *workload.Units, ordinal int, first bool) (bool, error) {
-	switch template := u.Each[ordinal].Template; {
-	case slices.Contains(d.s.Network.Status.FailedRevisions, template), d.trials[template] != "":
-		return true, nil
-	case !first:
-		pinned := !d.record.Applied || plan.NextPredates(d.s.Network, u.Each[ordinal]) != nil // every lost pod then gets the template
-		return pinned && slices.Contains(d.record.PreviousRevisions, template), nil
-	}
-	unasked, err := UnaskedTemplates(ctx, d.s, u, roster.Ordinals{ordinal}, d.record.Image, true)
-	return len(unasked) > 0, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -43,7 +44,7 @@ func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
 		return true
 	}
 	for _, unit := range u.Each {
-		if unit.Asked && (plan.PodPredates(n, unit) != nil || plan.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
+		if unit.Asked && (rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
 			return true
 		}
 	}
@@ -64,7 +65,7 @@ func transitions(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
 
 // fixable reports whether a unit's template has the new binary, or gets it with the record's image.
 func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u workload.Unit) bool {
-	return plan.Predates(n, u.Template, u.Image) == nil || record.Image != "" && u.Image != record.Image
+	return rollout.Predates(n, u.Template, u.Image) == nil || record.Image != "" && u.Image != record.Image
 }
 
 // mayDowngrade reports whether a pod that got the new binary too early may get the previous revision
@@ -121,9 +122,9 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	switch {
 	case t != nil && t.Kind == v1alpha1.TransitionUpgrade && !wouldLoseBinary(n, record, unit): // stalled
 	case awaitsSuccessor(n, unit):
-	case plan.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
+	case rollout.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
 		what = title + " is not restarted while its Secret holds the private key of its remote signer or of another network"
-	case plan.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
+	case rollout.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
 		if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
 			return what, true
 		}
@@ -133,11 +134,11 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 			return what, true
 		}
 		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
-	case plan.NextPredates(n, unit) != nil && (f.Units.Shared(o) || plan.PodPredates(n, unit) == nil):
+	case rollout.NextPredates(n, unit) != nil && (f.Units.Shared(o) || rollout.PodPredates(n, unit) == nil):
 		if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
 			return what, true
 		}
-	case plan.PodPredates(n, unit) != nil && what == "":
+	case rollout.PodPredates(n, unit) != nil && what == "":
 		what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
 	}
 	return what, false
@@ -145,12 +146,12 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 
 // wouldLoseBinary reports whether an upgraded pod would come back with the previous binary, and a run can correct that.
 func wouldLoseBinary(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, unit workload.Unit) bool {
-	return unit.Pod != nil && plan.PodPredates(n, unit) == nil && plan.NextPredates(n, unit) != nil && fixable(n, record, unit)
+	return unit.Pod != nil && rollout.PodPredates(n, unit) == nil && rollout.NextPredates(n, unit) != nil && fixable(n, record, unit)
 }
 
 // awaitsSuccessor reports whether a pod is terminating, and its successor gets the new binary.
 func awaitsSuccessor(n *v1alpha1.ValidatorNetwork, unit workload.Unit) bool {
-	return unit.Pod != nil && unit.Pod.DeletionTimestamp != nil && plan.NextPredates(n, unit) == nil
+	return unit.Pod != nil && unit.Pod.DeletionTimestamp != nil && rollout.NextPredates(n, unit) == nil
 }
 
 // getsNoBlocks reports whether none of the network's nodes is known to follow a running chain.

@@ -1,59 +1,76 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// UnaskedTemplates returns the running revision to which a recovery or an upgrade adds its image, for one
-// validator of each StatefulSet whose pending template it leaves out. A template is part of the remedy if it
-// was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
-func UnaskedTemplates(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, halted bool) (map[int]string, error) {
-	unasked, seen := map[int]string{}, map[string]bool{}
-	var since time.Time
+// Phase is how far an upgrade or a recovery has come.
+type Phase int
+
+// The phases.
+const (
+	beforeHalt Phase = iota // the chain has not halted yet
+	AtHalt
+	afterStart // the status has the upgrade's record
+)
+
+// Bases returns rollout.Deployment.Bases. A fault.Config concerns only the templates that are missing in the result.
+func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, phase Phase) (_ map[string]string, unreadable error) {
+	facts, bases, seen := rollout.Of(s.Network, u), map[string]string{}, map[string]bool{}
+	halt := sync.OnceValue(func() time.Time { return haltedAt(ctx, s, u).Truncate(time.Second) })
 	for _, o := range ordinals {
-		template, running := u.Each[o].Template, plan.RunningRevision(s.Network, u, o, image)
-		if running == "" || seen[template] {
+		template, base := u.Each[o].Template, facts.Withheld(o, image)
+		if base == "" || seen[template] || phase == afterStart && !facts.Rejected(o) { // a later edit is the user's remedy
 			continue
 		}
-		if seen[template] = true; halted && since.IsZero() {
-			since = haltedAt(ctx, s, u)
+		seen[template] = true
+		written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
+		deployed, errDeployed := workload.RevisionCreated(ctx, s.ClientsOf(o), base)
+		gone, err := false, cmp.Or(errWritten, errDeployed)
+		if err == nil && phase != beforeHalt {
+			gone, err = cannotStart(ctx, s, u, o, base)
 		}
-		if gone, err := cannotStart(ctx, s, u, o, running); err != nil {
+		switch {
+		case fault.Is(err, fault.Config):
+			unreadable = err
+		case err != nil:
 			return nil, err
-		} else if gone && halted {
+		case gone:
 			s.Log.Warn("the pending pod template of StatefulSet " + u.Order.StatefulSet(o) + " is deployed, because the running revision needs an object that is gone")
-			continue
-		}
-		written, err := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
-		if err != nil {
-			return nil, err
-		}
-		deployed, err := workload.RevisionCreated(ctx, s.ClientsOf(o), running)
-		if err != nil {
-			return nil, err
-		}
-		// A manifest from before an applied upgrade is an earlier revision, too, but that upgrade may have left it out.
-		outdated := slices.ContainsFunc(s.Network.Status.Upgrades, func(r v1alpha1.UpgradeStatus) bool {
-			return r.Applied && slices.Contains(r.PreviousRevisions, template)
-		})
-		if outdated || !written.Before(deployed) && (!halted || written.Before(since.Truncate(time.Second))) {
-			unasked[o] = running
+		// A remedy was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
+		case facts.Rejected(o), !written.Before(deployed) && (phase == beforeHalt || written.Before(halt())):
+			bases[template] = base
 		}
 	}
-	return unasked, nil
+	return bases, unreadable
+}
+
+// DescribeReverted returns a plan's warning for each template in bases.
+func DescribeReverted(u *workload.Units, bases map[string]string, image string) (all []string) {
+	left := maps.Clone(bases)
+	for _, o := range u.AskedNodes() {
+		if template := u.Each[o].Template; left[template] != "" {
+			delete(left, template)
+			all = append(all, rollout.Reverted(u, o, image))
+		}
+	}
+	return all
 }
 
 // haltedAt estimates when the chain halted: at the last block that a node reports, or, if that is later,

@@ -1,0 +1,141 @@
+package workload
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+// This file has the only writer of pod templates and update strategies.
+
+// SetPlan is a change of one StatefulSet. It restarts no pod.
+type SetPlan struct {
+	// Node is any node of the StatefulSet.
+	Node int
+	// Base is an earlier revision whose pod template replaces the current one, before the other changes.
+	Base string
+	// Image replaces the node's image in every container that has it.
+	Image string
+	// HaltHeight is the node's halt height; 0 removes it, and nil keeps it.
+	HaltHeight *int64
+	Strategy   Strategy
+}
+
+// Strategy decides which revision a lost pod gets. An OnDelete that the StatefulSet's owner chose stays under each.
+type Strategy int
+
+const (
+	// Keep leaves the strategy, unless the change of the template would restart pods.
+	Keep Strategy = iota
+	// Pause gives a lost pod the current revision. A pin stays until every pod has its template.
+	Pause
+	// Pin gives a lost pod the template.
+	Pin
+)
+
+// Apply implements Workloads.
+func (w sets) Apply(ctx context.Context, plans []SetPlan, c Change) (map[int]string, error) {
+	bySet := map[string]SetPlan{}
+	for _, p := range slices.Backward(plans) {
+		if !w.order.WatchOnly(p.Node) {
+			bySet[w.order.StatefulSet(p.Node)] = p
+		}
+	}
+	var mutex sync.Mutex
+	templates := map[int]string{}
+	return templates, w.forEach(slices.Collect(maps.Keys(bySet)), func(set *statefulSet) error {
+		s, err := set.apply(ctx, bySet[set.name], c)
+		if err == nil {
+			mutex.Lock()
+			defer mutex.Unlock()
+			templates[bySet[set.name].Node] = s.Status.UpdateRevision
+		}
+		return err
+	})
+}
+
+func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.StatefulSet, error) {
+	base, err := w.baseTemplate(ctx, p)
+	if err == nil && p.Strategy == Pause { // only the status shows whether a pin may end
+		_, err = w.awaitObserved(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	restores := p.Base != "" && p.Image == "" && p.HaltHeight == nil
+	var generation int64 // without another writer
+	var unpinned bool
+	s, err := w.write(ctx, c, func(s *appsv1.StatefulSet) (e setWrite) {
+		if e.template = base; base == nil || observed(s) && s.Status.UpdateRevision == p.Base {
+			e.template = templatePatch(s, p)
+		}
+		generation = s.Generation + 1
+		e.strategy, unpinned = overrideFor(s, p.Strategy)
+		return e
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	// The restored template may get another name, but a later edit must not pass for it.
+	case restores && s.Status.UpdateRevision != p.Base && s.Generation > generation:
+		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
+			Hint("suspend the tool that manages that StatefulSet, or revert the template in its manifest; then %s", remedy.CommandAgain)
+	case unpinned && s.Status.CurrentRevision != s.Status.UpdateRevision: // a pod has stopped in between
+		return w.apply(ctx, SetPlan{Strategy: Pin}, c)
+	}
+	return s, nil
+}
+
+// overrideFor translates a strategy for a write. unpins is true if that ends a pin because all pods are ready.
+func overrideFor(s *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins bool) {
+	switch pinned := override(s) == OverridePinned && !passedPin(s); {
+	case strategy == Pin && !control.Disabled("pin-revision"):
+		return new(OverridePinned), false
+	case strategy == Keep, pinned && !rolledOut(s):
+		return nil, false
+	default:
+		return new(Override("")), pinned
+	}
+}
+
+// setWrite is one write of a StatefulSet. The zero value writes nothing.
+type setWrite struct {
+	template map[string]any // a strategic merge patch
+	strategy *Override      // the reason for OnDelete; empty for the partition
+}
+
+// write changes the template, the strategy and their annotations in one fenced patch. Between two patches, a pod
+// could be lost, or a GitOps tool could apply its template again. It returns the StatefulSet once its controller
+// has observed the change, and gives up the ownership of what was written.
+func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.StatefulSet) setWrite) (*appsv1.StatefulSet, error) {
+	_, err := w.change(ctx, "update", c, func(s *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
+		e := to(s)
+		if e.strategy == nil && e.template != nil && !paused(s) { // a manifest was applied since the last pause
+			e.strategy = new(Override(""))
+		}
+		if e.strategy != nil {
+			spec, annotations = strategyFor(s, *e.strategy, e.template != nil)
+		}
+		if e.template != nil {
+			both := map[string]any{"template": e.template}
+			maps.Copy(both, spec)
+			spec = both
+		}
+		return spec, annotations
+	})
+	if err != nil {
+		return nil, err
+	}
+	s, err := w.awaitObserved(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, w.disown(ctx, s, c)
+}

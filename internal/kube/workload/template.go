@@ -1,0 +1,93 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// This file builds the patches of a pod template. They are untyped, so that they keep the fields of a newer API server.
+
+// templatePatch returns the patch that gives the current template a plan's image and halt height; nil if it has both.
+func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
+	node, pod := templateNode(s), map[string]any{}
+	for field, all := range map[string][]corev1.Container{"initContainers": s.Spec.Template.Spec.InitContainers, "containers": s.Spec.Template.Spec.Containers} {
+		var changed []map[string]any
+		for _, c := range all {
+			container := map[string]any{"name": c.Name}
+			// Other containers, such as one that prepares the volume, often run the same binary.
+			if p.Image != "" && p.Image != node.Image && c.Image == node.Image {
+				container["image"] = p.Image
+			}
+			if p.HaltHeight != nil && *p.HaltHeight != HaltHeight(node) && c.Name == node.Name {
+				container["env"] = []any{haltPatch(*p.HaltHeight)}
+			}
+			if len(container) > 1 {
+				changed = append(changed, container)
+				pod[field] = changed
+			}
+		}
+	}
+	if len(pod) == 0 {
+		return nil
+	}
+	return map[string]any{"spec": pod}
+}
+
+func haltPatch(height int64) map[string]any {
+	if height == 0 {
+		return map[string]any{"name": nodeapi.HaltHeightVariable, "$patch": "delete"}
+	}
+	return map[string]any{"name": nodeapi.HaltHeightVariable, "value": strconv.FormatInt(height, 10)}
+}
+
+// baseTemplate returns the patch that replaces the template with a plan's base, image and halt height; nil without a base.
+func (w *statefulSet) baseTemplate(ctx context.Context, p SetPlan) (template map[string]any, _ error) {
+	if p.Base == "" {
+		return template, nil
+	}
+	raw, err := revisionPatch(ctx, w.clients, p.Base)
+	if err != nil {
+		return nil, err
+	}
+	var typed corev1.PodTemplateSpec
+	if err := errors.Join(json.Unmarshal(raw, &typed), utiljson.Unmarshal(raw, &template)); err != nil {
+		return nil, fault.New(fault.Config, "ControllerRevision %s contains an invalid pod template", p.Base).Wrap(err)
+	}
+	node := nodeContainer(typed.Annotations, typed.Spec.Containers)
+	pod, _ := template["spec"].(map[string]any)
+	for _, field := range []string{"initContainers", "containers"} {
+		containers, _ := pod[field].([]any)
+		for _, item := range containers {
+			container, _ := item.(map[string]any)
+			if p.Image != "" && container["image"] == node.Image {
+				container["image"] = p.Image
+			}
+			if p.HaltHeight != nil && *p.HaltHeight != HaltHeight(node) && container["name"] == node.Name {
+				env, _ := container["env"].([]any)
+				container["env"] = withHaltHeight(env, *p.HaltHeight)
+			}
+		}
+	}
+	return template, nil
+}
+
+func withHaltHeight(env []any, height int64) []any {
+	env = slices.DeleteFunc(env, func(item any) bool {
+		variable, _ := item.(map[string]any)
+		return variable["name"] == nodeapi.HaltHeightVariable
+	})
+	if height > 0 {
+		env = append(env, haltPatch(height))
+	}
+	return env
+}

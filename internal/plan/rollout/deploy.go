@@ -1,0 +1,131 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// This file decides the pod templates for nodes that restart together and without a trial, by rule 5.
+
+// Withheld returns the revision that gets an image in place of a node's pending pod template; empty if the
+// template gets it. A deployment without an image, or a template that has the image, is a request for that template.
+func (f *Facts) Withheld(node int, image string) string {
+	unit := f.u.Each[node]
+	// A member above the replicas of a shared StatefulSet has no unit; the members with a pod decide.
+	if image == "" || unit.Template == "" || unit.Image == image || f.Base(node) == unit.Template || control.Disabled("upgrade-failed-template") {
+		return ""
+	}
+	return f.Base(node)
+}
+
+// Rejected reports whether a node's pod template cannot be the remedy for a halt, whenever it was written: it
+// has failed, or an upgrade has replaced it.
+func (f *Facts) Rejected(node int) bool {
+	template := f.u.Each[node].Template
+	return network.Failed(f.n, template) || Predates(f.n, template, "") != nil
+}
+
+// Deployment is the state of an upgrade or a recovery.
+type Deployment struct {
+	// Image is empty to deploy the templates as they are.
+	Image string
+	// Bases has the revision that gets the image, for each template that no user has requested.
+	Bases map[string]string
+	// Nodes are all that need the image sooner or later. Of these, Halted restart now, Behind still need
+	// the previous binary, and Following have the new one and follow the chain.
+	Nodes, Halted, Behind, Following roster.Ordinals
+	// Applied is true once the chain has continued. A later image then stays, except on the halted
+	// nodes of a run that a user has Requested.
+	Applied, Requested bool
+	// SpentHeights are the halt heights to remove.
+	SpentHeights []int64
+}
+
+// Deploy returns the changes that write a deployment's image, and keep the previous revision from running again.
+func (f *Facts) Deploy(d Deployment) (plans []workload.SetPlan) {
+	index := map[*set]int{}
+	for _, o := range d.Nodes {
+		image, pin, writable := f.demands(d, o)
+		if !writable {
+			continue
+		}
+		s := f.setOf(o)
+		if _, known := index[s]; !known {
+			index[s], plans = len(plans), append(plans, workload.SetPlan{Node: o})
+		}
+		if image {
+			plans[index[s]].Image = d.Image
+		}
+		if pin {
+			plans[index[s]].Strategy = workload.Pin
+		}
+	}
+	for i := range plans {
+		p, unit := &plans[i], f.u.Each[plans[i].Node]
+		f.chooseBase(d, p)
+		// Without the image, a lost pod would pass the height with the previous binary.
+		renewed := p.Image != "" || d.Image == "" || unit.Image == d.Image
+		if renewed && (slices.Contains(d.SpentHeights, unit.HaltHeight) || p.Base != "" && len(d.SpentHeights) > 0) {
+			p.HaltHeight = new(int64(0))
+		}
+	}
+	return slices.DeleteFunc(plans, func(p workload.SetPlan) bool { return p == workload.SetPlan{Node: p.Node} })
+}
+
+// demands returns what one node needs from its StatefulSet. writable is false if that is unknown or gone, or if its
+// operator would revert the image.
+func (f *Facts) demands(d Deployment, node int) (image, pin, writable bool) {
+	unit, halted := f.u.Each[node], d.Halted.Has(node)
+	outdated := !d.Applied || d.Requested && halted || Predates(f.n, unit.Template, unit.Image) != nil
+	image = d.Image != "" && unit.Image != d.Image && outdated
+	writable = (unit.Image != "" || f.u.Set != nil && halted) && (unit.Controller == "" || !image)
+	if d.Behind.Has(node) && !f.u.Shared(node) { // only a partition keeps creating the previous revision
+		return image && unit.Asked && unit.Current != "" && unit.Override == "", false, writable
+	}
+	return image, halted || unit.Asked && NextPredates(f.n, unit) != nil, writable
+}
+
+// chooseBase replaces a template that would otherwise reach pods without a trial and without a request.
+func (f *Facts) chooseBase(d Deployment, p *workload.SetPlan) {
+	unit, s, pinned := f.u.Each[p.Node], f.setOf(p.Node), p.Strategy == workload.Pin
+	switch {
+	case p.Image != "":
+		if !d.Applied || pinned || f.FailedBefore(p.Node) {
+			p.Base = d.Bases[unit.Template]
+		}
+	case slices.ContainsFunc(s.nodes, d.Halted.Has):
+		if d.Applied && !d.Requested && d.Image != "" && !f.u.Shared(p.Node) && f.FailedBefore(p.Node) {
+			p.Base, p.Image = s.base, d.Image
+		}
+	case pinned && unit.Next != unit.Template && slices.ContainsFunc(s.nodes, d.Following.Has):
+		if !slices.ContainsFunc(s.nodes, func(o int) bool { return f.u.Each[o].Revision == unit.Template }) {
+			p.Base = s.base
+		}
+	}
+}
+
+// HaltHeights returns the halt heights of all pods and templates.
+func (f *Facts) HaltHeights() []int64 {
+	all := sets.New[int64]()
+	for _, unit := range f.u.Each {
+		all.Insert(unit.HaltHeight, workload.HaltHeight(workload.NodeContainer(unit.Pod)))
+	}
+	return sets.List(all.Delete(0))
+}
+
+// Reverted describes the pending change that a plan with a Base leaves out. image is the plan's.
+func Reverted(u *workload.Units, node int, image string) string {
+	again := "afterwards"
+	if image != "" {
+		again = "with image " + image
+	}
+	return fmt.Sprintf("the pending change of the pod template of StatefulSet %s (revision %s) is reverted, not deployed; apply it again %s",
+		u.Order.StatefulSet(node), u.Each[node].Template, again)
+}

@@ -1,0 +1,172 @@
+// Package rollout decides which revision each node must run, now and if its pod is lost. It performs no
+// I/O, so runs, dry runs and reconcile reach the same decision. workload.Apply writes the result.
+//
+// The rules, which docs/concepts/restarts.md explains:
+//
+//  1. A node keeps its proven revision until a request gives it the pod template.
+//  2. Any other revision is on trial, and the node falls back to its proven revision.
+//  3. No fallback crosses an upgrade or an irreversible change. A failed change needs a new request.
+//  4. Where one StatefulSet must choose for several nodes, migrated data wins, and then voting power.
+//  5. An upgrade or a recovery adds its image to that choice, once the node has halted.
+package rollout
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// Facts are the records and the workloads of a network at one moment. They are not safe for concurrent use.
+type Facts struct {
+	n    *v1alpha1.ValidatorNetwork
+	u    *workload.Units
+	sets map[int]*set // by node
+}
+
+// Of returns the facts for a decision.
+func Of(n *v1alpha1.ValidatorNetwork, u *workload.Units) *Facts {
+	return &Facts{n: n, u: u, sets: map[int]*set{}}
+}
+
+// Proven returns the revision with which a node last worked; empty if it has neither a pod nor a record.
+//
+// It is the only function that infers a missing record, and it distrusts an outdated one: another tool
+// may have replaced the pod since the last reconciliation. So the pod's own revision counts, unless a
+// transition or a rollout shows that it is on trial.
+func (f *Facts) Proven(node int) string {
+	unit, t := f.u.Each[node], network.Transition(f.n, node)
+	switch {
+	case t == nil, t.FromRevision == "":
+	case t.Kind == v1alpha1.TransitionRollback:
+		return t.ToRevision
+	case deployed(t, unit) && PodPredates(f.n, unit) == nil:
+		return unit.Revision
+	case t.FromRevision != unit.Revision:
+		return t.FromRevision
+	}
+	if unit.Revision == "" || network.RolloutOf(f.n, unit.Revision) != nil || network.Failed(f.n, unit.Revision) {
+		return cmp.Or(f.recorded(node), unit.Revision)
+	}
+	return unit.Revision
+}
+
+// deployed reports whether a transition without a trial has replaced a pod.
+func deployed(t *v1alpha1.Transition, unit workload.Unit) bool {
+	withoutTrial := t.Kind == v1alpha1.TransitionUpgrade || t.Kind == v1alpha1.TransitionRecover || t.Kind == v1alpha1.TransitionResync && t.NoRollback
+	return withoutTrial && unit.Pod != nil && string(unit.Pod.UID) != t.Pod
+}
+
+// recorded returns a node's entry of status.provenRevisions, unless its pod has passed an upgrade since.
+func (f *Facts) recorded(node int) string {
+	revision := f.n.Status.ProvenRevisions[f.u.Order.Name(node)]
+	if upgrade := Predates(f.n, revision, ""); upgrade != nil && upgrade != PodPredates(f.n, f.u.Each[node]) {
+		return ""
+	}
+	return revision
+}
+
+// irreversible reports whether a node's pod has a revision that may have migrated its data.
+func (f *Facts) irreversible(node int) bool {
+	revision, t := f.u.Each[node].Revision, network.Transition(f.n, node)
+	return network.Irreversible(f.n, revision) || network.Migrates(t) && t.ToRevision == revision
+}
+
+// Needs returns the revision that a node keeps if its trial ends now: the proven one, or an irreversible one
+// that has started. One that fails is not imposed on the other nodes of a StatefulSet.
+func (f *Facts) Needs(node int) string {
+	if f.irreversible(node) && (!f.u.Shared(node) || starts(f.u.Each[node].Pod) && !control.Disabled("migration-before-a-halt")) {
+		return f.u.Each[node].Revision
+	}
+	return f.Proven(node)
+}
+
+// starts reports whether a pod's node runs, or has exited only for an upgrade.
+func starts(p *corev1.Pod) bool {
+	if exit := workload.LastExit(p); exit != nil && !workload.Ready(p) {
+		return nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.None
+	}
+	return workload.NodeStatus(p).State.Running != nil
+}
+
+// set is the decision for one StatefulSet.
+type set struct {
+	nodes      roster.Ordinals
+	base       string
+	superseded []string // the revisions that may not open the data of one of its nodes
+}
+
+// Base returns the revision that suits all nodes of a node's StatefulSet best; empty if none has a revision.
+func (f *Facts) Base(node int) string { return f.setOf(node).base }
+
+// superseded reports whether a revision would lock another node of the StatefulSet out of its data.
+func (f *Facts) superseded(node int, revision string) bool {
+	s := f.setOf(node)
+	return f.u.Shared(node) && revision != s.base && slices.Contains(s.superseded, revision)
+}
+
+func (f *Facts) setOf(node int) *set {
+	if s := f.sets[node]; s != nil {
+		return s
+	}
+	s := &set{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.n.Status.SupersededRevisions)}
+	if f.u.Shared(node) {
+		s.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.u.Each)), func(o int) bool { return !f.u.SameSet(o, node) })
+	}
+	f.choose(s)
+	for _, o := range append(slices.Clip(s.nodes), node) {
+		f.sets[o] = s
+	}
+	return s
+}
+
+// candidate is a revision that some nodes of a StatefulSet need.
+type candidate struct {
+	upgraded, works, pending bool
+	power, nodes             int64
+}
+
+// choose sets the base of a StatefulSet by rule 4.
+func (f *Facts) choose(s *set) {
+	candidates := map[string]candidate{}
+	for _, o := range s.nodes {
+		unit, revision, e := f.u.Each[o], f.Needs(o), network.Entry(f.n, o)
+		if revision == "" || !unit.Asked && unit.Pod == nil {
+			continue
+		}
+		c, proven := candidates[revision], f.Proven(o)
+		if proven != revision {
+			s.superseded = append(s.superseded, proven)
+		}
+		if c.nodes++; e != nil {
+			c.power += e.Power
+		}
+		// A change can fail for another cause than its revision.
+		c.works = c.works || !network.Failed(f.n, revision) || proven != revision || f.recorded(o) == revision || e != nil && e.Signing
+		c.upgraded, c.pending = Predates(f.n, revision, "") == nil && PodPredates(f.n, unit) == nil, revision == unit.Template
+		candidates[revision] = c
+	}
+	var best []int64
+	for _, revision := range slices.Sorted(maps.Keys(candidates)) {
+		c, opensData := candidates[revision], !slices.Contains(s.superseded, revision) || control.Disabled("migration-of-a-failed-roll")
+		rank := []int64{score(c.upgraded), score(c.works), score(opensData), score(!network.Failed(f.n, revision)), c.power, c.nodes, score(!c.pending)}
+		if slices.Compare(rank, best) > 0 {
+			s.base, best = revision, rank
+		}
+	}
+}
+
+func score(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,60 @@
+package rollout
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+func TestTheRevisionThatGetsAnImage(t *testing.T) {
+	t.Parallel()
+	const accepted, failed = v1alpha1.RolloutAccepted, v1alpha1.RolloutFailed
+	for name, c := range map[string]struct {
+		world
+		last v1alpha1.TransitionKind // of the last node, from revision a
+		want string                  // empty for the template
+	}{
+		"every pod has the template":         {world: world{pods: "ttt"}},
+		"an untried template":                {world: world{pods: "aaa"}, want: "a"},
+		"the most voting power":              {world: world{pods: "aab", powers: []int64{1, 1, 3}}, want: "b"},
+		"a tie":                              {world: world{pods: "at-"}, want: "a"},
+		"most pods have a failed template":   {world: world{pods: "att", change: failed}, want: "a"},
+		"only records are left":              {world: world{pods: "---", proven: "bbb"}, want: "b"},
+		"another tool has replaced the pods": {world: world{pods: "ttt", proven: "aaa"}},
+		"one pod has migrated":               {world: world{pods: "aat", superseded: true}},
+		"a jailed validator has migrated":    {world: world{pods: "aat", superseded: true, powers: []int64{1, 1, 0}}},
+		"a migration and a later edit":       {world: world{pods: "aab", superseded: true}, want: "b"},
+		"no migrated pod is left":            {world: world{pods: "aaa", superseded: true}, want: "a"},
+		"a migration that has not signed":    {world: world{pods: "aat", proven: "aaa", change: failed, irreversible: true}},
+		"a migration that crashes":           {world: world{pods: "aat", proven: "aaa", change: accepted, irreversible: true, crashes: true}, want: "a"},
+		"a trial without records":            {world: world{pods: "aat", superseded: true}, last: v1alpha1.TransitionRestart, want: "a"},
+		"an upgrade has superseded it":       {world: world{pods: "aat", superseded: true}, last: v1alpha1.TransitionUpgrade, want: "a"},
+		"a recovery has superseded it":       {world: world{pods: "aat", superseded: true}, last: v1alpha1.TransitionRecover, want: "a"},
+	} {
+		f := c.facts()
+		if c.last != "" {
+			f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: c.last, FromRevision: "a"}
+		}
+		require.Equal(t, c.want, f.Withheld(0, "v2"), name)
+		require.Empty(t, f.Withheld(0, "v1"), "%s: the template has the image", name)
+		require.Empty(t, f.Withheld(0, ""), "%s: a run without an image", name)
+		require.Empty(t, f.Withheld(3, "v2"), "%s: a member above the replicas", name)
+	}
+}
+
+func TestTheFallbackOfATrial(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		world
+		want Target
+	}{
+		"a crashing pod among working ones":   {world{pods: "aab", crashes: true}, Target{"t", "a", false}},
+		"a crashing pod with a record":        {world{pods: "aab", proven: "aaa", crashes: true, each: true}, Target{"t2", "a2", false}},
+		"another node has migrated":           {world{pods: "baa", superseded: true}, Target{"t", "b", false}},
+		"version 0.4.0 has begun a migration": {world{pods: "taa", superseded: true}, Target{"t", "a", true}},
+	} {
+		require.Equal(t, c.want, c.facts().Target(2, Request{Fresh: true}), name)
+	}
+}
