@@ -19,12 +19,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/rotate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Config of the step.
@@ -43,17 +43,17 @@ var underLock = step.UnderLock("no validator is restarted")
 var Step = step.New("roll", summary, run, underLock)
 
 // restarter replaces the pods of a plan.
-type restarter func(context.Context, *step.Session, Config, *gate.Gate, plan.Plan) (step.Result, error)
+type restarter func(context.Context, *step.Session, Config, *restart.Runner, plan.Plan) (step.Result, error)
 
 // restarters has an entry for each operation that includes this step.
 var restarters = map[string]restarter{
-	operation.Roll: func(ctx context.Context, s *step.Session, c Config, g *gate.Gate, p plan.Plan) (step.Result, error) {
+	operation.Roll: func(ctx context.Context, s *step.Session, c Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
 		return roll.Run(ctx, s, g, *p.Rolling, roll.Limits{AtOnce: c.AtOnce, Settle: c.SettleTimeout})
 	},
-	operation.Upgrade: func(ctx context.Context, s *step.Session, c Config, g *gate.Gate, p plan.Plan) (step.Result, error) {
+	operation.Upgrade: func(ctx context.Context, s *step.Session, c Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
 		return upgrade.Run(ctx, s, g, handover.New(s, g), p.Rolling.Upgrade.Upgrade, c.SettleTimeout)
 	},
-	operation.Rotate: func(ctx context.Context, s *step.Session, _ Config, g *gate.Gate, p plan.Plan) (step.Result, error) {
+	operation.Rotate: func(ctx context.Context, s *step.Session, _ Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
 		return rotate.Restart(ctx, s, g, p)
 	},
 }
@@ -63,9 +63,9 @@ func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	restart, ok := restarters[p.Operation]
+	carryOut, ok := restarters[p.Operation]
 	if !ok || p.Rolling == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, nil
 	}
-	return restart(ctx, s, c, gate.New(s, c.Patience), p)
+	return carryOut(ctx, s, c, restart.New(s, c.Patience), p)
 }

@@ -21,12 +21,12 @@ var areas = []area{
 		"internal/chain/deliver.go", "internal/chain/inflight.go", "steps/internal/staking/inflight.go", "steps/internal/staking/sender.go",
 	}},
 	{"proofs", 40, []string{
-		"steps/verifyconsensus/verifyconsensus.go", "steps/internal/gate/proof.go", "steps/internal/gate/prover.go",
+		"steps/verifyconsensus/verifyconsensus.go", "steps/internal/gate/proof.go", "steps/internal/restart/prover.go",
 		"steps/internal/operations/recovery/haltproof.go",
 		"steps/internal/operations/handover/silence.go",
 	}},
-	{"gate", 45, []string{"steps/internal/gate/*.go"}},
-	{"planners", 55, []string{"internal/plan/*.go", "internal/plan/drift/*.go", "steps/internal/operations/*/plan*.go"}},
+	{"gate", 45, []string{"steps/internal/gate/*.go", "steps/internal/restart/*.go"}},
+	{"planners", 55, []string{"internal/plan/*.go", "internal/plan/drift/*.go", "internal/plan/rollout/*.go", "steps/internal/operations/*/plan*.go"}},
 }
 
 // presentation are the files of those areas that only format text.

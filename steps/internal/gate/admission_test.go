@@ -166,36 +166,3 @@ func TestWhatAPodReportsOfItsKey(t *testing.T) {
 		})
 	}
 }
-
-func TestWhichTrialOfASilentValidatorGetsALateDeadline(t *testing.T) {
-	t.Parallel()
-	type transition = v1alpha1.Transition
-	crash := func(f *steptest.Fake, _ *transition) { f.Validators[0].Crash() }
-	for name, c := range map[string]struct {
-		change func(*steptest.Fake, *transition)
-		want   int64
-	}{
-		"its node is synced":          {func(*steptest.Fake, *transition) {}, steptest.Height + 30},
-		"its new pod crashes":         {crash, steptest.Height + 30},
-		"it crashes with little time": {func(f *steptest.Fake, t *transition) { crash(f, t); f.MayMiss = 15 }, steptest.Height + 15},
-		"it crashes with no time":     {func(f *steptest.Fake, t *transition) { crash(f, t); f.MayMiss = 14 }, 0},
-		"its old pod crashes":         {func(f *steptest.Fake, t *transition) { crash(f, t); t.Pod = string(f.Validators[0].Pod.UID) }, 0},
-		"its node catches up":         {func(f *steptest.Fake, _ *transition) { f.Validators[0].CatchingUp = true }, 0},
-		"it signs":                    {func(f *steptest.Fake, _ *transition) { f.Validators[0].Signs = nil }, 0},
-		"no time for a rollback":      {func(f *steptest.Fake, _ *transition) { f.MayMiss = 29 }, 0},
-		"the chain is halted":         {func(f *steptest.Fake, _ *transition) { f.LastBlock = steptest.LongAgo }, 0},
-		"it has a deadline":           {func(_ *steptest.Fake, t *transition) { t.JailHeight = 1 }, 1},
-		"it pauses the chain":         {func(_ *steptest.Fake, t *transition) { t.Pause = true }, 0},
-		"it has no rollback":          {func(_ *steptest.Fake, t *transition) { t.NoRollback = true }, 0},
-		"it waits for a new key":      {func(_ *steptest.Fake, t *transition) { t.Kind = v1alpha1.TransitionHandover }, 0},
-	} {
-		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			trial := restarted(f, 0)
-			trial.ToRevision, f.MayMiss, f.Validators[0].Signs = "next", 30, steptest.Never
-			c.change(f, trial)
-			g := gateOn(t, f)
-			require.NoError(t, g.setLateDeadline(t.Context(), g.Last, g.Last.Get(0), g.Pending(0)))
-			require.Equal(t, c.want, g.Pending(0).JailHeight)
-		})
-	}
-}

@@ -28,8 +28,8 @@ type Baselines struct {
 	returned, continued map[types.UID]bool
 }
 
-// errOtherHistory is in the error of a proof whose chain does not continue the recorded block.
-var errOtherHistory = errors.New("is on another history of the chain")
+// ErrOtherHistory is in the error of a proof whose chain does not continue the recorded block.
+var ErrOtherHistory = errors.New("is on another history of the chain")
 
 // anchorDepth is how far the recorded block is below the head. A rollback of the last block, which
 // is a remedy for a wrong app hash, does not change the history.
@@ -103,7 +103,7 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 		case err != nil:
 			unknown = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", t.Before.BlockHeight).Wrap(err)
 		case hash != t.Before.BlockHash:
-			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s", c.Title(ordinal), errOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
+			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s", c.Title(ordinal), ErrOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
 		default:
 			b.continued[pod.UID] = true
 			return nil
@@ -115,8 +115,8 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 	return unknown
 }
 
-// movedTag describes a new pod whose image has the previous name and another digest; otherwise it is empty.
-func movedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
+// MovedTag describes a new pod whose image has the previous name and another digest; otherwise it is empty.
+func MovedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
 	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image || !workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
 		return ""
 	}
@@ -131,7 +131,7 @@ var OtherHistoryAdvice = remedy.New("stop the restarted nodes, because their key
 func (b *Baselines) Remedy(err error) remedy.Advice {
 	var data *dataError
 	switch {
-	case errors.Is(err, errOtherHistory):
+	case errors.Is(err, ErrOtherHistory):
 		return OtherHistoryAdvice
 	case errors.As(err, &data):
 		return data.advice

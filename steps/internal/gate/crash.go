@@ -8,16 +8,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// keepsCrashing returns an error, in the node's own words, for a pod that has been crashing for longer than
+// KeepsCrashing returns an error, in the node's own words, for a pod that has been crashing for longer than
 // patience. The kubelet's back-off grows to five minutes, and the remedy needs the lock.
-func (p *Proof) keepsCrashing(ctx context.Context, pod *corev1.Pod, patience time.Duration) error {
-	if pod == nil || pod.DeletionTimestamp != nil || exits(pod) == 0 {
+func (p *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, patience time.Duration) error {
+	if pod == nil || pod.DeletionTimestamp != nil || Exits(pod) == 0 {
 		return nil
 	}
 	since := cmp.Or(p.crashed[pod.UID], time.Now())
@@ -43,20 +42,13 @@ func inCrashLoop(p *corev1.Pod) bool {
 	return failedAgain(own) || own.State.Running == nil && slices.ContainsFunc(p.Status.InitContainerStatuses, failedAgain)
 }
 
-// checkCrashes ends the proof of a restart whose pod keeps crashing. A rollback gets no further
-// patience, because its trial has used that up.
-func (p *prover) checkCrashes(ctx context.Context, u *workload.Units) error {
-	for _, o := range p.left {
-		t, patience := p.Pending(o), p.Patience.TroubleAfter
-		if !RestartsOnly(t) || Untouched(u.Each[o], t) || p.blind {
-			continue
-		}
-		if t.Kind == v1alpha1.TransitionRollback {
-			patience = 0
-		}
-		if err := p.keepsCrashing(ctx, u.Each[o].Pod, patience); err != nil {
-			return err
+// Exits counts how often the containers of a pod have ended, apart from init containers that have completed.
+func Exits(p *corev1.Pod) int32 {
+	n := workload.RestartCount(p)
+	for _, c := range p.Status.ContainerStatuses {
+		if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {
+			n++
 		}
 	}
-	return nil
+	return n
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
@@ -14,23 +14,60 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// deletion is a pod that is about to be deleted.
-type deletion struct {
-	workload.Replacement
-	ordinal int
+// Order is the deletion of one pod, and the revision that its successor must have.
+type Order struct {
+	Ordinal  int
+	Pod      *corev1.Pod
+	Revision string
+	// Deadline is when the facts that permit the deletion are outdated; zero for never.
+	Deadline time.Time
+	// ByUpgrade is true if the record of a started upgrade demands the deletion. A spare node, or a pod
+	// that has got the new binary too early, has no transition.
+	ByUpgrade bool
 }
 
-// Delete deletes pods of u whose replacement is on record. No other function deletes a validator's pod.
+// Orders returns the deletions that the nodes' transitions have yet to make.
+func (g *Gate) Orders(u *workload.Units, ordinals roster.Ordinals, deadline time.Time) (orders []Order) {
+	for _, o := range ordinals {
+		t, unit := g.Pending(o), u.Each[o]
+		if !Untouched(unit, t) {
+			continue
+		}
+		revision := t.ToRevision
+		if t.Kind != v1alpha1.TransitionRestart && (!unit.CanCreate(revision) || u.Unpins(o, revision) && rollout.PodPredates(g.s.Network, unit) != nil) {
+			revision = unit.Next // the pod is of no use as it is
+		}
+		orders = append(orders, Order{Ordinal: o, Pod: unit.Pod, Revision: revision, Deadline: deadline})
+	}
+	return orders
+}
+
+// replacement adds what an order's transition demands of the deletion.
+func (g *Gate) replacement(order Order) workload.Replacement {
+	r := workload.Replacement{Pod: order.Pod, Revision: order.Revision, Deadline: order.Deadline}
+	if t := g.Pending(order.Ordinal); !order.ByUpgrade && t.Pod == string(order.Pod.UID) {
+		r.Pin, r.GraceSeconds = network.Migrates(t), g.graceSeconds(order.Pod, t)
+	}
+	return r
+}
+
+// Replace deletes pods of u. No other function deletes a node's pod, and it refuses a deletion that is not on record.
 //
-// A plan has run all restart checks. Delete repeats the check of the data, whose loss no later step could
+// A plan has run all restart checks. Replace repeats the check of the data, whose loss no later step could
 // undo. Of the nodes for which the answer is unknown, one goes first, and the others wait for its return.
-func (g *Gate) Delete(ctx context.Context, u *workload.Units, pods []workload.Replacement) error {
+func (g *Gate) Replace(ctx context.Context, u *workload.Units, pods ...Order) error {
+	for _, order := range pods {
+		if !order.ByUpgrade && g.Pending(order.Ordinal) == nil {
+			return fault.New(fault.Unexpected, "pod %s is not deleted, because no transition records its replacement", order.Pod.Name)
+		}
+	}
 	for {
 		ready, unknown, err := g.sortByData(ctx, u, pods)
 		if err != nil {
@@ -42,10 +79,10 @@ func (g *Gate) Delete(ctx context.Context, u *workload.Units, pods []workload.Re
 		first := g.Baselines.firstToGo(u, unknown)
 		pods = nil
 		for _, d := range unknown {
-			if d.ordinal == first {
-				ready = append(ready, d.Replacement)
+			if d.Ordinal == first {
+				ready = append(ready, g.replacement(d))
 			} else {
-				pods = append(pods, d.Replacement)
+				pods = append(pods, d)
 			}
 		}
 		began := time.Now()
@@ -69,16 +106,12 @@ func (g *Gate) Delete(ctx context.Context, u *workload.Units, pods []workload.Re
 }
 
 // sortByData separates the pods whose data may not survive, and refuses those whose data would not.
-func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []workload.Replacement) (ready []workload.Replacement, unknown []deletion, _ error) {
-	ordinals := map[types.UID]int{}
-	for o, pod := range u.Pods() {
-		ordinals[pod.UID] = o
-	}
+func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []Order) (ready []workload.Replacement, unknown []Order, _ error) {
 	for _, p := range pods {
-		o, listed := ordinals[p.Pod.UID]
+		o, now := p.Ordinal, u.Each[p.Ordinal].Pod
 		// A resync replaces the data, a rollback returns to it, and a pod that is gone has nothing to lose.
-		if t := g.Pending(o); !listed || t != nil && (t.Kind == v1alpha1.TransitionResync || t.Kind == v1alpha1.TransitionRollback) {
-			ready = append(ready, p)
+		if t := g.Pending(o); now == nil || now.UID != p.Pod.UID || t != nil && (t.Kind == v1alpha1.TransitionResync || t.Kind == v1alpha1.TransitionRollback) {
+			ready = append(ready, g.replacement(p))
 			continue
 		}
 		result, err := g.s.Checks(u).Check(ctx, restartcheck.Data, restartcheck.Restart{Ordinal: o, Revision: p.Revision})
@@ -86,9 +119,9 @@ func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []workloa
 			return nil, nil, err
 		}
 		if result.Verdict == restartcheck.Unknown && !control.Disabled("one-node-first") {
-			unknown = append(unknown, deletion{p, o})
+			unknown = append(unknown, p)
 		} else {
-			ready = append(ready, p)
+			ready = append(ready, g.replacement(p))
 		}
 	}
 	return ready, unknown, nil
@@ -96,29 +129,29 @@ func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []workloa
 
 // firstToGo returns the node whose return answers whether the data survives. An upgrade or a recovery
 // that is repeated risks no second node. Otherwise it is the weakest of the most advanced validators.
-func (b *Baselines) firstToGo(u *workload.Units, unknown []deletion) int {
+func (b *Baselines) firstToGo(u *workload.Units, unknown []Order) int {
 	n := b.g.s.Network
 	together := func(o int) bool {
 		t := b.g.Pending(o)
 		return t != nil && (t.Kind == v1alpha1.TransitionUpgrade || t.Kind == v1alpha1.TransitionRecover)
 	}
-	if slices.ContainsFunc(unknown, func(d deletion) bool { return together(d.ordinal) }) {
+	if slices.ContainsFunc(unknown, func(d Order) bool { return together(d.Ordinal) }) {
 		for _, o := range network.InTransition(n) {
 			before := b.g.Pending(o).Before
-			again := before != nil && slices.ContainsFunc(unknown, func(d deletion) bool { return d.ordinal == o && !d.Pod.CreationTimestamp.Equal(before.PodCreated) })
+			again := before != nil && slices.ContainsFunc(unknown, func(d Order) bool { return d.Ordinal == o && !d.Pod.CreationTimestamp.Equal(before.PodCreated) })
 			if together(o) && (again || b.awaited(o, u.Each[o])) && !restartcheck.Consents(n, u.Order.Name(o)) {
 				return o
 			}
 		}
 	}
-	rank := func(d deletion) []int64 {
-		t, e := b.g.Pending(d.ordinal), network.Entry(n, d.ordinal)
+	rank := func(d Order) []int64 {
+		t, e := b.g.Pending(d.Ordinal), network.Entry(n, d.Ordinal)
 		if t == nil || t.Before == nil || e.Power == 0 || workload.NodeLost(d.Pod) { // a retired node may have no keys to start with
 			return []int64{1}
 		}
 		return []int64{-t.Before.DataHeight, e.Power}
 	}
-	return slices.MinFunc(unknown, func(a, b deletion) int { return slices.Compare(rank(a), rank(b)) }).ordinal
+	return slices.MinFunc(unknown, func(a, b Order) int { return slices.Compare(rank(a), rank(b)) }).Ordinal
 }
 
 // returnPoll is short, because the chain is halted meanwhile.
@@ -130,14 +163,12 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 	s, one, pods := b.g.s, roster.Ordinals{ordinal}, NewProof(b.g.s, b.g.Patience)
 	name := s.Order.Name(ordinal)
 	var failure error
-	err := s.WaitBlocks(ctx, "the first restarted node", step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := b.g.Await(ctx, "the first restarted node", step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context, pulse *step.Pulse, then *Effects) (bool, string, error) {
 		u, err := s.Workload.List(ctx)
-		if err == nil {
-			_, err = b.g.StartHeldBack(ctx, u)
-		}
 		if err != nil {
 			return false, "", err
 		}
+		then.HeldBack = u
 		nodes, unit := b.g.NodesOf(ctx, nil, one), u.Each[ordinal]
 		if failure = b.CompareData(ctx, u, nodes, one); failure != nil {
 			return true, "", nil //nolint:nilerr // a failure is final, and the wait would retry it
@@ -146,7 +177,7 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 		if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
 			return true, "", nil
 		}
-		failure = cmp.Or(pods.Watch(ctx, u, one), pods.keepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
+		failure = cmp.Or(pods.Watch(ctx, u, one), pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
 		return failure != nil, cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data"), nil
 	})
 	if err = cmp.Or(failure, err); !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {

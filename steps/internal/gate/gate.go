@@ -1,17 +1,17 @@
-// Package gate restarts validators in a way that any later run can finish.
+// Package gate deletes the pods of nodes, in a way that any later run can finish.
 //
-// Every pod deletion passes the Gate. Before the deletion the validator's roster entry records a
-// transition with the intended revision and key. Only proof or a rollback removes it. A transition
-// that needs a user is marked as stalled, with the command to run.
+// A deletion has four steps. Begin records a transition with the intended revision and key. PlanRestart,
+// CheckJailRisk and WhileSpare check that the node can return, and that the chain can spare it. Apply
+// writes the StatefulSet as package rollout has decided, and Replace deletes the pod.
 //
-// The gate has the rules that all operations share. Each operation's own rules are in its package
-// under steps/internal/operations.
+// Package restart has what follows: the proof, the rollback and the repair of connections.
 package gate
 
 import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -30,7 +30,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Gate carries out the transitions of a run that holds the lock.
+// Gate records, checks and makes the deletions of a run that holds the lock.
 type Gate struct {
 	s        *step.Session
 	Patience readiness.Patience
@@ -43,23 +43,19 @@ type Gate struct {
 	Last *census.Census
 	// Baselines compares restarted nodes with what they were.
 	Baselines *Baselines
-	// Proven, if set, is called before Complete removes proven transitions. An error keeps them.
-	Proven func(context.Context, roster.Ordinals) error
+	// Signing are the nodes that signed at the latest decision.
+	Signing roster.Ordinals
 
-	permits     map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
-	links       reconnector
-	signed      []types.UID     // the pods that this run has proven by signatures
-	slowest     time.Duration   // the longest outage of a proven restart, if it exceeded the expected one
-	late        time.Duration   // how much longer than decisionLife the API server has needed
-	unscheduled roster.Ordinals // whose pods had no Kubernetes node at the last poll of a proof
-	working     map[int]working // by ordinal
+	permits map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
+	slowest time.Duration     // the longest outage of a proven restart, if it exceeded the expected one
+	late    time.Duration     // how much longer than DecisionLife the API server has needed
 	// begun has the transitions that this run has recorded, with the fields that an older CRD prunes.
 	begun map[int]*v1alpha1.Transition
 }
 
 // New returns the gate for a run's own transitions.
 func New(s *step.Session, p readiness.Patience) *Gate {
-	g := &Gate{s: s, Patience: p, working: map[int]working{}, begun: map[int]*v1alpha1.Transition{}}
+	g := &Gate{s: s, Patience: p, begun: map[int]*v1alpha1.Transition{}}
 	g.Baselines = &Baselines{g: g, returned: map[types.UID]bool{}, continued: map[types.UID]bool{}}
 	return g
 }
@@ -216,7 +212,7 @@ func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, dea
 	if err != nil {
 		return err
 	}
-	return g.Delete(ctx, u, g.replacements(u, ordinals, deadline))
+	return g.Replace(ctx, u, g.Orders(u, ordinals, deadline)...)
 }
 
 // StopPromptly deletes a transition's pod if its own grace period is too long for the jail deadline. It
@@ -226,31 +222,41 @@ func (g *Gate) StopPromptly(ctx context.Context, ordinal int, deadline time.Time
 	if err != nil {
 		return err
 	}
-	pods := g.replacements(u, roster.Ordinals{ordinal}, deadline)
-	if len(pods) == 0 || pods[0].GraceSeconds == 0 || pods[0].Revision != u.Each[ordinal].Next {
+	pods := g.Orders(u, roster.Ordinals{ordinal}, deadline)
+	if len(pods) == 0 || g.replacement(pods[0]).GraceSeconds == 0 || pods[0].Revision != u.Each[ordinal].Next {
 		return nil
 	}
-	return g.Delete(ctx, u, pods)
-}
-
-// replacements returns the pods that the validators' transitions have yet to replace.
-func (g *Gate) replacements(u *workload.Units, ordinals roster.Ordinals, deadline time.Time) (pods []workload.Replacement) {
-	for _, o := range ordinals {
-		t, unit := g.Pending(o), u.Each[o]
-		if !Untouched(unit, t) {
-			continue
-		}
-		revision := t.ToRevision
-		if t.Kind != v1alpha1.TransitionRestart && (!unit.CanCreate(revision) || u.Unpins(o, revision) && rollout.PodPredates(g.s.Network, unit) != nil) {
-			revision = unit.Next // the pod is of no use as it is
-		}
-		// The previous binary must not open data that the new one may have migrated.
-		pods = append(pods, workload.Replacement{Pod: unit.Pod, Revision: revision, Pin: network.Migrates(t), GraceSeconds: g.graceSeconds(unit.Pod, t), Deadline: deadline})
-	}
-	return pods
+	return g.Replace(ctx, u, pods...)
 }
 
 // Untouched reports whether the pod that a transition replaces has not been deleted.
 func Untouched(u workload.Unit, t *v1alpha1.Transition) bool {
 	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
+}
+
+// Names lists validators for a message.
+func (g *Gate) Names(ordinals roster.Ordinals) string {
+	names := make([]string, len(ordinals))
+	for i, o := range ordinals {
+		names[i] = g.s.Order.Name(o)
+	}
+	return strings.Join(names, ", ")
+}
+
+// DropUntouched removes the transitions whose pods were not deleted, and returns their validators.
+func (g *Gate) DropUntouched(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range ordinals {
+		if Untouched(u.Each[o], g.Pending(o)) {
+			if err := g.Drop(ctx, o); err != nil {
+				return nil, err
+			}
+			g.s.Log.Info("checking again before the restart, which was delayed", "validator", g.s.ID(o))
+			dropped = append(dropped, o)
+		}
+	}
+	return dropped, nil
 }

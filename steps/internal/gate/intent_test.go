@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -109,7 +110,7 @@ func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 				pod.Spec.Containers[0].Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{}}
 			}
 			g, v := &Gate{s: s, Last: k}, census.Validator{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Address: "A", Power: 1}, Pod: pod}
-			g.noteOutage(k, &v, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 98 - c.missedBefore, JailHeight: 200, Pod: "earlier"})
+			g.NoteOutage(k, &v, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 98 - c.missedBefore, JailHeight: 200, Pod: "earlier"})
 			restart := Start(v1alpha1.TransitionRestart, k.Height, workload.Unit{})
 			err := g.CheckJailRisk(t.Context(), k, v, restart)
 			if c.refused != "" {
@@ -124,10 +125,11 @@ func TestTheExpectedOutageFitsTheCluster(t *testing.T) {
 
 func TestAnUpgradeRemembersTheLastProvenRevision(t *testing.T) {
 	t.Parallel()
-	unit := workload.Unit{Revision: "untried", Pod: &corev1.Pod{}}
-	trial := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "proven", ToRevision: "untried"}
-	upgrade := Supersede(trial, v1alpha1.TransitionUpgrade, 10, unit)
+	n, u := &v1alpha1.ValidatorNetwork{}, &workload.Units{Each: map[int]workload.Unit{0: {Revision: "untried", Pod: &corev1.Pod{}}}}
+	require.Equal(t, "untried", Supersede(n, u, 0, v1alpha1.TransitionUpgrade, 10).FromRevision)
+	network.SetTransition(n, 0, &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "proven", ToRevision: "untried"})
+	upgrade := Supersede(n, u, 0, v1alpha1.TransitionUpgrade, 10)
 	require.Equal(t, "proven", upgrade.FromRevision)
-	require.Equal(t, upgrade, Supersede(upgrade, v1alpha1.TransitionUpgrade, 10, unit), "a resumed run")
-	require.Equal(t, "untried", Supersede(nil, v1alpha1.TransitionUpgrade, 10, unit).FromRevision)
+	network.SetTransition(n, 0, upgrade)
+	require.Equal(t, upgrade, Supersede(n, u, 0, v1alpha1.TransitionUpgrade, 10), "a resumed run")
 }

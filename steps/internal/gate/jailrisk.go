@@ -25,7 +25,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if c.Redundant(v) {
 		return nil // the validator signs without this node
 	}
-	signs, starting := c.SignedLately(v.Identity.Address), isStarting(v.Pod, g.restartTime())
+	signs, starting := c.SignedLately(v.Identity.Address), IsStarting(v.Pod, g.RestartTime())
 	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("late-deadline")
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
@@ -36,7 +36,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	}
 	budget := c.Lasts(blocks)
 	grace := plan.Grace(g.s.Network, v.Pod, budget)
-	outage := max(g.restartTime(), grace)
+	outage := max(g.RestartTime(), grace)
 	if blocks < 0 || !signs && !starting && budget < 2*outage {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if Revertible(t) {
 		need, what = 2*outage, "a restart and its rollback take"
 	}
-	returning := Returning(c, v.Pod, g.restartTime())
+	returning := Returning(c, v.Pod, g.RestartTime())
 	if (signs || returning) && budget < need && !control.Disabled("restart-jail-risk") {
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))
@@ -81,7 +81,7 @@ func (g *Gate) refuseDependentsRisk(ctx context.Context, c *census.Census, v cen
 // Returning reports whether a validator's pod has just been recreated or restarted, and shows no fault.
 // It would sign again in time if nothing came in between.
 func Returning(c *census.Census, p *corev1.Pod, restartTime time.Duration) bool {
-	return isStarting(p, restartTime) && min(c.Taken.Sub(p.CreationTimestamp.Time), c.Taken.Sub(workload.Started(p))) < restartTime
+	return IsStarting(p, restartTime) && min(c.Taken.Sub(p.CreationTimestamp.Time), c.Taken.Sub(workload.Started(p))) < restartTime
 }
 
 func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) remedy.Advice {
@@ -90,7 +90,7 @@ func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) remedy.Advice {
 		hint = remedy.New("%s, or give up the rollback with --no-rollback", hint)
 	}
 	switch {
-	case grace > g.restartTime():
+	case grace > g.RestartTime():
 		hint = remedy.New("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)
 	case outage == g.slowest:
 		hint = remedy.New("an earlier restart of this run took that long; find out why, then %s", remedy.CommandAgain)
@@ -98,25 +98,8 @@ func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) remedy.Advice {
 	return hint
 }
 
-// setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
-// node has synced or fails to start. The trial then needs no more time, and a rollback could still save the validator.
-func (g *Gate) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
-	if t.JailHeight > 0 || t.Pause || !RestartsOnly(t) || !Revertible(t) || control.Disabled("late-deadline") {
-		return nil
-	}
-	fails := failsToStart(v, t)
-	if synced, _ := c.Synced(v); !synced && !fails || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
-		return nil
-	}
-	blocks := MayMiss(ctx, g.s, v)
-	if blocks < g.RestartBlocks(c) || !fails && blocks < 2*g.RestartBlocks(c) {
-		return nil
-	}
-	return g.Edit(ctx, roster.Ordinals{v.Ordinal}, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
-}
-
-// isStarting reports whether a pod's validator may be about to sign. A pod is ready some blocks before that.
-func isStarting(p *corev1.Pod, restartTime time.Duration) bool {
+// IsStarting reports whether a pod's validator may be about to sign. A pod is ready some blocks before that.
+func IsStarting(p *corev1.Pod, restartTime time.Duration) bool {
 	return p != nil && workload.Trouble(p) == "" && (!workload.Ready(p) || time.Since(workload.Started(p)) < restartTime)
 }
 

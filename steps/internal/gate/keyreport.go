@@ -28,8 +28,8 @@ const (
 // If it cannot report, only the key's silence is evidence.
 func (k KeyState) Keyless() bool { return k == NoKey || k == KeyUnreported }
 
-// reportsKey reports whether a pod's node starts through rollcall-node.
-func reportsKey(p *corev1.Pod) bool {
+// ReportsKey reports whether a pod's node starts through rollcall-node.
+func ReportsKey(p *corev1.Pod) bool {
 	return nodepod.Runs(workload.NodeContainer(p))
 }
 
@@ -38,7 +38,7 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 	if p == nil {
 		return KeyUnknown
 	}
-	if !reportsKey(p) {
+	if !ReportsKey(p) {
 		return KeyUnreported
 	}
 	log, err := workload.LogHead(ctx, s.Clients, p)

@@ -13,17 +13,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
-// restartTime is how long the restart of a node that stops promptly takes in this cluster.
-func (g *Gate) restartTime() time.Duration { return max(plan.RestartTime(g.s.Network), g.slowest) }
+// RestartTime is how long the restart of a node that stops promptly takes in this cluster.
+func (g *Gate) RestartTime() time.Duration { return max(plan.RestartTime(g.s.Network), g.slowest) }
 
-// noteOutage learns from the blocks that a validator has missed, once its restart is proven.
-func (g *Gate) noteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Transition) {
+// NoteOutage learns from the blocks that a validator has missed, once its restart is proven.
+func (g *Gate) NoteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Transition) {
 	// Only the last commits are known, so the outage of an earlier run's restart cannot be measured.
 	if g.Inherited || v == nil || v.Member == nil || t.Kind != v1alpha1.TransitionRestart || t.JailHeight == 0 || t.Pod == "" || len(c.Commits) == 0 {
 		return
 	}
 	missed := c.Commits[len(c.Commits)-1].Height - int64(c.Streak(v.Identity.Address)) - t.Height
-	if took := time.Duration(missed) * c.Interval; took > g.restartTime() {
+	if took := time.Duration(missed) * c.Interval; took > g.RestartTime() {
 		g.slowest = took
 		g.s.Log.Info("the next restarts are expected to take longer", "validator", g.s.ID(v.Ordinal), "missed", census.Blocks(int(missed), c.Interval))
 	}
@@ -46,7 +46,7 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 		return 0
 	}
 	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
-	leaveRestart := func(left time.Duration) { grace = min(grace, max(leastGrace, left-g.restartTime())) }
+	leaveRestart := func(left time.Duration) { grace = min(grace, max(leastGrace, left-g.RestartTime())) }
 	switch {
 	// The pod or its data has failed, and the way back needs the rest of the time.
 	case t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert):
@@ -73,14 +73,14 @@ func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 		reserve = max(reserve, grace+outage, min(4*outage, (t.JailHeight-t.Height)/2))
 	}
 	earliest := t.Height + max(outage, grace)
-	if Revertible(t) && failsToStart(v, t) {
+	if Revertible(t) && FailsToStart(v, t) {
 		earliest = t.Height
 	}
 	return c.Height > max(earliest, t.JailHeight-reserve) && !control.Disabled("jail-deadline")
 }
 
-// failsToStart reports whether a transition's new pod crashes, or has a fault that does not pass.
-func failsToStart(v *census.Validator, t *v1alpha1.Transition) bool {
+// FailsToStart reports whether a transition's new pod crashes, or has a fault that does not pass.
+func FailsToStart(v *census.Validator, t *v1alpha1.Transition) bool {
 	if v == nil || v.Pod == nil || string(v.Pod.UID) == t.Pod {
 		return false
 	}
@@ -97,5 +97,5 @@ const minOutageBlocks = 4
 
 // RestartBlocks is how many blocks a restart is expected to cost.
 func (g *Gate) RestartBlocks(c *census.Census) int64 {
-	return max(minOutageBlocks, c.BlocksIn(g.restartTime()))
+	return max(minOutageBlocks, c.BlocksIn(g.RestartTime()))
 }

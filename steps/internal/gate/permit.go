@@ -16,10 +16,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file decides when a pod may be stopped: only on facts that are at most decisionLife old.
+// This file decides when a pod may be stopped: only on facts that are at most DecisionLife old.
 
-// decisionLife is how long after its checks a pod may be deleted.
-const decisionLife = 15 * time.Second
+// DecisionLife is how long after its checks a pod may be deleted.
+const DecisionLife = 15 * time.Second
 
 // spareLimit bounds the wait until the chain can spare a validator.
 var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
@@ -44,7 +44,12 @@ func (g *Gate) DecideAfterProof(ctx context.Context) (*census.Census, error) {
 
 func (g *Gate) readConnections(ctx context.Context, c *census.Census) {
 	g.s.ReadMesh(ctx, c)
-	g.links.noteSigning(c)
+	g.Signing = nil
+	for _, v := range c.Nodes() {
+		if v.Member != nil && v.Pod != nil && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0 {
+			g.Signing = append(g.Signing, v.Ordinal)
+		}
+	}
 }
 
 // mayReuseLast reports whether the latest census replaces new requests between clusters. Within one
@@ -57,20 +62,20 @@ func (g *Gate) mayReuseLast() bool {
 	return len(u.Unknown()) == 0 && !u.Unobserved() && len(g.Facts(u).Pauses(g.s.WantedNodes())) == 0
 }
 
-// deadline returns when facts from a time become too old for a deletion; zero for never.
-func (g *Gate) deadline(facts time.Time) time.Time {
+// Deadline returns when facts from a time become too old for a deletion; zero for never.
+func (g *Gate) Deadline(facts time.Time) time.Time {
 	if control.Disabled("outdated-restart") {
 		return time.Time{}
 	}
-	return facts.Add(decisionLife + g.late)
+	return facts.Add(DecisionLife + g.late)
 }
 
-// wasLate reports whether a deletion has missed its deadline, and then allows more time for the next
+// WasLate reports whether a deletion has missed its deadline, and then allows more time for the next
 // one: a cluster that is always this slow must not prevent every restart.
-func (g *Gate) wasLate(err error) bool {
+func (g *Gate) WasLate(err error) bool {
 	late := errors.Is(err, workload.ErrLate)
 	if late {
-		g.late += decisionLife
+		g.late += DecisionLife
 	}
 	return late
 }
@@ -81,11 +86,14 @@ func (g *Gate) Recreate(ctx context.Context, ordinals roster.Ordinals) error {
 	return g.WhileSpare(ctx, ordinals, g.NotServing, func(deadline time.Time) error { return g.recreateBefore(ctx, ordinals, deadline) })
 }
 
-// RecreateWithoutQuorum is Recreate for pods that the caller has just proven not to contribute to
-// blocks. u is the result of Pause from before that proof, so that no wait separates it from the deletion.
-// After a delay it deletes no pod, and returns workload.ErrLate.
-func (g *Gate) RecreateWithoutQuorum(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
-	return g.Delete(ctx, u, g.replacements(u, ordinals, g.deadline(time.Now())))
+// ReplaceDecided is Recreate for a batch that was chosen from the latest census. Once that is too old, it
+// deletes no pod, and returns workload.ErrLate.
+func (g *Gate) ReplaceDecided(ctx context.Context, ordinals roster.Ordinals) error {
+	deadline := g.Deadline(g.Last.Taken)
+	if g.mayReuseLast() { // the deletion reads the StatefulSet again, and applies only to the pod's UID
+		return g.Replace(ctx, g.Last.Units, g.Orders(g.Last.Units, ordinals, deadline)...)
+	}
+	return g.recreateBefore(ctx, ordinals, deadline)
 }
 
 // SkipCheck reports whether the chain loses nothing with a pod, so that no census is needed.
@@ -97,7 +105,7 @@ func (g *Gate) WhileSpare(ctx context.Context, ordinals roster.Ordinals, skip fu
 	for {
 		oldest := time.Now()
 		for _, o := range ordinals {
-			if time.Since(g.permits[o]) > decisionLife/3 {
+			if time.Since(g.permits[o]) > DecisionLife/3 {
 				if err := g.AwaitSpare(ctx, o, skip(o)); err != nil {
 					return err
 				}
@@ -107,7 +115,7 @@ func (g *Gate) WhileSpare(ctx context.Context, ordinals roster.Ordinals, skip fu
 			}
 			delete(g.permits, o)
 		}
-		if err := stop(g.deadline(oldest)); !g.wasLate(err) {
+		if err := stop(g.Deadline(oldest)); !g.WasLate(err) {
 			return err
 		}
 		g.s.Log.Info("checking again before the restart of " + g.Names(ordinals) + ", which was delayed")
@@ -128,7 +136,7 @@ func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, skip SkipCheck) erro
 	var refusal error
 	var facts time.Time
 	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
-		if facts = time.Now(); g.pauses(ordinal) || skip(ctx) || control.Disabled("restart-quorum") {
+		if facts = time.Now(); g.MayPause(ordinal) || skip(ctx) || control.Disabled("restart-quorum") {
 			return true, "", nil
 		}
 		c, err := g.Decide(ctx, ordinal)
@@ -155,7 +163,7 @@ func (g *Gate) refuseDeletion(ctx context.Context, c *census.Census, ordinal int
 	if c.Halted() {
 		g.s.CompareAppHashes(ctx, c)
 		v := c.Get(ordinal)
-		if v != nil && v.Divergence != "" || g.Pending(ordinal).Kind == v1alpha1.TransitionRollback && neverSigned(c, ordinal) {
+		if v != nil && v.Divergence != "" || g.Pending(ordinal).Kind == v1alpha1.TransitionRollback && NeverSigned(c, ordinal) {
 			return nil
 		}
 	}
@@ -189,4 +197,20 @@ func (g *Gate) NotReady(ordinal int) SkipCheck {
 		u, err := g.s.Workload.List(ctx)
 		return err == nil && !workload.Ready(u.Each[ordinal].Pod)
 	}
+}
+
+// MayPause reports whether a user has accepted that blocks pause during a validator's transition. That
+// includes its rollback, whichever run carries it out.
+func (g *Gate) MayPause(ordinal int) bool {
+	t := g.Pending(ordinal)
+	return t != nil && t.Pause
+}
+
+// NeverSigned reports whether a validator in the consensus set has not signed since its process started.
+func NeverSigned(c *census.Census, ordinal int) bool {
+	if c == nil || control.Disabled("silent-bystander") {
+		return false
+	}
+	v := c.Get(ordinal)
+	return v != nil && v.Member != nil && v.Pod != nil && (!c.Proven(v.Identity.Address, workload.Started(v.Pod), 1) || c.Redundant(*v))
 }

@@ -18,11 +18,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Finisher continues a batch of transitions of one kind, which an earlier run has left. u is the
 // state of the paused workloads. A transition that it leaves pending may block the run.
-type Finisher func(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error
+type Finisher func(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error
 
 // Finishers has the Finisher of each kind of transition.
 type Finishers map[v1alpha1.TransitionKind]Finisher
@@ -36,7 +37,7 @@ func (f Finishers) Finish(ctx context.Context, s *step.Session, p readiness.Pati
 	if len(pending) == 0 || control.Disabled("finish-transitions") {
 		return nil, nil
 	}
-	g := gate.New(s, p)
+	g := restart.New(s, p)
 	g.Inherited = true
 	defer s.Focus(nil)()
 	c, err := g.Census(ctx, pending...)
@@ -101,8 +102,8 @@ func readable(c *census.Census, pending roster.Ordinals, failures map[int]error)
 }
 
 // wasReverted reports whether a batch has ended with its previous revision or settings.
-func wasReverted(g *gate.Gate, batch roster.Ordinals, err error) bool {
-	reverted := errors.Is(err, gate.ErrRolledBack) || errors.Is(err, gate.ErrPreviousSettings)
+func wasReverted(g *restart.Runner, batch roster.Ordinals, err error) bool {
+	reverted := errors.Is(err, restart.ErrRolledBack) || errors.Is(err, gate.ErrPreviousSettings)
 	return reverted && !slices.ContainsFunc(batch, func(o int) bool { return g.Pending(o) != nil })
 }
 
@@ -145,7 +146,7 @@ func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []ros
 }
 
 // finishBatch continues transitions of one kind. c is nil when no census could be taken.
-func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, batch roster.Ordinals) error {
+func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, batch roster.Ordinals) error {
 	defer s.Focus(batch)()
 	first := batch[0]
 	if t := g.Pending(first); t.Stalled != "" {

@@ -10,8 +10,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 const image = "chain:v1"
@@ -102,3 +104,11 @@ func (w fakeWorkloads) MayRestart(context.Context, *corev1.Pod) error { return w
 
 // MayRun implements workload.Workloads.
 func (fakeWorkloads) MayRun(context.Context, roster.Ordinals) error { return nil }
+
+// Restarted records a restart that has replaced an earlier pod of a validator.
+func (f *Fake) Restarted(ordinal int) *v1alpha1.Transition {
+	revision := f.Validators[ordinal].Revision
+	t := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: Height - 20, FromRevision: revision, ToRevision: revision, Pod: "earlier", ToKey: Address(ordinal)}
+	network.Ensure(f.Network, ordinal).Transition = t
+	return t
+}

@@ -12,13 +12,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // releaseLimit is the default of the step's releaseTimeout, for a handover that another run finishes.
 var releaseLimit = step.Limit{Blocks: 40, Floor: 3 * time.Minute}
 
 // Finish continues the handover of an earlier run.
-func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	h, ordinal := New(s, g), batch[0]
 	unit := u.Each[ordinal]
 	t := h.Pending(ordinal)

@@ -14,16 +14,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Handover carries out the Handover transitions of one run.
 type Handover struct {
-	*gate.Gate
+	*restart.Runner
 	s *step.Session
 }
 
 // New returns the handovers of the run that owns the gate.
-func New(s *step.Session, g *gate.Gate) *Handover { return &Handover{g, s} }
+func New(s *step.Session, g *restart.Runner) *Handover { return &Handover{g, s} }
 
 // Run carries out the recorded plan. release bounds the wait for the previous signer to stop.
 func Run(ctx context.Context, s *step.Session, patience readiness.Patience, release step.Limit) (step.Result, error) {
@@ -35,7 +36,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, rele
 		return step.Result{Message: "the plan has no key to hand over"}, nil
 	}
 	p.Moving.Ordinal = p.Subject(s.Order)
-	m := mover{Handover: New(s, gate.New(s, patience)), Moving: *p.Moving, release: release}
+	m := mover{Handover: New(s, restart.New(s, patience)), Moving: *p.Moving, release: release}
 	if m.To != "" {
 		return m.runMove(ctx, m.Moving, release)
 	}

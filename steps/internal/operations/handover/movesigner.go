@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // This file moves a validator whose remote signer serves a node in each cluster. Neither node has the
@@ -75,7 +76,7 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 	if _, err := m.carryOut(ctx, releaseLimit); err != nil {
 		return err
 	}
-	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, gate.ErrRolledBack).Because("%s", withoutHint(cause)).
+	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, restart.ErrRolledBack).Because("%s", withoutHint(cause)).
 		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, t.ToCluster))
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // planMove plans the move of a validator to another member cluster, and records its transition.
@@ -49,7 +50,7 @@ func planMove(ctx context.Context, s *step.Session, r Request, ordinal int) (ste
 	if err := planning.Record(ctx, s, p); err != nil {
 		return step.Result{}, err
 	}
-	if err := (move{New(s, gate.New(s, readiness.Patience{})), ordinal}).record(ctx, t); err != nil {
+	if err := (move{New(s, restart.New(s, readiness.Patience{})), ordinal}).record(ctx, t); err != nil {
 		return step.Result{}, err
 	}
 	s.Event(ctx, network.Normal, v1alpha1.EventPlanned, res.Message)

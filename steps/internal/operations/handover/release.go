@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // signingState is CometBFT's priv_validator_state.json for a key whose last signature is a
@@ -79,7 +80,7 @@ func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
 // awaitRelease is awaitSilence that rolls back a pod template which was edited meanwhile. A pod without a key
 // cannot try that template before the jailing is near.
 func (h *Handover) awaitRelease(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
-	if height, err = h.awaitSilence(ctx, ordinal, limit); !errors.Is(err, gate.ErrStrayed) {
+	if height, err = h.awaitSilence(ctx, ordinal, limit); !errors.Is(err, restart.ErrStrayed) {
 		return height, err
 	}
 	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // it may pass, so it must not stall the release
@@ -108,23 +109,21 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 	command := releaseCommand(h.s, ordinal)
 	var q silence
 	keyless, yields := t.Pod == "", false
-	err = h.s.WaitBlocks(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err = h.Await(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
 		if yields = h.UpgradeWaits(ctx, pulse); yields {
 			return true, "", nil
 		}
 		c, err := h.Census(ctx, ordinal)
-		if err == nil {
-			_, err = h.StartHeldBack(ctx, c.Units)
-		}
 		if err != nil {
 			return false, "", err
 		}
+		then.HeldBack = c.Units
 		v, title := c.Get(ordinal), c.Title(ordinal)
 		if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
 			return false, "pod " + v.Pod.Name + " to be gone", nil
 		}
 		if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
-			return false, "", gate.ErrStrayed
+			return false, "", restart.ErrStrayed
 		}
 		if len(c.Observers()) == 0 && !control.Disabled("witness-lag") {
 			q.discountLag(c.Commits, c.Height, h.s.Now())
@@ -178,7 +177,7 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, signingState(t.MinSigningHeight))
 		var overtaken error
 		var warned string
-		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
+		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context, then *gate.Effects) (bool, error) {
 			c, err := h.Census(ctx, ordinal)
 			if err != nil {
 				return false, err
@@ -193,12 +192,13 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil {
 				return true, nil //nolint:nilerr // overtaken is returned after the wait
 			}
-			note, err := h.ResetBackOff(ctx, c, ordinal)
-			if note != "" && note != warned {
-				warned = note
-				h.s.Log.Warn(note)
-			}
-			return false, err
+			h.ResetBackOff(ctx, c, ordinal, then, func(note string) {
+				if note != warned {
+					warned = note
+					h.s.Log.Warn(note)
+				}
+			})
+			return false, nil
 		})
 		if err := errors.Join(err, overtaken); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -59,7 +60,7 @@ func TestWhichPodInBackOffIsReplacedForTheNewSigner(t *testing.T) {
 			c.change(f)
 			s, patience := f.Session(t, "validator-0"), steptest.Patience
 			patience.ReadyTimeout = 20 * patience.ReadyPoll
-			err := New(s, gate.New(s, patience)).proveSigner(t.Context(), 0)
+			err := New(s, restart.New(s, patience)).proveSigner(t.Context(), 0)
 			if c.replaced {
 				require.NoError(t, err)
 				require.Equal(t, []string{"0 " + steptest.Revision}, f.Deleted)

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -44,7 +45,7 @@ func TestAKeyThatIsBackInItsSecret(t *testing.T) {
 		e.Transition, v.Signs = gate.Start(v1alpha1.TransitionHandover, steptest.Height, v.Unit), steptest.Never
 		e.Transition.Pod, e.Transition.ToKey, e.Transition.RemoteSigner = "previous", e.Address, true
 		s := f.Session(t, "validator-0")
-		require.ErrorContains(t, New(s, gate.New(s, steptest.Patience)).ResumeRelease(t.Context(), 0), "has returned to Secret")
+		require.ErrorContains(t, New(s, restart.New(s, steptest.Patience)).ResumeRelease(t.Context(), 0), "has returned to Secret")
 		require.Zero(t, network.Transition(s.Network, 0).MinSigningHeight)
 	})
 	steptest.Run(t, "passes the fence with handover --in", func(t *testing.T, f *steptest.Fake) {

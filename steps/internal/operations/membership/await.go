@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,25 +104,24 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 	var stuck *readiness.StuckError
 	var missing map[int]string
 	limit := p.StartLimit(s.Network)
-	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", limit, p.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", limit, p.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (bool, string, error) {
 		units, err := listUnits(ctx, s)
 		if err != nil {
 			return false, "", err
 		}
-		heldBack, err := passRetired(ctx, s, units)
-		if err != nil {
-			return false, "", err
+		if blockedByRetired(s, units) {
+			then.HeldBack = units
 		}
 		known.Observe(ctx, units, localMembers(s))
 		missing = podsMissing(units, localMembers(s), known)
 		if !enough(missing, joining) {
 			stuck = known.Failed()
-			return stuck != nil, cmp.Or(heldBack, several(missing)), nil // its code, TimedOut, would be waited out
+			return stuck != nil, several(missing), nil // its code, TimedOut, would be waited out
 		}
 		err = nodesMissing(ctx, s, missing)
 		late = slices.Sorted(maps.Keys(missing))
 		return enough(missing, joining), several(missing), err
-	})
+	}))
 	if ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
 		stuck = known.Overdue(limit)
 	}
@@ -162,14 +160,11 @@ func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int
 	return err
 }
 
-// passRetired creates the pods that OrderedReady holds back behind the unready pod of a validator that
-// leaves, or whose key has moved. That pod may never be ready again. The note is for a run that lacks the permission.
-func passRetired(ctx context.Context, s *step.Session, u *workload.Units) (note string, err error) {
+// blockedByRetired reports whether OrderedReady may hold pods back behind the unready pod of a validator that
+// leaves, or whose key has moved. That pod may never be ready again.
+func blockedByRetired(s *step.Session, u *workload.Units) bool {
 	blocks := func(o int) bool { return u.Each[o].Pod != nil && !workload.Ready(u.Each[o].Pod) }
-	if s.Held == nil || !slices.ContainsFunc(u.Asked().Without(localMembers(s)), blocks) {
-		return "", nil
-	}
-	return gate.New(s, readiness.Patience{}).StartHeldBack(ctx, u)
+	return s.Held != nil && slices.ContainsFunc(u.Asked().Without(localMembers(s)), blocks)
 }
 
 // localMembers returns the desired validators without those whose key another network has: their nodes may

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -53,7 +53,7 @@ func TestWhatProvesAHalt(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			c.change(f)
 			s := f.Session(t)
-			height, err := (&recovery{gate.New(s, steptest.Patience), s}).proveHalt(t.Context())
+			height, err := (&recovery{restart.New(s, steptest.Patience), s}).proveHalt(t.Context())
 			if c.refusal != "" {
 				require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
 				require.ErrorContains(t, err, c.refusal)

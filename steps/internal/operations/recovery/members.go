@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // startMissing starts the pods of the members that have none, and returns them.
@@ -35,7 +36,7 @@ func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
 // RestoreMembers starts the missing pods of a network whose remaining nodes are too few for a
 // census, as after the recreation of a StatefulSet. It returns once a census is possible.
 func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) error {
-	r := &recovery{gate.New(s, p), s}
+	r := &recovery{restart.New(s, p), s}
 	if _, err := r.proveHalt(ctx); err != nil {
 		if errors.Is(err, errNotHalted) { // the scale-up's own checks apply
 			return nil
@@ -49,19 +50,16 @@ func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) 
 	r.s.Event(ctx, network.Normal, "Scaled", "the chain is halted; started the missing members "+r.Names(started))
 	pods := gate.NewProof(r.s, r.Patience)
 	var stuck error
-	err = r.s.Wait(ctx, "a synced node", r.StartLimit(), r.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err = r.s.Wait(ctx, "a synced node", r.StartLimit(), r.Patience.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (bool, string, error) {
 		u, err := r.s.Workload.List(ctx)
 		if err != nil {
 			return false, "", err
 		}
-		note, err := r.StartHeldBack(ctx, u)
-		if err != nil {
-			return false, "", err
-		}
+		then.HeldBack = u
 		if stuck = pods.Watch(ctx, u, started); stuck == nil {
 			_, err = r.Census(ctx)
 		}
-		return err == nil, note, err
-	})
+		return err == nil, "the new pods", err
+	}))
 	return errors.Join(stuck, err)
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // maxImage is the CRD's limit.
@@ -38,7 +38,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
 		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q", maxImage, image)
 	}
-	rec := &recovery{gate.New(s, opts.Patience), s}
+	rec := &recovery{restart.New(s, opts.Patience), s}
 	height, err := rec.proveHalt(ctx)
 	if errors.Is(err, errNotHalted) && s.Held != nil && recovering(s) {
 		return finishInterrupted(ctx, s, opts, image)

@@ -13,13 +13,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // recovery carries out the Recover transitions of one run.
 type recovery struct {
-	*gate.Gate
+	*restart.Runner
 	s *step.Session
 }
 
@@ -29,7 +29,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	if err != nil {
 		return step.Result{}, err
 	}
-	r := &recovery{gate.New(s, patience), s}
+	r := &recovery{restart.New(s, patience), s}
 	if p.Recovering == nil {
 		return step.Result{Message: "the plan has no validator to restart"}, r.Settle(ctx)
 	}

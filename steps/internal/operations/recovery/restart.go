@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // planTransitions returns the transitions that restart a chain which is halted at a height. It refuses a
@@ -106,7 +107,7 @@ func (r *recovery) stallOnLoss(ctx context.Context, batch roster.Ordinals, cause
 }
 
 // Finish continues the recovery of an earlier run. That run's proof of the halt is out of date.
-func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	r := &recovery{g, s}
 	unfinished := func(o int) bool { return !u.Each[o].Asked || gate.Untouched(u.Each[o], r.Pending(o)) }
 	if r.prepared(batch) && !slices.ContainsFunc(batch, unfinished) {
@@ -152,7 +153,8 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, halted bo
 		}
 	}
 	r.s.Log.Info("restarting " + r.Names(batch))
-	if err := r.RecreateWithoutQuorum(ctx, u, batch); err != nil { // after a delay, the next attempt proves the halt again
+	// These pods contribute to no block, so they need no quorum. After a delay, the next attempt proves the halt again.
+	if err := r.Replace(ctx, u, r.Orders(u, batch, r.Deadline(time.Now()))...); err != nil {
 		return r.stallOnLoss(ctx, batch, err)
 	}
 	if halted { // last, so that they cannot resume the chain before the others are stopped
@@ -269,7 +271,7 @@ func mayVote(c *census.Census, ordinal int, unit workload.Unit, height int64) bo
 // proveOrStall waits for the restarted validators' signatures, and stalls those that give none.
 func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) error {
 	height := r.Pending(batch[0]).Height
-	proven, left, cause := r.Prove(ctx, batch, gate.ProofOptions{Abort: r.abortProof()})
+	proven, left, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.abortProof()})
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
@@ -282,7 +284,7 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	case len(left) == 0, !r.Baselines.Remedy(cause).Empty():
 		return r.stallOnLoss(ctx, left, cause)
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
-	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, gate.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
+	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, restart.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
 		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
 			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""
@@ -300,7 +302,7 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and %s; otherwise %s", remedy.CommandAgain, stalled.Advice)
 	}
 	// The new pods start when their Kubernetes node returns, and reconcile may have to reconnect them then.
-	if errors.Is(cause, gate.ErrLostNode) {
+	if errors.Is(cause, restart.ErrLostNode) {
 		return stalled
 	}
 	return r.Stall(ctx, left, stalled)
@@ -314,9 +316,9 @@ func (r *recovery) inSet(ordinal int) bool {
 
 // abortProof returns the rule that ends the proof of a recovery whose pods keep failing. That the
 // chain is halted is no reason: the nodes may need long to replay their last block.
-func (r *recovery) abortProof() func(context.Context, gate.Poll) error {
+func (r *recovery) abortProof() func(context.Context, restart.Poll) error {
 	var stuck time.Time
-	return func(ctx context.Context, p gate.Poll) error {
+	return func(ctx context.Context, p restart.Poll) error {
 		switch {
 		case p.Pulse.Blocks() > 0 && r.UpgradeWaits(ctx, p.Pulse):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")

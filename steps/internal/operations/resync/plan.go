@@ -9,9 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Plan plans the replacement of one validator's chain data.
@@ -29,7 +29,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if s.Held != nil && plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID) {
 		return step.Result{Message: "an earlier attempt of this run has replaced the data"}, nil
 	}
-	rs := &resyncer{gate.New(s, opts.Patience), s}
+	rs := &resyncer{restart.New(s, opts.Patience), s}
 	if _, err := rs.Units(ctx); err != nil {
 		return step.Result{}, err
 	}

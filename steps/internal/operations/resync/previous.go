@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // A pod without rollcall-node cannot return to its previous data or delete it. This file does both
@@ -24,7 +25,7 @@ import (
 // node has computed for the first.
 const confirmBlocks = 2
 
-// errNoPeers ends the wait for a node whose data is not at fault: see gate.Gate.Reconnect.
+// errNoPeers ends the wait for a node whose data is not at fault: see restart.Runner.Reconnect.
 var errNoPeers = errors.New("the node has no peers")
 
 func (r *jobReplacer) catchUp(ctx context.Context) error {
@@ -86,7 +87,7 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 			}
 			if !responds || node.Peers > 0 || p.done {
 				connected = time.Now()
-			} else if time.Since(connected) > gate.DNSCacheTime && redials < gate.MaxRedials {
+			} else if time.Since(connected) > restart.DNSCacheTime && redials < restart.MaxRedials {
 				p.failure = errNoPeers
 			}
 			return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // A Resync transition lasts until the node has synced with its new data. It then becomes a Restart
@@ -51,7 +51,7 @@ func (e revertError) Unwrap() error { return e.error }
 // ends reports whether a resync ends with this result. Otherwise the next run continues it.
 func ends(ctx context.Context, cause error) bool {
 	final := fault.Is(cause, fault.TimedOut) || fault.Is(cause, fault.Refused) || fault.Is(cause, fault.Config)
-	return ctx.Err() == nil && !errors.Is(cause, gate.ErrInconclusive) && (cause == nil || final)
+	return ctx.Err() == nil && !errors.Is(cause, restart.ErrInconclusive) && (cause == nil || final)
 }
 
 // replaceData continues a validator's Resync transition until the validator signs again, or is synced
@@ -88,7 +88,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	} else {
 		err = rs.Drop(ctx, ordinal)
 	}
-	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, gate.ErrRolledBack).Because("%w", cause)
+	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, restart.ErrRolledBack).Because("%w", cause)
 	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice.Empty() {
 		rolledBack = rolledBack.Hint("fix the cause, or use another source: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
@@ -164,7 +164,7 @@ func (rs *resyncer) replacerOf(ordinal int) replacer {
 
 // Finish continues the resync of an earlier run. It leaves alone a ready pod that the run has
 // not deleted: the checks that the chain can spare it are out of date.
-func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	rs, ordinal := &resyncer{g, s}, batch[0]
 	unit, t := u.Each[ordinal], g.Pending(ordinal)
 	if hasBegun(unit, t) || !workload.Ready(unit.Pod) {
@@ -194,7 +194,7 @@ func (rs *resyncer) proveAsRestart(ctx context.Context, ordinal int, synced bool
 		return err
 	}
 	if c, err := rs.Census(ctx, ordinal); err == nil && synced && rs.staysHalted(ctx, c) { // a wait would block the next remedy
-		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume", c.Title(ordinal), gate.ErrInconclusive).
+		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume", c.Title(ordinal), restart.ErrInconclusive).
 			Hint("find the next one with: %s", remedy.Doctor())
 	}
 	return rs.Conclude(ctx, roster.Ordinals{ordinal}, nil)

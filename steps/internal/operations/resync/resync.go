@@ -8,14 +8,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // resyncer carries out the Resync transitions of one run.
 type resyncer struct {
-	*gate.Gate
+	*restart.Runner
 	s *step.Session
 }
 
@@ -28,7 +28,7 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 	if p.Resyncing == nil {
 		return step.Result{Message: "the plan has no data to replace"}, nil
 	}
-	o, rs := p.Subject(s.Order), &resyncer{gate.New(s, patience), s}
+	o, rs := p.Subject(s.Order), &resyncer{restart.New(s, patience), s}
 	if !p.Resyncing.Synced {
 		if err := replace(ctx, rs, o, source); err != nil {
 			return step.Result{}, err
@@ -37,12 +37,12 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 	if err := rs.Settle(ctx); err != nil {
 		return step.Result{}, err
 	}
-	state, err := rejoin(ctx, s, rs.Gate, limits, o)
+	state, err := rejoin(ctx, s, rs.Runner, limits, o)
 	return step.Advising(remedy.New("the chain data is replaced; %s", state)), err
 }
 
 // rejoin unjails a synced validator where that is allowed. It returns the validator's state for users.
-func rejoin(ctx context.Context, s *step.Session, g *gate.Gate, limits unjail.Limits, ordinal int) (remedy.Advice, error) {
+func rejoin(ctx context.Context, s *step.Session, g *restart.Runner, limits unjail.Limits, ordinal int) (remedy.Advice, error) {
 	c, err := g.Census(ctx, ordinal)
 	if err != nil {
 		return remedy.None, err

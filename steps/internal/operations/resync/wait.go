@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // This file has the waits of a resync, and decides when they end.
@@ -80,7 +81,7 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
 	var p progress
 	var mark string
-	err := rs.s.WaitBlocks(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := rs.Await(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
 		u, err := rs.s.Workload.List(ctx)
 		// The run would hold the lock that the replacement of a lost validator needs.
 		if errors.Is(err, workload.ErrUnknown) && time.Since(advanced) > rs.StartLimit() {
@@ -90,9 +91,7 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 		if err != nil {
 			return false, "", err
 		}
-		if _, err := rs.StartHeldBack(ctx, u); err != nil {
-			return false, "", err
-		}
+		then.HeldBack = u
 		c, _ := rs.Census(ctx, ordinal) // the replacement needs no chain
 		unit := u.Each[ordinal]
 		if p, err = poll(ctx, unit, c); err != nil {
@@ -118,7 +117,7 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 	switch {
 	case err != nil:
 		return nil, err
-	case !errors.Is(p.failure, gate.ErrStrayed):
+	case !errors.Is(p.failure, restart.ErrStrayed):
 		return p.report, p.failure
 	}
 	if err := rs.RestoreRevision(ctx, ordinal); err != nil {
@@ -131,11 +130,11 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *step.Pulse, ordinal int, unit workload.Unit, p progress, stuck error) error {
 	switch t, lost := rs.Pending(ordinal), restartcheck.Unreachable(unit.Pod, rs.s.Now()); {
 	case rs.Strayed(ordinal, unit):
-		return gate.ErrStrayed
+		return restart.ErrStrayed
 	case lost != nil:
-		return fault.New(fault.TimedOut, "%w: %w", gate.ErrInconclusive, lost)
+		return fault.New(fault.TimedOut, "%w: %w", restart.ErrInconclusive, lost)
 	case rs.UpgradeWaits(ctx, pulse):
-		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", gate.ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
+		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
 	case p.abortable && c != nil && rs.returnIsDue(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
 		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.waiting).
 			Hint("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.s.Order.Name(ordinal))))

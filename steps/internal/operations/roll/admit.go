@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse. It
@@ -68,7 +69,7 @@ func refuseSilentConsent(s *step.Session, c *census.Census, r plan.Rolling, left
 
 // preview adds the warnings and the trial to a plan. A dry run also gets the check that a run makes
 // right before its first restart.
-func preview(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
+func preview(ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
 	if s.Common.Resume || len(p.Changes) == 0 {
 		return nil
 	}
@@ -85,7 +86,7 @@ func preview(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Censu
 	if t == nil || c.Halted() {
 		return nil
 	}
-	err := gate.SetTrial(ctx, s, c.Units, first, t, true)
+	err := restart.SetTrial(ctx, s, c.Units, first, t, true)
 	if p.TrialSeconds = t.TrialSeconds; err != nil || s.Held != nil {
 		return err
 	}

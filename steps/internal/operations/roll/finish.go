@@ -10,11 +10,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // FinishRestart proves the restarts of an earlier run, or rolls them back. It drops a restart whose
 // pod that run has not deleted: the checks that the chain can spare the pod are out of date.
-func FinishRestart(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+func FinishRestart(ctx context.Context, _ *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	var started roster.Ordinals
 	// That run may have left OnDelete, under which a lost pod has got the template instead.
 	if g.Last != nil {
@@ -40,7 +41,7 @@ func FinishRestart(ctx context.Context, _ *step.Session, g *gate.Gate, batch ros
 }
 
 // FinishRollback continues the rollbacks of an earlier run.
-func FinishRollback(ctx context.Context, _ *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+func FinishRollback(ctx context.Context, _ *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	return g.RollBack(ctx, u, batch, errors.New("an earlier run found that the new pod did not sign"))
 }
 

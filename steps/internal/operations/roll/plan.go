@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Request has the parameters of a roll, besides the validators' names.
@@ -73,7 +74,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	planning.ReadZones(ctx, s, c, request.AtOnce)
 	p, err := plan.MakeRoll(s.Network, c, r, request.AtOnce)
 	if err == nil {
-		err = preview(ctx, s, gate.New(s, opts.Patience), c, p, transitions)
+		err = preview(ctx, s, restart.New(s, opts.Patience), c, p, transitions)
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -114,7 +115,7 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 			return err
 		}
 		if t := network.Transition(s.Network, o); t != nil && !s.Common.Resume {
-			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), network.Advice(s.Network, cmp.Or(t.Stalled, gate.ErrInconclusive.Error()))).
+			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), network.Advice(s.Network, cmp.Or(t.Stalled, restart.ErrInconclusive.Error()))).
 				Hint("find the cause with: %s", remedy.Doctor())
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // errRedial marks a batch that is no part of the roll: the next validator of the roll is its only
@@ -51,5 +52,5 @@ func (r *roller) maxRedials(c *census.Census) int {
 	if r.s.Common.Repair && failed >= futileRolls && !plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Removes() {
 		return 0
 	}
-	return gate.MaxRedials
+	return restart.MaxRedials
 }

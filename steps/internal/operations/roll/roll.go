@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Limits bound a roll.
@@ -32,13 +33,13 @@ type Limits struct {
 }
 
 // Run restarts the validators of a plan.
-func Run(ctx context.Context, s *step.Session, g *gate.Gate, p plan.Rolling, limits Limits) (step.Result, error) {
+func Run(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Rolling, limits Limits) (step.Result, error) {
 	r := roller{s: s, limits: limits, gate: g, Rolling: p, times: map[int]int{}, redialed: map[int]int{}}
 	return r.run(ctx)
 }
 
 // Result is the result of a step whose restarted validators sign again.
-func Result(restarted int, g *gate.Gate) step.Result {
+func Result(restarted int, g *restart.Runner) step.Result {
 	noun := "validator"
 	if g.Last != nil && len(g.Last.Further) > 0 {
 		noun = "node"
@@ -51,7 +52,7 @@ func Result(restarted int, g *gate.Gate) step.Result {
 type roller struct {
 	s      *step.Session
 	limits Limits
-	gate   *gate.Gate
+	gate   *restart.Runner
 	plan.Rolling
 	times    map[int]int     // how often this run has restarted a validator
 	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
@@ -90,7 +91,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		for o := range batch {
 			r.times[o]++
 		}
-		var more gate.MoreRestarts
+		var more restart.MoreRestarts
 		if r.halted {
 			more = r.failedSince
 		}
@@ -224,7 +225,7 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 	}
 	dependent := plan.Redial(t.s.Network, c, t.refusal, t.redialed, t.maxRedials(c))
 	switch t.redials = dependent != nil; {
-	case t.redials && gate.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
+	case t.redials && restart.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
 		pulse.Extend()
 		return false, "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers", nil
 	case t.redials:
@@ -310,7 +311,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 		}
 		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
 		if err == nil && r.hasTime(c) {
-			err = gate.SetTrial(ctx, r.s, c.Units, v.Ordinal, t, !r.tried)
+			err = restart.SetTrial(ctx, r.s, c.Units, v.Ordinal, t, !r.tried)
 		}
 		if err != nil {
 			return nil, err

@@ -205,7 +205,7 @@ func (rot *rotation) awaitSwap(ctx context.Context, ordinal int) error {
 	key, title := rot.Pending(ordinal).ToKey, rot.s.Order.Title(ordinal)
 	rot.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
 	action := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
-	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context) (bool, error) {
+	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context, _ *gate.Effects) (bool, error) {
 		c, err := rot.Census(ctx, ordinal)
 		// The key of a jailed validator signs nothing; the restart shows which key the node has.
 		return err == nil && (c.Streak(key) > 0 || c.Get(ordinal).Record.Status == chain.Jailed), err

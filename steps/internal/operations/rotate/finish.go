@@ -7,14 +7,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // lastBlockLimit is the default of the step's rotateTimeout, for a rotation that another run finishes.
 var lastBlockLimit = step.Limit{Blocks: 10, Floor: time.Minute}
 
 // Finish continues the rotation of an earlier run.
-func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, _ *workload.Units) error {
+func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, _ *workload.Units) error {
 	rot, ordinal := &rotation{g, s}, batch[0]
 	if _, err := rot.changeOnChain(ctx, ordinal, lastBlockLimit); err != nil || g.Pending(ordinal) == nil {
 		return err

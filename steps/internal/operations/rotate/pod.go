@@ -10,10 +10,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Restart gives the pod of a plan the key that the chain has taken.
-func Restart(ctx context.Context, s *step.Session, g *gate.Gate, p plan.Plan) (step.Result, error) {
+func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Plan) (step.Result, error) {
 	o := p.Subject(s.Order)
 	if g.Pending(o) == nil {
 		return roll.Result(0, g), nil

@@ -13,11 +13,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // rotation carries out the Rotate transitions of one run.
 type rotation struct {
-	*gate.Gate
+	*restart.Runner
 	s *step.Session
 }
 
@@ -31,14 +32,14 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 	if p.Key == "" {
 		return step.Result{Message: "the plan has no key to rotate"}, nil
 	}
-	o, rot := p.Subject(s.Order), &rotation{gate.New(s, patience), s}
+	o, rot := p.Subject(s.Order), &rotation{restart.New(s, patience), s}
 	// No transition is recorded yet: the validator signs with its old key until the signature arrives.
 	if s.Network.Spec.Keys.Offline && s.Common.SignedTx.Validator == "" && network.Transition(s.Network, o) == nil {
 		if _, err := transact(ctx, s, o); err != nil {
 			return step.Result{}, err
 		}
 	}
-	t, err := intend(ctx, s, rot.Gate, o, p.Key)
+	t, err := intend(ctx, s, rot.Runner, o, p.Key)
 	if err == nil {
 		err = rot.Begin(ctx, map[int]*v1alpha1.Transition{o: t})
 	}
@@ -54,7 +55,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 }
 
 // intend returns the transition of the rotation: a new one, or the one that an earlier run left.
-func intend(ctx context.Context, s *step.Session, g *gate.Gate, ordinal int, key string) (*v1alpha1.Transition, error) {
+func intend(ctx context.Context, s *step.Session, g *restart.Runner, ordinal int, key string) (*v1alpha1.Transition, error) {
 	if t := network.Transition(s.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && t.ToKey == key {
 		if t.Stalled != "" { // its deadline has passed
 			t.Stalled, t.JailHeight = "", 0

@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
@@ -60,7 +61,7 @@ type waiter struct {
 	restAt    int64          // and the height then
 
 	unbonded  roster.Ordinals // outside the consensus set, so their slow start is no reason to keep the lock
-	heldBack  string          // why pods have to wait for the pods before them
+	then      *gate.Effects   // of the current poll
 	stuck     time.Time       // since when the chain is halted although no node is starting
 	diagnosis string          // the last one of that halt
 
@@ -80,9 +81,10 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		}
 		what, limit = "the upgrade height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.gate.Patience.ReadyTimeout}
 	}
-	err := d.s.WaitBlocks(ctx, what, limit, d.gate.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := d.gate.Await(ctx, what, limit, d.gate.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
+		w.then = then
 		done, waiting, err := w.poll(ctx, pulse)
-		return done || w.failure != nil, joinNotes(waiting, w.heldBack), err
+		return done || w.failure != nil, waiting, err
 	})
 	// Reconcile would find that the stalled transitions of the signing validators can continue, and wait again.
 	if fault.Is(err, fault.TimedOut) && ctx.Err() == nil && w.othersSign() {
@@ -104,9 +106,7 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if f.Units.Unobserved() {
 		return false, "the StatefulSet controller", nil
 	}
-	if w.heldBack, err = w.gate.StartHeldBack(ctx, f.Units); err != nil {
-		return false, "", err
-	}
+	w.then.HeldBack = f.Units
 	returned, _ := deferred(w.record, f.Units)
 	w.next, w.unknown = action{units: f.Units, returned: len(returned) > 0}, f.Units.Unknown()
 	w.stopped = pulse.HaltSuspected() || f.Head == 0 || f.Outside

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // ErrPostponed is in the error of a run that holds the lock for an upgrade which the chain has
@@ -38,7 +39,7 @@ type outcome struct {
 
 // deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
 // that they sign above its height. requested is true if a user has started the run for this upgrade.
-func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit, requested bool) (outcome, error) {
+func deploy(ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit, requested bool) (outcome, error) {
 	units, err := g.Units(ctx)
 	if err != nil {
 		return outcome{}, err
@@ -77,7 +78,7 @@ func deploy(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handov
 // deployment is one run's work on an upgrade.
 type deployment struct {
 	s          *step.Session
-	gate       *gate.Gate
+	gate       *restart.Runner
 	handovers  Handovers
 	stragglers step.Limit // how long to wait for nodes that are behind, once the others sign
 	proof      *gate.Proof
@@ -241,7 +242,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 	if err != nil {
 		return err
 	}
-	var pods []workload.Replacement
+	var pods []gate.Order
 	for _, o := range next.halted.And(next.early) {
 		unit, before := u.Each[o], next.units.Each[o].Pod
 		revision := unit.Template
@@ -258,7 +259,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		if d.replaced[o]++; d.replaced[o] > replacements {
 			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w StatefulSet %s", u.Order.Title(o), replacements, errReverted, u.Order.StatefulSet(o))
 		}
-		pods = append(pods, workload.Replacement{Pod: before, Revision: revision})
+		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision, ByUpgrade: true})
 	}
 	d.retry = false
 	if len(pods) == 0 {
@@ -266,7 +267,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 	}
 	d.s.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.Count(len(pods), "pod"), d.record.Height))
 	began := time.Now()
-	err = d.gate.Delete(ctx, u, pods)
+	err = d.gate.Replace(ctx, u, pods...)
 	d.deadline = d.deadline.Add(time.Since(began)) // a slow stop must not use up the time for the start
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // This file handles transitions that an upgrade's height overtakes. Their nodes are down and below
@@ -34,7 +35,7 @@ const successorLimit = time.Minute
 // revertFailedTrials rolls back the restarts whose new pods cannot start, and waits until the next
 // pods exist. It must precede an upgrade's first effect, which makes the previous revision
 // unreachable. It returns only errors that end the run: the chain needs the upgrade regardless.
-func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgrade v1alpha1.UpgradeSpec) error {
+func revertFailedTrials(ctx context.Context, s *step.Session, g *restart.Runner, upgrade v1alpha1.UpgradeSpec) error {
 	u, err := g.Units(ctx)
 	if err != nil {
 		return err
@@ -65,7 +66,7 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *gate.Gate, upgr
 }
 
 // awaitRevisions waits until the nodes have pods of a revision, which an upgrade then makes unreachable.
-func awaitRevisions(ctx context.Context, s *step.Session, g *gate.Gate, nodes roster.Ordinals, revision func(ordinal int) string) error {
+func awaitRevisions(ctx context.Context, s *step.Session, g *restart.Runner, nodes roster.Ordinals, revision func(ordinal int) string) error {
 	return s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
 		u, err := s.Workload.List(ctx)
 		return err == nil && !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Revision != revision(o) }), g.Names(nodes), err
@@ -75,7 +76,7 @@ func awaitRevisions(ctx context.Context, s *step.Session, g *gate.Gate, nodes ro
 // failsTrial reports whether a pod cannot start with its new template, for another cause than the upgrade.
 func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.UpgradeSpec) bool {
 	onTrial := t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t) && unit.Revision == t.ToRevision
-	return onTrial && workload.Trouble(unit.Pod) != "" && !gate.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
+	return onTrial && workload.Trouble(unit.Pod) != "" && !restart.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
 // tolerate logs the failure of work that a later run can repeat, and returns any other error.
@@ -89,7 +90,7 @@ func tolerate(ctx context.Context, s *step.Session, err error, work string) erro
 
 // finishPrevious upgrades the nodes that are still halted for the upgrade before next. No run can give them
 // that binary once next has started.
-func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, next chain.Upgrade) error {
+func finishPrevious(ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, next chain.Upgrade) error {
 	n := s.Network
 	entry := network.UpgradeEntry(n, next.Name)
 	if network.UpgradeRecord(n, next.Name) != nil || entry == nil {
@@ -116,21 +117,22 @@ func finishPrevious(ctx context.Context, s *step.Session, g *gate.Gate, handover
 
 // replaceUnproven gives nodes the binary of the previous upgrade while the chain is halted for the next
 // one, so that no block can prove them. They then halt for that upgrade, whose run proves them.
-func replaceUnproven(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, late roster.Ordinals) error {
+func replaceUnproven(ctx context.Context, s *step.Session, g *restart.Runner, u *workload.Units, late roster.Ordinals) error {
 	late = slices.DeleteFunc(late, func(o int) bool {
 		return rollout.NextPredates(s.Network, u.Each[o]) != nil || holdsSignersKey(ctx, s, o)
 	})
-	var pods []workload.Replacement
+	var pods []gate.Order
 	batch := map[int]*v1alpha1.Transition{}
 	for _, o := range late {
-		if pods = append(pods, workload.Replacement{Pod: u.Each[o].Pod, Revision: u.Each[o].Next}); takesTransition(s, s.Network, u, o) {
+		takes := takesTransition(s, s.Network, u, o)
+		if pods = append(pods, gate.Order{Ordinal: o, Pod: u.Each[o].Pod, Revision: u.Each[o].Next, ByUpgrade: !takes}); takes {
 			batch[o] = gate.Supersede(s.Network, u, o, v1alpha1.TransitionUpgrade, s.Network.Status.Upgrades[0].Height)
 		}
 	}
 	if err := g.Begin(ctx, batch); err != nil {
 		return err
 	}
-	if err := g.Delete(ctx, u, pods); err != nil {
+	if err := g.Replace(ctx, u, pods...); err != nil {
 		return err
 	}
 	return awaitRevisions(ctx, s, g, late, func(o int) string { return u.Each[o].Next })

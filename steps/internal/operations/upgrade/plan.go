@@ -10,12 +10,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // Plan plans an upgrade. Under the lock it makes sure that spec.upgrades has its entry.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target) (step.Result, error) {
 	if s.Held == nil {
-		return dryRun(ctx, s, gate.New(s, opts.Patience), t)
+		return dryRun(ctx, s, restart.New(s, opts.Patience), t)
 	}
 	p, err := AdmittedDraft(ctx, s, t)
 	if err != nil {
@@ -33,7 +34,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target)
 		}
 	}
 	if entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
-		if err := revertFailedTrials(ctx, s, gate.New(s, opts.Patience), *entry); err != nil {
+		if err := revertFailedTrials(ctx, s, restart.New(s, opts.Patience), *entry); err != nil {
 			return step.Result{}, err
 		}
 	}
@@ -41,7 +42,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target)
 }
 
 // dryRun prints the plan, unless the run would refuse it before its first restart.
-func dryRun(ctx context.Context, s *step.Session, g *gate.Gate, t Target) (step.Result, error) {
+func dryRun(ctx context.Context, s *step.Session, g *restart.Runner, t Target) (step.Result, error) {
 	p, err := Draft(ctx, s, t)
 	if err == nil {
 		err = admitPlan(ctx, s, p)
@@ -56,7 +57,7 @@ func dryRun(ctx context.Context, s *step.Session, g *gate.Gate, t Target) (step.
 }
 
 // previewHaltHeight checks the restarts that would set a halt height.
-func previewHaltHeight(ctx context.Context, s *step.Session, g *gate.Gate) error {
+func previewHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner) error {
 	c, err := g.Decide(ctx)
 	if err != nil {
 		return err

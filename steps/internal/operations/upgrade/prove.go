@@ -28,10 +28,7 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (d
 		return false, "", err
 	}
 	halted := err != nil || c.Height <= w.record.Height+1
-	note, err := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside)
-	if err != nil {
-		return false, "", err
-	}
+	note := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside, w.then)
 	if halted {
 		waiting = w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
 		w.failure = cmp.Or(stuck, w.failure)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -25,7 +25,7 @@ func TestATimedOutUpgradeConcludesOnlyOnCurrentSignatures(t *testing.T) {
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.LastBlock = c.lastBlock
-			g := gate.New(f.Session(t), steptest.Patience)
+			g := restart.New(f.Session(t), steptest.Patience)
 			_, err := g.Census(t.Context())
 			require.NoError(t, err)
 			time.Sleep(c.age) // virtual time

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // SetHaltHeight makes the halt height in the pod templates match spec.upgrades before a roll of all
@@ -34,7 +35,7 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 		s.Event(ctx, network.Warning, "HaltHeightAbandoned", "the halt height is removed from the nodes: "+step.Line(h.RefuseLate(s.Network, c)))
 	}
 	if err == nil {
-		err = writeHaltHeight(ctx, s, gate.New(s, patience), c.Units, h)
+		err = writeHaltHeight(ctx, s, restart.New(s, patience), c.Units, h)
 	}
 	if err == nil {
 		c, err = planning.Census(ctx, s)
@@ -44,7 +45,7 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 
 // writeHaltHeight changes the templates. A removal by reconcile reverts the pending changes that it would
 // deploy: it cannot wait for a user, and no user has asked for them.
-func writeHaltHeight(ctx context.Context, s *step.Session, g *gate.Gate, u *workload.Units, h plan.HaltHeightChange) error {
+func writeHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner, u *workload.Units, h plan.HaltHeightChange) error {
 	var plans []workload.SetPlan
 	facts, seen := g.Facts(u), map[string]bool{}
 	for _, o := range slices.Concat(h.Pods, h.Templates) {

@@ -21,13 +21,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // MigrationLimit is the default of an upgrade's readyTimeout: a migration may take long.
 const MigrationLimit = time.Hour
 
 // Run deploys an upgrade. stragglers is how long to wait for nodes that are behind, once the others sign.
-func Run(ctx context.Context, s *step.Session, g *gate.Gate, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (step.Result, error) {
+func Run(ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (step.Result, error) {
 	units, err := g.Pause(ctx)
 	if err == nil && Incomplete(s.Network, units) {
 		err = finishPrevious(ctx, s, g, handovers, u)
@@ -62,7 +63,7 @@ func describeSigning(validators int) string {
 
 // Finish proves the pods that an earlier run has given the new binary. Only an upgrade replaces the
 // other pods, so their transitions stay pending.
-func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ordinals, u *workload.Units) error {
+func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
 		return rollout.PodPredates(s.Network, u.Each[o]) != nil || gate.Untouched(u.Each[o], g.Pending(o))
 	})
@@ -76,7 +77,7 @@ func Finish(ctx context.Context, s *step.Session, g *gate.Gate, batch roster.Ord
 
 // markApplied closes the newest upgrade before its last transitions end. In the other order, a killed run would
 // leave a dead end: recover refuses an upgrade that is not applied, and upgrade replaces no pod without a transition.
-func markApplied(ctx context.Context, s *step.Session, g *gate.Gate, proven roster.Ordinals) error {
+func markApplied(ctx context.Context, s *step.Session, g *restart.Runner, proven roster.Ordinals) error {
 	started := s.Network.Status.Upgrades
 	if len(started) == 0 || len(transitions(s.Network).Without(proven)) > 0 || g.Last.Height <= started[0].Height+1 {
 		return nil

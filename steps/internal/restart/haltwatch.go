@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -32,7 +32,7 @@ type haltWatch struct {
 
 // follow returns the cause of a halt for the progress log, and for how long the run has only waited. busy
 // is true while the run's own work may still end the halt.
-func (w *haltWatch) follow(ctx context.Context, g *Gate, halted, busy bool) (cause string, idle time.Duration) {
+func (w *haltWatch) follow(ctx context.Context, g *Runner, halted, busy bool) (cause string, idle time.Duration) {
 	if !halted {
 		*w = haltWatch{}
 		return "", 0

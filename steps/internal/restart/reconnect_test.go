@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"testing"
@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -28,20 +29,23 @@ func TestWhenACutOffNodeIsRestarted(t *testing.T) {
 		"it may still dial":                  {after: dialTime - time.Millisecond, note: "yet"},
 		"one address may be outdated":        {change: newPeer, after: dialTime},
 		"on a halted chain, none may be":     {change: newPeer, halted: true, after: dialTime, note: "once DNS caches have expired"},
-		"its restart has stalled":            {change: func(f *steptest.Fake) { restarted(f, 0).Stalled = "fix it" }, after: dialTime, note: "is unfinished"},
-		"its data is being replaced":         {change: func(f *steptest.Fake) { restarted(f, 0).Kind = v1alpha1.TransitionResync }, after: dialTime, note: "is unfinished"},
+		"its restart has stalled":            {change: func(f *steptest.Fake) { f.Restarted(0).Stalled = "fix it" }, after: dialTime, note: "is unfinished"},
+		"its data is being replaced":         {change: func(f *steptest.Fake) { f.Restarted(0).Kind = v1alpha1.TransitionResync }, after: dialTime, note: "is unfinished"},
 		"its pod would get another revision": {change: func(f *steptest.Fake) { f.Validators[0].Revision = "lost" }, after: dialTime, note: "another revision"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			if f.Validators[0].Isolated, f.Validators[0].Signs = true, steptest.Never; c.change != nil {
 				c.change(f)
 			}
-			g := gateOn(t, f)
-			_, err := g.Reconnect(t.Context(), g.Last.Units, roster.Ordinals{0}, c.halted)
-			require.NoError(t, err)
+			g := runnerOn(t, f)
+			var then gate.Effects
+			g.Reconnect(t.Context(), g.Last.Units, roster.Ordinals{0}, c.halted, &then)
 			time.Sleep(c.after)
-			note, err := g.Reconnect(t.Context(), g.Last.Units, roster.Ordinals{0}, c.halted)
-			require.NoError(t, err)
+			note := g.Reconnect(t.Context(), g.Last.Units, roster.Ordinals{0}, c.halted, &then)
+			require.Empty(t, f.Deleted, "a poll deletes no pod")
+			if then.Restart != nil {
+				require.NoError(t, then.Restart(t.Context()))
+			}
 			require.Contains(t, note, c.note)
 			require.Equal(t, c.note == "", len(f.Deleted) == 1, note)
 		})
@@ -55,7 +59,7 @@ func TestARestartRepairsOnlyTheValidatorsThatSignedBefore(t *testing.T) {
 			v := f.Validators[3]
 			v.Signs = func(height int64) bool { return signed && height < steptest.Height }
 			f.Recreated = func(v *steptest.Validator) { v.Signs, v.Isolated = nil, false }
-			g := gateOn(t, f)
+			g := runnerOn(t, f)
 			require.False(t, g.othersFellSilent())
 			f.Change(func() { v.Isolated = true })
 			time.Sleep(5 * time.Second)
@@ -89,7 +93,7 @@ func TestANodeThatEveryPeerRejectsIsNotRestarted(t *testing.T) {
 				}
 				m[o] = mesh.Node{Links: links}
 			}
-			g := gateOn(t, f)
+			g := runnerOn(t, f)
 			_, group, note := g.chooseRedial(t.Context(), g.Last.Units, m, []roster.Ordinals{{0}}, func(int) bool { return true })
 			require.Equal(t, rejecting == 4, group == nil, note)
 		})
@@ -100,9 +104,9 @@ func TestOnlyARecentVoteOfItsProcessProvesAConnection(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "one is silent", func(t *testing.T, f *steptest.Fake) {
 		f.Validators[1].Signs = func(height int64) bool { return height < steptest.Height-1 }
-		g := gateOn(t, f)
+		g := runnerOn(t, f)
 		require.Equal(t, []bool{true, false, false}, []bool{g.signsNow(0), g.signsNow(1), g.signsNow(9)})
-		time.Sleep(decisionLife)
+		time.Sleep(gate.DecisionLife)
 		require.True(t, g.signsNow(0))
 		time.Sleep(time.Millisecond)
 		require.False(t, g.signsNow(0))
@@ -120,9 +124,9 @@ func TestAnUpgradeRevertsOnlyATemplateThatNoPodRuns(t *testing.T) {
 		"a pod crashes with it": {func(v *steptest.Validator) { v.Revision = "edit"; v.Crash() }, true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			restarted(f, 0).Kind, f.Validators[0].Template = v1alpha1.TransitionUpgrade, "edit"
+			f.Restarted(0).Kind, f.Validators[0].Template = v1alpha1.TransitionUpgrade, "edit"
 			c.change(f.Validators[1])
-			g := gateOn(t, f)
+			g := runnerOn(t, f)
 			require.Equal(t, c.want, g.editedDuringUpgrade(g.Last.Units, 0))
 		})
 	}

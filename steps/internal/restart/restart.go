@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -16,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // ErrRolledBack is in the error of a restart whose new pod template was rolled back.
@@ -25,30 +25,12 @@ var ErrRolledBack = errors.New("was rolled back")
 // waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
 // deletion was delayed, for example by a network outage: the chain may have come to need them.
 // more may be nil.
-func (g *Gate) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
+func (g *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
 	deleted, skipped, err := g.replacePods(ctx, batch)
 	if err != nil || len(deleted) == 0 {
 		return skipped, err
 	}
 	return skipped, g.Conclude(ctx, deleted, more)
-}
-
-// DropUntouched removes the transitions whose pods were not deleted, and returns their validators.
-func (g *Gate) DropUntouched(ctx context.Context, ordinals roster.Ordinals) (dropped roster.Ordinals, err error) {
-	u, err := g.Pause(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, o := range ordinals {
-		if Untouched(u.Each[o], g.Pending(o)) {
-			if err := g.Drop(ctx, o); err != nil {
-				return nil, err
-			}
-			g.s.Log.Info("checking again before the restart, which was delayed", "validator", g.s.ID(o))
-			dropped = append(dropped, o)
-		}
-	}
-	return dropped, nil
 }
 
 // MoreRestarts returns further transitions for a batch that began on a halted chain. Other nodes may
@@ -58,40 +40,27 @@ type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
 // replacePods records the transitions of a batch that was chosen from the latest census, and deletes
 // its pods. It skips those for which that census has become too old.
-func (g *Gate) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped roster.Ordinals, err error) {
-	ordinals, deadline := roster.Ordinals(slices.Sorted(maps.Keys(batch))), g.deadline(g.Last.Taken)
+func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped roster.Ordinals, err error) {
+	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if err := g.Begin(ctx, batch); err != nil {
 		return nil, nil, err
 	}
 	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	if g.mayReuseLast() { // the deletion reads the StatefulSet again, and applies only to the pod's UID
-		err = g.Delete(ctx, g.Last.Units, g.replacements(g.Last.Units, ordinals, deadline))
-	} else {
-		err = g.recreateBefore(ctx, ordinals, deadline)
-	}
+	err = g.ReplaceDecided(ctx, ordinals)
 	if advice := g.Baselines.Remedy(err); !advice.Empty() { // the first node of a batch has failed
 		skipped, dropErr := g.DropUntouched(ctx, ordinals)
 		return nil, nil, cmp.Or(dropErr, g.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", advice)))
 	}
-	if g.wasLate(err) {
+	if g.WasLate(err) {
 		skipped, err = g.DropUntouched(ctx, ordinals)
 	}
 	return ordinals.Without(skipped), skipped, err
 }
 
-// Names lists validators for a message.
-func (g *Gate) Names(ordinals roster.Ordinals) string {
-	names := make([]string, len(ordinals))
-	for i, o := range ordinals {
-		names[i] = g.s.Order.Name(o)
-	}
-	return strings.Join(names, ", ")
-}
-
 // Conclude proves validators whose pods were deleted, and rolls back or stalls the others. Then it
 // repairs the validators that the restart has cut off. more may be nil; it extends the proof of the
 // batch, and not that of a rollback.
-func (g *Gate) Conclude(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
+func (g *Runner) Conclude(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
 	err := g.proveOrRevert(ctx, ordinals, more)
 	if err != nil && !errors.Is(err, ErrRolledBack) {
 		return err
@@ -99,7 +68,7 @@ func (g *Gate) Conclude(ctx context.Context, ordinals roster.Ordinals, more More
 	return cmp.Or(g.ReconnectOthers(ctx), err)
 }
 
-func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
+func (g *Runner) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
 	defer g.s.Focus(ordinals)()
 	proven, left, cause := g.Prove(ctx, ordinals, ProofOptions{More: more})
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
@@ -139,15 +108,15 @@ func (g *Gate) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, more
 
 // mustSpread reports whether a revision has to reach the other validators although a node has
 // returned to its previous settings. It removes a halt height, at which they would stop.
-func (g *Gate) mustSpread(cause error) bool {
-	return errors.Is(cause, ErrPreviousSettings) && g.Last != nil && plan.PendingHaltHeight(g.s.Network, g.Last, g.s.Wanted).Removes()
+func (g *Runner) mustSpread(cause error) bool {
+	return errors.Is(cause, gate.ErrPreviousSettings) && g.Last != nil && plan.PendingHaltHeight(g.s.Network, g.Last, g.s.Wanted).Removes()
 }
 
 // restoreStrayed gives the pod of a key transition its previous revision, if an edit of the template
 // has reached it. Such a transition is alone in its batch.
-func (g *Gate) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
+func (g *Runner) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
 	ordinal := failed[0]
-	if t := g.Pending(ordinal); !plan.ChangesKey(t) || !Revertible(t) {
+	if t := g.Pending(ordinal); !plan.ChangesKey(t) || !gate.Revertible(t) {
 		return false, nil
 	}
 	u, err := g.Units(ctx)
@@ -162,7 +131,7 @@ func (g *Gate) restoreStrayed(ctx context.Context, failed roster.Ordinals) (rest
 
 // revertOrStall rolls back the failed restarts that allow it, and stalls the others. blameless is true
 // if their pods only found no Kubernetes node, and halted if the batch began on a halted chain.
-func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause error, blameless, halted bool) error {
+func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause error, blameless, halted bool) error {
 	u, err := g.Units(ctx)
 	if err != nil {
 		return err
@@ -174,7 +143,7 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 			changed = append(changed, o)
 			if why := g.lostFallback(ctx, u, o, t); why != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, why)
-			} else if Revertible(t) && g.Facts(u).MayReturn(o, t.FromRevision) && !control.Disabled("rollback") {
+			} else if gate.Revertible(t) && g.Facts(u).MayReturn(o, t.FromRevision) && !control.Disabled("rollback") {
 				reverting = append(reverting, o)
 			}
 		}
@@ -205,7 +174,7 @@ func (g *Gate) revertOrStall(ctx context.Context, left roster.Ordinals, cause er
 
 // Complete removes proven transitions. clean is false when another validator of the batch failed,
 // or a node refused its settings: reconcile must not roll out the revision then.
-func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean bool) error {
+func (g *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, clean bool) error {
 	if g.Proven != nil {
 		if err := g.Proven(ctx, ordinals); err != nil {
 			return err
@@ -234,12 +203,12 @@ func (g *Gate) Complete(ctx context.Context, ordinals roster.Ordinals, clean boo
 }
 
 // outsideSet reports whether the latest census shows that a validator cannot sign, so that its proof is only a sync.
-func (g *Gate) outsideSet(ordinal int) bool {
+func (g *Runner) outsideSet(ordinal int) bool {
 	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Member == nil
 }
 
 // NoteFailure records the failed revisions and, in the same write, the rollbacks.
-func (g *Gate) NoteFailure(ctx context.Context, u *workload.Units, changed, reverting roster.Ordinals) error {
+func (g *Runner) NoteFailure(ctx context.Context, u *workload.Units, changed, reverting roster.Ordinals) error {
 	if len(changed)+len(reverting) == 0 {
 		return nil
 	}

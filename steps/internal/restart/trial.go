@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -23,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file keeps a restarted node on trial after its first signatures.
@@ -54,17 +54,6 @@ func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal i
 	return nil
 }
 
-// exits counts how often the containers of a pod have ended, apart from init containers that have completed.
-func exits(p *corev1.Pod) int32 {
-	n := workload.RestartCount(p)
-	for _, c := range p.Status.ContainerStatuses {
-		if c.State.Terminated != nil || c.State.Waiting != nil && c.LastTerminationState.Terminated != nil {
-			n++
-		}
-	}
-	return n
-}
-
 // working is a new pod whose node has synced.
 type working struct {
 	pod   types.UID
@@ -74,17 +63,17 @@ type working struct {
 }
 
 // checkProcess returns an error if a container has ended in a pod on trial, after its node had synced.
-func (g *Gate) checkProcess(ctx context.Context, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
+func (g *Runner) checkProcess(ctx context.Context, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
 	pod := c.Units.Each[ordinal].Pod
 	onTrial := t.Kind == v1alpha1.TransitionRestart && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
-	if !onTrial || pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == t.Pod || RejectedSettings(c.Units, ordinal) != nil {
+	if !onTrial || pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == t.Pod || gate.RejectedSettings(c.Units, ordinal) != nil {
 		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
 	was := g.working[ordinal]
-	if synced, _ := c.Synced(c.Get(ordinal)); was.pod != pod.UID && workload.Ready(pod) && (synced || !neverSigned(c, ordinal) && !g.outsideSet(ordinal)) {
-		g.working[ordinal] = working{pod.UID, exits(pod), t}
+	if synced, _ := c.Synced(c.Get(ordinal)); was.pod != pod.UID && workload.Ready(pod) && (synced || !gate.NeverSigned(c, ordinal) && !g.outsideSet(ordinal)) {
+		g.working[ordinal] = working{pod.UID, gate.Exits(pod), t}
 	}
-	if was.pod != pod.UID || exits(pod) <= was.exits {
+	if was.pod != pod.UID || gate.Exits(pod) <= was.exits {
 		return nil
 	}
 	return fault.New(fault.TimedOut, "%s %w: %s", c.Title(ordinal), errTrialFailed, workload.ExplainExit(ctx, g.s.Clients, pod))
@@ -95,7 +84,7 @@ var errTrialFailed = errors.New("failed after it had started")
 
 // RecheckTrials returns an error if a node that this run has proven has failed since. Its revision then
 // counts as failed, so that reconcile does not continue the roll.
-func (g *Gate) RecheckTrials(ctx context.Context, c *census.Census) error {
+func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
 	for _, o := range slices.Sorted(maps.Keys(g.working)) {
 		t := g.working[o].trial
 		failure := g.checkProcess(ctx, c, o, t)
@@ -126,7 +115,7 @@ func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int,
 		if !p.tried.Has(ordinal) || t.JailHeight > 0 || c.Streak(v.Identity.Address) > 0 {
 			return missing, nil
 		}
-		if blocks := MayMiss(ctx, p.s, v); blocks >= 0 {
+		if blocks := gate.MayMiss(ctx, p.s, v); blocks >= 0 {
 			return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
 		}
 		return missing, nil
@@ -142,6 +131,23 @@ func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int,
 	if missing = "to stay ready for its trial of " + length.String(); t.JailHeight == 0 {
 		return missing, nil
 	}
-	p.noteOutage(c, v, t)
+	p.NoteOutage(c, v, t)
 	return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.JailHeight = 0 })
+}
+
+// setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
+// node has synced or fails to start. The trial then needs no more time, and a rollback could still save the validator.
+func (g *Runner) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
+	if t.JailHeight > 0 || t.Pause || !gate.RestartsOnly(t) || !gate.Revertible(t) || control.Disabled("late-deadline") {
+		return nil
+	}
+	fails := gate.FailsToStart(v, t)
+	if synced, _ := c.Synced(v); !synced && !fails || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
+		return nil
+	}
+	blocks := gate.MayMiss(ctx, g.s, v)
+	if blocks < g.RestartBlocks(c) || !fails && blocks < 2*g.RestartBlocks(c) {
+		return nil
+	}
+	return g.Edit(ctx, roster.Ordinals{v.Ordinal}, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
 }

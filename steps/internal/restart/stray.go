@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // A rotation, handover or resync keeps the pod's revision. Under OnDelete, however, a template that is
@@ -23,7 +24,7 @@ import (
 var ErrStrayed = errors.New("the new pod has an unintended revision")
 
 // Strayed reports whether such a transition's pod got such a template, and may be rolled back.
-func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
+func (g *Runner) Strayed(ordinal int, unit workload.Unit) bool {
 	t := g.Pending(ordinal)
 	// An interrupted rollback may have restored the template already. Under the owner's OnDelete, every pod has had it.
 	// A StatefulSet that was stopped for a resync Job has no other revision to give.
@@ -36,7 +37,7 @@ func (g *Gate) Strayed(ordinal int, unit workload.Unit) bool {
 
 // RestoreRevision replaces a strayed pod, which does not sign, with a pod of the revision from
 // before the transition. It does so once for each transition, which stays pending.
-func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
+func (g *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 	var unit workload.Unit
 	var revision string
 	err := g.WhileSpare(ctx, roster.Ordinals{ordinal}, g.NotReady, func(deadline time.Time) error {
@@ -45,10 +46,10 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 			return err
 		}
 		unit = u.Each[ordinal]
-		if revision, err = g.Reach(ctx, u, ordinal, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
+		if revision, err = g.reach(ctx, u, ordinal, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
 			return err
 		}
-		return g.Delete(ctx, u, []workload.Replacement{{Pod: unit.Pod, Revision: revision, Deadline: deadline}})
+		return g.Replace(ctx, u, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: revision, Deadline: deadline})
 	})
 	if err != nil {
 		return err
@@ -68,8 +69,8 @@ func (g *Gate) RestoreRevision(ctx context.Context, ordinal int) error {
 
 // refuseEarlyImage fails a restart whose pod got a template that was staged for a halt height meanwhile. That
 // binary may sign now, and compute another app hash at the height.
-func (g *Gate) refuseEarlyImage(ordinal int, unit workload.Unit) error {
-	if t := g.Pending(ordinal); !RestartsOnly(t) || !Revertible(t) {
+func (g *Runner) refuseEarlyImage(ordinal int, unit workload.Unit) error {
+	if t := g.Pending(ordinal); !gate.RestartsOnly(t) || !gate.Revertible(t) {
 		return nil
 	}
 	for _, entry := range rollout.FutureUpgrades(g.s.Network) {

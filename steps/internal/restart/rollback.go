@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"cmp"
@@ -19,11 +19,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // lostFallback returns why the revision of a rollback cannot run again; empty if nothing is known against it.
-func (g *Gate) lostFallback(ctx context.Context, u *workload.Units, ordinal int, t *v1alpha1.Transition) string {
-	if !Revertible(t) {
+func (g *Runner) lostFallback(ctx context.Context, u *workload.Units, ordinal int, t *v1alpha1.Transition) string {
+	if !gate.Revertible(t) {
 		return ""
 	}
 	if unit := u.Each[ordinal]; unit.Controller != "" && len(g.Facts(u).Return(ordinal, t.FromRevision)) > 0 {
@@ -42,7 +43,7 @@ const rollbackAttempts = 3
 
 // RollBack gives validators with a Rollback transition their previous revision, and returns the
 // error of the restart: cause, and whether the rollback worked.
-func (g *Gate) RollBack(ctx context.Context, units *workload.Units, ordinals roster.Ordinals, cause error) error {
+func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals roster.Ordinals, cause error) error {
 	all := g.Names(ordinals)
 	for _, o := range ordinals {
 		if u := g.Facts(units).Crosses(o, g.Pending(o).ToRevision); u != nil {
@@ -63,7 +64,7 @@ func (g *Gate) RollBack(ctx context.Context, units *workload.Units, ordinals ros
 	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
 		return err // the next run continues
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
-		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, Remaining(g.Pending(ordinals[0]), g.Last.Height)).
+		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
 			Hint("suspend the tool that manages StatefulSet %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: %s",
 				g.s.Order.StatefulSet(ordinals[0]), remedy.Status())
 	default:
@@ -90,7 +91,7 @@ func (g *Gate) RollBack(ctx context.Context, units *workload.Units, ordinals ros
 }
 
 // mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
-func (g *Gate) mayStillSave(ordinals roster.Ordinals) bool {
+func (g *Runner) mayStillSave(ordinals roster.Ordinals) bool {
 	return g.Last != nil && !g.Last.Halted() && slices.ContainsFunc(ordinals, func(o int) bool {
 		t := g.Pending(o)
 		return g.Last.Units.Each[o].Revision == t.FromRevision && g.Last.Height < t.JailHeight
@@ -98,7 +99,7 @@ func (g *Gate) mayStillSave(ordinals roster.Ordinals) bool {
 }
 
 // stallRollback completes the proven rollbacks of a batch, and stalls the others. cause has made them necessary.
-func (g *Gate) stallRollback(ctx context.Context, batch, proven roster.Ordinals, failure, cause error) error {
+func (g *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, failure, cause error) error {
 	if left := batch.Without(proven); len(left) > 0 && len(proven) > 0 {
 		if err := g.Complete(ctx, proven, false); err != nil {
 			return err
@@ -110,7 +111,7 @@ func (g *Gate) stallRollback(ctx context.Context, batch, proven roster.Ordinals,
 }
 
 // overtakenRemedy is the hint for a rollback that the upgrade at a height has overtaken.
-func (g *Gate) overtakenRemedy(ordinal int, height int64) remedy.Advice {
+func (g *Runner) overtakenRemedy(ordinal int, height int64) remedy.Advice {
 	if slices.Contains(census.Elsewhere(g.s.Network), ordinal) {
 		return plan.UpgradeRemedy(g.s.Network, g.s.Order, ordinal)
 	}
@@ -121,7 +122,7 @@ func (g *Gate) overtakenRemedy(ordinal int, height int64) remedy.Advice {
 const revertRetries = 10
 
 // revertPromptly is Revert with retries. The back-off of a Job or a workflow could outlast the jail deadline.
-func (g *Gate) revertPromptly(ctx context.Context, ordinals roster.Ordinals) error {
+func (g *Runner) revertPromptly(ctx context.Context, ordinals roster.Ordinals) error {
 	return retry.Do(ctx, retry.WithMaxRetries(revertRetries, retry.NewConstant(time.Second)), func(ctx context.Context) error {
 		err := g.Revert(ctx, ordinals)
 		if fault.Is(err, fault.Transient) && !errors.Is(err, workload.ErrUnknown) && ctx.Err() == nil {
@@ -132,19 +133,19 @@ func (g *Gate) revertPromptly(ctx context.Context, ordinals roster.Ordinals) err
 }
 
 // Revert deletes the pods that lack the revision of their Rollback transition.
-func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
+func (g *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 	for _, o := range ordinals {
 		u, err := g.Pause(ctx)
 		if err != nil {
 			return err
 		}
 		t, unit := g.Pending(o), u.Each[o]
-		if t.ToRevision, err = g.Reach(ctx, u, o, t.ToRevision); err != nil {
+		if t.ToRevision, err = g.reach(ctx, u, o, t.ToRevision); err != nil {
 			return err
 		}
 		if unit.Pod != nil && unit.Revision != t.ToRevision {
 			t.Pod = string(unit.Pod.UID)
-		} else if Untouched(unit, t) {
+		} else if gate.Untouched(unit, t) {
 			t.Pod = "" // the first deletion never happened
 		}
 		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{o: t}); err != nil {
@@ -154,8 +155,8 @@ func (g *Gate) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 	return g.Recreate(ctx, ordinals)
 }
 
-// Reach lets a node's StatefulSet create pods of an earlier revision, and returns the name that the revision has then.
-func (g *Gate) Reach(ctx context.Context, u *workload.Units, ordinal int, revision string) (string, error) {
+// reach lets a node's StatefulSet create pods of an earlier revision, and returns the name that the revision has then.
+func (g *Runner) reach(ctx context.Context, u *workload.Units, ordinal int, revision string) (string, error) {
 	templates, err := g.s.Workload.Apply(ctx, g.Facts(u).Return(ordinal, revision), g.s.Change())
 	return cmp.Or(templates[ordinal], revision), err
 }

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // CometBFT exits if no remote signer connects within seconds. The kubelet restarts the container
@@ -19,27 +20,32 @@ import (
 // quickRestarts is the number of restarts that the kubelet makes about as fast as a new pod would start.
 const quickRestarts = 2
 
-// ResetBackOff is one poll of the wait for a transition's remote signer. It replaces a pod whose node has
+// ResetBackOff is one poll of the wait for a transition's remote signer. It decides to replace a pod whose node has
 // exited for lack of that signer, and faces a long back-off. Such a node does not vote, so the deletion
 // needs no quorum. The transition stays as it is, and the new pod has to prove it.
 //
-// If the pod must stay, the note states why. The kubelet then still restarts the node, only later.
-func (g *Gate) ResetBackOff(ctx context.Context, c *census.Census, ordinal int) (note string, err error) {
+// If the pod must stay, warn gets the reason. The kubelet then still restarts the node, only later.
+func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int, then *gate.Effects, warn func(string)) {
 	unit := c.Units.Each[ordinal]
 	if unit.Pod == nil {
-		return g.StartHeldBack(ctx, c.Units)
+		then.HeldBack = c.Units
+		return
 	}
 	if !inLongBackOff(unit.Pod) || c.Get(ordinal).Node != nil || !g.exitedWithoutSigner(ctx, unit.Pod) {
-		return "", nil
+		return
 	}
-	if err = g.refuseReset(ctx, c.Units, ordinal); err == nil {
-		g.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
-		err = g.Delete(ctx, c.Units, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: g.deadline(c.Taken)}})
+	then.Restart = func(ctx context.Context) error {
+		err := g.refuseReset(ctx, c.Units, ordinal)
+		if err == nil {
+			g.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
+			err = g.Replace(ctx, c.Units, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: unit.Revision, Deadline: g.Deadline(c.Taken)})
+		}
+		if g.WasLate(err) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+			warn("pod " + unit.Pod.Name + " stays in the kubelet's restart back-off: " + step.Line(err))
+			return nil
+		}
+		return err
 	}
-	if g.wasLate(err) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-		return "pod " + unit.Pod.Name + " stays in the kubelet's restart back-off: " + step.Line(err), nil
-	}
-	return "", err
 }
 
 // inLongBackOff does not require the reason CrashLoopBackOff, which the kubelet may report late.
@@ -50,7 +56,7 @@ func inLongBackOff(p *corev1.Pod) bool {
 }
 
 // exitedWithoutSigner is false for any other or an unknown cause, whose log a user needs.
-func (g *Gate) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
+func (g *Runner) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
 	missing := func(text string) bool { return nodelog.Last(text, nodelog.SignerMissing).Kind != nodelog.None }
 	if exit := workload.LastExit(p); exit != nil && missing(exit.Message) {
 		return true
@@ -60,8 +66,8 @@ func (g *Gate) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
 }
 
 // refuseReset returns why a validator's pod would not return as it is, and without a private key.
-func (g *Gate) refuseReset(ctx context.Context, u *workload.Units, ordinal int) error {
-	if err := RefuseSecondSigner(ctx, g.s, ordinal); err != nil {
+func (g *Runner) refuseReset(ctx context.Context, u *workload.Units, ordinal int) error {
+	if err := gate.RefuseSecondSigner(ctx, g.s, ordinal); err != nil {
 		return err
 	}
 	if err := g.refuseRedial(ctx, u, ordinal); err != nil {

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"cmp"
@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file has the wait for the proof of a batch.
@@ -27,7 +28,7 @@ import (
 type ProofOptions struct {
 	// More adds restarts to the batch while the chain is halted.
 	More MoreRestarts
-	// Abort replaces the gate's rules for a halted chain. It is called on each poll, and its error
+	// Abort replaces the rules for a halted chain. It is called on each poll, and its error
 	// ends the wait.
 	Abort func(context.Context, Poll) error
 }
@@ -43,8 +44,8 @@ type Poll struct {
 
 // prover is one wait for the proof of a batch.
 type prover struct {
-	*Gate
-	*Proof
+	*Runner
+	*gate.Proof
 	all      roster.Ordinals // the batch, and its bystanders
 	left     roster.Ordinals // not proven yet
 	failure  error           // ends the wait
@@ -57,18 +58,18 @@ type prover struct {
 	tried    roster.Ordinals // they have signed, and are still on trial
 	trialEnd time.Time
 	options  ProofOptions
-	starts   *Starts
+	starts   *gate.Starts
 	halt     haltWatch
 }
 
 // Prove waits until the validators' new pods sign. It returns the validators that are proven, those
 // that are not, and why. Both may include bystanders. The error may also be that of a node which is
 // proven, but runs with its previous settings.
-func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
-	p := &prover{Gate: g, Proof: NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
+func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
+	p := &prover{Runner: g, Proof: gate.NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
-	err = g.s.WaitBlocks(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		waiting, err := p.poll(ctx, pulse)
+	err = g.Await(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
+		waiting, err := p.poll(ctx, pulse, then)
 		if p.failure != nil {
 			return true, waiting, nil //nolint:nilerr // a failure is final, and the wait would retry it
 		}
@@ -87,11 +88,12 @@ func (g *Gate) Prove(ctx context.Context, ordinals roster.Ordinals, options Proo
 	return p.all.Without(p.left), p.left, g.s.AskForSigners(err, p.left)
 }
 
-func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, err error) {
-	if p.options.More != nil && pulse.HaltSuspected() {
-		if p.failure = p.restartMore(ctx); p.failure != nil {
-			return "", p.failure
-		}
+func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (waiting string, err error) {
+	if p.failure == nil && p.options.More != nil && pulse.HaltSuspected() {
+		p.failure = p.findMore(ctx, then)
+	}
+	if p.failure != nil || then.Restart != nil {
+		return "the restart of further validators", p.failure
 	}
 	c, unheard := p.Census(ctx, p.left...)
 	var u *workload.Units
@@ -105,11 +107,12 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 			return "", err
 		}
 	}
+	then.HeldBack = u
 	p.blind, p.paused = unheard != nil || pulse.HaltSuspected(), p.ownsPause(u, p.left)
 	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
 		return "", err
 	}
-	note, err := p.followStarts(ctx, pulse, c, u)
+	note, err := p.followStarts(ctx, pulse, c, u, then)
 	if err != nil {
 		return "", err
 	}
@@ -125,10 +128,10 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse) (waiting string, e
 	return waiting, err
 }
 
-// followStarts extends the wait for nodes that are starting, restarts nodes that are cut off or stuck, and
+// followStarts extends the wait for nodes that are starting, finds nodes that are cut off or stuck, and
 // diagnoses a halt. It returns what users should know about these. c is nil without a census.
-func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units) (note string, err error) {
-	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return Untouched(u.Each[o], p.Pending(o)) })
+func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects) (note string, err error) {
+	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return gate.Untouched(u.Each[o], p.Pending(o)) })
 	nodes := p.NodesOf(ctx, c, started)
 	if err := p.Baselines.CompareData(ctx, u, nodes, started); err != nil {
 		return "", p.failOn(err)
@@ -137,19 +140,14 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
-		if note, err = p.Reconnect(ctx, u, p.left, halted); err != nil {
-			return "", err
-		}
+		note = p.Reconnect(ctx, u, p.left, halted, then)
 	}
 	if p.busy = progress || p.links.active; p.busy {
 		pulse.Extend()
 	}
-	diagnosis, idle := p.halt.follow(ctx, p.Gate, pulse.HaltSuspected(), !responding || p.busy)
-	stuck, err := p.restartStuck(ctx, u)
+	diagnosis, idle := p.halt.follow(ctx, p.Runner, pulse.HaltSuspected(), !responding || p.busy)
 	switch {
-	case err != nil:
-		return "", err
-	case stuck:
+	case p.findStuck(ctx, u, then):
 		p.busy, p.halt.idle = true, time.Now()
 		pulse.Extend()
 	case p.options.Abort != nil:
@@ -181,7 +179,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 			return "", err
 		}
 		if missing == "" {
-			p.noteOutage(c, v, t)
+			p.NoteOutage(c, v, t)
 			p.noteSigned(v)
 			p.left = p.left.Without(roster.Ordinals{o})
 			continue
@@ -207,7 +205,7 @@ func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missi
 	if missing, err = p.followTrial(ctx, c, ordinal, missing); err != nil || missing != "" {
 		return missing, err
 	}
-	if moved := movedTag(t, c.Units.Each[ordinal].Pod); moved != "" {
+	if moved := gate.MovedTag(t, c.Units.Each[ordinal].Pod); moved != "" {
 		moved = c.Title(ordinal) + " runs another image than before its restart: " + moved
 		p.s.Log.Warn(moved)
 		p.s.Event(ctx, network.Warning, v1alpha1.EventImageChanged, moved)
@@ -223,19 +221,22 @@ func (p *prover) failOn(err error) error {
 	return err
 }
 
-// restartMore adds the validators that the halted chain also needs restarted to the batch.
-func (p *prover) restartMore(ctx context.Context) error {
+// findMore adds the validators that the halted chain also needs restarted to the batch.
+func (p *prover) findMore(ctx context.Context, then *gate.Effects) error {
 	batch, err := p.options.More(ctx)
-	if err != nil || len(batch) == 0 {
-		return err
+	if err == nil && len(batch) > 0 {
+		then.Restart = func(ctx context.Context) error {
+			var added roster.Ordinals
+			added, _, p.failure = p.replacePods(ctx, batch)
+			p.all, p.left = p.all.And(added), p.left.And(added)
+			return nil
+		}
 	}
-	added, _, err := p.replacePods(ctx, batch)
-	p.all, p.left = p.all.And(added), p.left.And(added)
 	return err
 }
 
 // verdict returns why waiting longer for a validator would do harm or cannot help.
-func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+func (g *Runner) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
 	if v == nil {
 		return nil
 	}
@@ -247,7 +248,7 @@ func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transi
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
 	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
 		late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", title, missing)
-		if v.Pod == nil || isStarting(v.Pod, g.restartTime()) {
+		if v.Pod == nil || gate.IsStarting(v.Pod, g.RestartTime()) {
 			return outOfTimeError{late}
 		}
 		return late
@@ -257,9 +258,6 @@ func (g *Gate) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transi
 
 // checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
 func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
-	if _, err := p.StartHeldBack(ctx, u); err != nil {
-		return err
-	}
 	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
 	if err := p.lostPods(u); err != nil {
 		p.failure = fault.New(fault.TimedOut, "%w: %w", ErrLostNode, err)
@@ -270,7 +268,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
 			continue
 		}
-		if err := RejectedSettings(u, o); err != nil && t.Kind == v1alpha1.TransitionRestart {
+		if err := gate.RejectedSettings(u, o); err != nil && t.Kind == v1alpha1.TransitionRestart {
 			p.rejected = err
 		}
 		switch {
@@ -288,7 +286,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 				return nil //nolint:nilerr // a failure is final, and the wait would retry it
 			}
 		}
-		if RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
+		if gate.RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
 			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
 				Hint("%s", p.upgradeHint(unit))
 			return nil
@@ -320,14 +318,14 @@ func (p *prover) lostPods(u *workload.Units) (first error) {
 // keyless reports whether the new pod of a restart or a rotation lacks the intended private key.
 func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
 	t := p.Pending(ordinal)
-	if !RestartsOnly(t) && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+	if !gate.RestartsOnly(t) && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
 		return false
 	}
 	// Without a key report the pod may have started before the edit, and a rollback would take its key.
-	if Revertible(t) && !reportsKey(pod) {
+	if gate.Revertible(t) && !gate.ReportsKey(pod) {
 		return false
 	}
-	lacks, err := LacksPrivateKey(ctx, p.s, ordinal, pod)
+	lacks, err := gate.LacksPrivateKey(ctx, p.s, ordinal, pod)
 	return err == nil && lacks
 }
 
@@ -361,4 +359,22 @@ func (p *prover) troubles() string {
 		}
 	}
 	return fault.Several(all)
+}
+
+// checkCrashes ends the proof of a restart whose pod keeps crashing. A rollback gets no further
+// patience, because its trial has used that up.
+func (p *prover) checkCrashes(ctx context.Context, u *workload.Units) error {
+	for _, o := range p.left {
+		t, patience := p.Pending(o), p.Patience.TroubleAfter
+		if !gate.RestartsOnly(t) || gate.Untouched(u.Each[o], t) || p.blind {
+			continue
+		}
+		if t.Kind == v1alpha1.TransitionRollback {
+			patience = 0
+		}
+		if err := p.KeepsCrashing(ctx, u.Each[o].Pod, patience); err != nil {
+			return err
+		}
+	}
+	return nil
 }

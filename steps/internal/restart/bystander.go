@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // A pod that is lost while a shared StatefulSet has OnDelete comes back with the template that
@@ -19,7 +20,7 @@ import (
 
 // ExtendTrial gives a transition to the validators in the consensus set that have become bystanders
 // of a batch, so that they are proven or rolled back before their own deadline. It returns them.
-func (g *Gate) ExtendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
+func (g *Runner) ExtendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
 	trial := g.trial(batch)
 	if trial == nil || control.Disabled("extend-trial") {
 		return nil, nil
@@ -29,12 +30,12 @@ func (g *Gate) ExtendTrial(ctx context.Context, c *census.Census, batch roster.O
 	for _, o := range g.s.WantedNodes() {
 		unit := c.Units.Each[o]
 		// The last commits still show the signatures of a pod's predecessor.
-		unproven := neverSigned(c, o) || c.Get(o) != nil && c.Get(o).Member != nil && unit.Pod != nil && workload.Started(unit.Pod).IsZero()
+		unproven := gate.NeverSigned(c, o) || c.Get(o) != nil && c.Get(o).Member != nil && unit.Pod != nil && workload.Started(unit.Pod).IsZero()
 		if unit.Revision != trial.ToRevision || g.Pending(o) != nil || !unproven || unit.Pod.CreationTimestamp.Time.Before(began) {
 			continue
 		}
 		found[o] = joining(trial)
-		if blocks := MayMiss(ctx, g.s, c.Get(o)); blocks >= 0 {
+		if blocks := gate.MayMiss(ctx, g.s, c.Get(o)); blocks >= 0 {
 			found[o].JailHeight = c.Height + blocks
 		}
 	}
@@ -45,9 +46,9 @@ func (g *Gate) ExtendTrial(ctx context.Context, c *census.Census, batch roster.O
 }
 
 // trial returns the transition of a batch that tries a new revision, or nil.
-func (g *Gate) trial(batch roster.Ordinals) *v1alpha1.Transition {
+func (g *Runner) trial(batch roster.Ordinals) *v1alpha1.Transition {
 	for _, o := range batch {
-		if t := g.Pending(o); RestartsOnly(t) && Revertible(t) {
+		if t := g.Pending(o); gate.RestartsOnly(t) && gate.Revertible(t) {
 			return t
 		}
 	}
@@ -56,7 +57,7 @@ func (g *Gate) trial(batch roster.Ordinals) *v1alpha1.Transition {
 
 // mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
 // bystanders, or it includes several validators and the pods that are down do not explain the halt.
-func (g *Gate) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
+func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if g.trial(batch) == nil {
 		return false, nil
 	}
@@ -77,9 +78,9 @@ func (g *Gate) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, 
 }
 
 // joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
-func (g *Gate) joined(ordinal int) bool {
+func (g *Runner) joined(ordinal int) bool {
 	t := g.Pending(ordinal)
-	return RestartsOnly(t) && Revertible(t) && t.Pod == ""
+	return gate.RestartsOnly(t) && gate.Revertible(t) && t.Pod == ""
 }
 
 // joining returns the transition of a trial's bystander.
@@ -89,7 +90,7 @@ func joining(trial *v1alpha1.Transition) *v1alpha1.Transition {
 
 // bystanders returns the validators that got a failed trial's revision without a transition, and do
 // not sign with it.
-func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
+func (g *Runner) bystanders(ctx context.Context, failed roster.Ordinals) (found roster.Ordinals, err error) {
 	trial := g.trial(failed)
 	if trial == nil {
 		return nil, nil
@@ -100,30 +101,21 @@ func (g *Gate) bystanders(ctx context.Context, failed roster.Ordinals) (found ro
 	}
 	c, _ := g.Census(ctx) // without a census, only readiness is evidence
 	untested := c != nil && !slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool {
-		return v.Member != nil && u.Each[v.Ordinal].Revision == trial.ToRevision && !neverSigned(c, v.Ordinal)
+		return v.Member != nil && u.Each[v.Ordinal].Revision == trial.ToRevision && !gate.NeverSigned(c, v.Ordinal)
 	})
 	for _, o := range g.s.WantedNodes() {
 		unit := u.Each[o]
 		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
-		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || Arriving(g.s, o))
-		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || neverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
+		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
+		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || gate.NeverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
 			found = append(found, o)
 		}
 	}
 	return found, nil
 }
 
-// neverSigned reports whether a validator in the consensus set has not signed since its process started.
-func neverSigned(c *census.Census, ordinal int) bool {
-	if c == nil || control.Disabled("silent-bystander") {
-		return false
-	}
-	v := c.Get(ordinal)
-	return v != nil && v.Member != nil && v.Pod != nil && (!c.Proven(v.Identity.Address, workload.Started(v.Pod), 1) || c.Redundant(*v))
-}
-
 // adoptBystanders gives the bystanders of a failed trial a transition, so that they are rolled back with it.
-func (g *Gate) adoptBystanders(ctx context.Context, failed roster.Ordinals) (roster.Ordinals, error) {
+func (g *Runner) adoptBystanders(ctx context.Context, failed roster.Ordinals) (roster.Ordinals, error) {
 	found, err := g.bystanders(ctx, failed)
 	if err != nil || len(found) == 0 {
 		return nil, err
@@ -137,7 +129,7 @@ func (g *Gate) adoptBystanders(ctx context.Context, failed roster.Ordinals) (ros
 
 // noteSigned remembers a pod that signatures have proven. The last commits lose that evidence while
 // the restart of its peer keeps it from voting.
-func (g *Gate) noteSigned(v *census.Validator) {
+func (g *Runner) noteSigned(v *census.Validator) {
 	if v != nil && v.Member != nil && v.Pod != nil && !v.SharesSigner {
 		g.signed = append(g.signed, v.Pod.UID)
 	}

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"slices"
@@ -13,17 +13,10 @@ import (
 // This file has the rules for a restart that pauses the chain with a user's consent. A halted chain
 // is otherwise no evidence against a new pod. Here it is the only evidence, and no height is a deadline.
 
-// pauses reports whether a user has accepted that blocks pause during a validator's transition. That
-// includes its rollback, whichever run carries it out.
-func (g *Gate) pauses(ordinal int) bool {
-	t := g.Pending(ordinal)
-	return t != nil && t.Pause
-}
-
 // ownsPause reports whether only the restarted validators explain a chain without blocks. The other
 // members' readiness shows nothing, because a probe may need blocks or peers.
-func (g *Gate) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
-	if !slices.ContainsFunc(restarted, g.pauses) || control.Disabled("pause-rollback") {
+func (g *Runner) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
+	if !slices.ContainsFunc(restarted, g.MayPause) || control.Disabled("pause-rollback") {
 		return false
 	}
 	var total, down int64
@@ -38,4 +31,4 @@ func (g *Gate) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
 }
 
 // pausePatience is how long blocks may fail to resume once the restarted node responds and has peers.
-func (g *Gate) pausePatience() time.Duration { return max(g.Patience.TroubleAfter, g.restartTime()) }
+func (g *Runner) pausePatience() time.Duration { return max(g.Patience.TroubleAfter, g.RestartTime()) }

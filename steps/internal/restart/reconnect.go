@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"cmp"
@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file repairs the connections that restarts have cut. CometBFT resolves its peers' names once,
@@ -42,22 +43,12 @@ const (
 	DNSCacheTime = 35 * time.Second
 )
 
-// reconnector is what a gate remembers about connections.
+// reconnector is what a runner remembers about connections.
 type reconnector struct {
-	signing roster.Ordinals         // signed when a restart was decided, so a later cut-off is this run's
 	since   map[types.UID]time.Time // when a pod's node was first seen cut off
 	redials map[int]int
 	pending roster.Ordinals // restarted only to reconnect, and not proven yet
 	active  bool            // at the last check, a repair was due or in progress
-}
-
-func (r *reconnector) noteSigning(c *census.Census) {
-	r.signing = nil
-	for _, v := range c.Nodes() {
-		if v.Member != nil && v.Pod != nil && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0 {
-			r.signing = append(r.signing, v.Ordinal)
-		}
-	}
 }
 
 // FreshAddresses reports whether a DNS cache may still have the previous address of a validator's pod.
@@ -72,13 +63,13 @@ func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
 }
 
 // Reconnecting reports whether the last call of Reconnect found a cut-off that it can still repair.
-func (g *Gate) Reconnecting() bool { return g.links.active }
+func (g *Runner) Reconnecting() bool { return g.links.active }
 
-// Reconnect is one poll of a wait for restarted validators. It restarts a node that cannot be
+// Reconnect is one poll of a wait for restarted validators. It decides to restart a node that cannot be
 // contributing to blocks because it is cut off: one of restarted, one that signed before, or any on a
-// halted chain. It restarts one node at a time, because nodes that start together do not find each
+// halted chain. It chooses one node at a time, because nodes that start together do not find each
 // other. It needs no census, and returns a note for the progress log. Call ReconnectOthers afterwards.
-func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roster.Ordinals, halted bool) (note string, err error) {
+func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted roster.Ordinals, halted bool, then *gate.Effects) (note string) {
 	r := &g.links
 	r.active = false
 	pods := u.Pods()
@@ -91,11 +82,11 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	groups := slices.DeleteFunc(g.cutOff(m, halted), func(group roster.Ordinals) bool { return !halted && slices.ContainsFunc(group, g.signsNow) })
 	r.noteCutOff(u, m, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
-		return "", nil
+		return ""
 	}
 	victim, group, note := g.chooseRedial(ctx, u, m, groups, g.mayRedial(u, restarted, halted))
 	if r.active = group != nil; !r.active {
-		return note, nil
+		return note
 	}
 	note = g.s.Order.Name(victim) + " has no connection to the other validators"
 	// The first attempt only needs one peer whose address is certainly known.
@@ -104,30 +95,27 @@ func (g *Gate) Reconnect(ctx context.Context, u *workload.Units, restarted roste
 	})
 	switch {
 	case time.Since(r.since[u.Each[victim].Pod.UID]) < dialTime || slices.ContainsFunc(slices.Collect(maps.Keys(r.redials)), r.dialing(u, m)):
-		return note + " yet", nil
+		return note + " yet"
 	case (r.redials[victim] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), victim):
-		return note + ", and is restarted once DNS caches have expired", nil
+		return note + ", and is restarted once DNS caches have expired"
 	}
-	deleted, err := g.redial(ctx, u, victim)
-	if deleted {
-		g.s.Event(ctx, network.Warning, "Reconnecting", g.Names(roster.Ordinals{victim})+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
-	}
-	return note, err
+	then.Restart = g.redialFor(u, victim, "Reconnecting", "has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	return note
 }
 
 // mayRedial returns the test for the validators that Reconnect may restart. While a template on trial
 // pauses the chain, its rollback comes before the restart of any other validator.
-func (g *Gate) mayRedial(u *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
+func (g *Runner) mayRedial(u *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
 	if g.ownsPause(u, restarted) && g.trial(restarted) != nil {
 		return restarted.Has
 	}
-	return func(o int) bool { return halted || restarted.Has(o) || g.links.signing.Has(o) }
+	return func(o int) bool { return halted || restarted.Has(o) || g.Signing.Has(o) }
 }
 
 // signsNow reports whether a current census shows a validator's vote, which proves a connection
 // whatever the nodes report.
-func (g *Gate) signsNow(ordinal int) bool {
-	if g.Last == nil || time.Since(g.Last.Taken) > decisionLife {
+func (g *Runner) signsNow(ordinal int) bool {
+	if g.Last == nil || time.Since(g.Last.Taken) > gate.DecisionLife {
 		return false
 	}
 	v := g.Last.Get(ordinal)
@@ -163,7 +151,7 @@ func (r *reconnector) noteCutOff(u *workload.Units, m mesh.Mesh, ordinals roster
 
 // cutOff returns the groups of nodes that are cut off. On a halted chain it returns none while too
 // few nodes respond for a quorum, because no connection would then help.
-func (g *Gate) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
+func (g *Runner) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 	power, reachable := map[int]int64{}, quorum.Power{}
 	for _, e := range g.s.Network.Status.Roster {
 		power[int(e.Ordinal)] = e.Power
@@ -192,7 +180,7 @@ func (g *Gate) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 
 // chooseRedial returns the node to restart next, and its group. Without one, the group is nil, and the
 // note states why a cut-off remains.
-func (g *Gate) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, concerned func(int) bool) (victim int, group roster.Ordinals, note string) {
+func (g *Runner) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, concerned func(int) bool) (victim int, group roster.Ordinals, note string) {
 	for attempt := range MaxRedials {
 		for _, group := range groups {
 			for _, o := range group {
@@ -213,12 +201,12 @@ func (g *Gate) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh,
 }
 
 // refuseRedial returns why a validator's pod would not return as it is.
-func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int) error {
+func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal int) error {
 	unit, e, t := u.Each[ordinal], network.Entry(g.s.Network, ordinal), g.Pending(ordinal)
 	switch {
 	case e == nil || g.s.Order.WatchOnly(ordinal) || !unit.Asked:
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
-	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || Untouched(unit, t)):
+	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || gate.Untouched(unit, t)):
 		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
 	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || rollout.PodPredates(g.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
@@ -228,12 +216,12 @@ func (g *Gate) refuseRedial(ctx context.Context, u *workload.Units, ordinal int)
 	if err := g.s.Checks(u).Refuse(ctx, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}); err != nil {
 		return err
 	}
-	return IntendRecordedKey(ctx, g.s, u, ordinal, &v1alpha1.Transition{})
+	return gate.IntendRecordedKey(ctx, g.s, u, ordinal, &v1alpha1.Transition{})
 }
 
 // editedDuringUpgrade reports whether a validator with a pending upgrade has a template that no pod runs.
 // Its StatefulSet creates pods only from the template, so the edit keeps the node from returning as it is.
-func (g *Gate) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
+func (g *Runner) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	for _, other := range u.Each {
 		if other.Pod != nil && other.Revision == u.Each[ordinal].Template && !workload.CrashLooping(other.Pod) {
 			return false
@@ -243,29 +231,41 @@ func (g *Gate) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
 }
 
+// redialFor returns the effect that restarts a node on the current facts, and reports that in an event.
+func (g *Runner) redialFor(u *workload.Units, ordinal int, reason, why string) func(context.Context) error {
+	deadline := g.Deadline(time.Now())
+	return func(ctx context.Context) error {
+		deleted, err := g.redial(ctx, u, ordinal, deadline)
+		if deleted {
+			g.s.Event(ctx, network.Warning, reason, g.s.Order.Name(ordinal)+" "+why)
+		}
+		return err
+	}
+}
+
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
-func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) (deleted bool, _ error) {
-	unit, deadline, one := u.Each[ordinal], g.deadline(time.Now()), roster.Ordinals{ordinal}
+func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, deadline time.Time) (deleted bool, _ error) {
+	unit, one := u.Each[ordinal], roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
 		plans := g.Facts(u).Return(ordinal, unit.Revision)
 		if err := g.Apply(ctx, plans); err != nil {
 			return false, err
 		}
-		ReportReverted(ctx, g.s, u, plans)
+		gate.ReportReverted(ctx, g.s, u, plans)
 	}
 	if g.Pending(ordinal) == nil {
 		var height int64
 		if g.Last != nil {
 			height = g.Last.Height
 		}
-		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: Start(v1alpha1.TransitionRestart, height, unit)}); err != nil {
+		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: gate.Start(v1alpha1.TransitionRestart, height, unit)}); err != nil {
 			return false, err
 		}
 		g.links.pending = g.links.pending.And(one)
 	}
-	err := g.Delete(ctx, u, []workload.Replacement{{Pod: unit.Pod, Revision: unit.Revision, Deadline: deadline}})
-	if g.wasLate(err) {
+	err := g.Replace(ctx, u, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: unit.Revision, Deadline: deadline})
+	if g.WasLate(err) {
 		dropped, err := g.DropUntouched(ctx, one)
 		g.links.pending = g.links.pending.Without(dropped)
 		return false, err
@@ -282,7 +282,7 @@ func (g *Gate) redial(ctx context.Context, u *workload.Units, ordinal int) (dele
 
 // ReconnectOthers proves the validators that Reconnect has restarted without a transition of their
 // own, and repairs those that have been cut off while the chain continued.
-func (g *Gate) ReconnectOthers(ctx context.Context) error {
+func (g *Runner) ReconnectOthers(ctx context.Context) error {
 	for {
 		if len(g.links.pending) == 0 && g.othersFellSilent() {
 			if err := g.awaitRedial(ctx); err != nil {
@@ -301,7 +301,7 @@ func (g *Gate) ReconnectOthers(ctx context.Context) error {
 
 // stallCutOff stalls the inherited restarts of nodes that stay cut off after all redials, and returns the cause.
 // Each further run would restart them again, and keep the lock from the remedy.
-func (g *Gate) stallCutOff(ctx context.Context, left roster.Ordinals, cause error) error {
+func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause error) error {
 	exhausted := len(g.links.since) > 0 && !g.links.active && slices.Contains(slices.Collect(maps.Values(g.links.redials)), MaxRedials)
 	if !g.Inherited || !exhausted {
 		return cause
@@ -313,21 +313,25 @@ func (g *Gate) stallCutOff(ctx context.Context, left roster.Ordinals, cause erro
 }
 
 // othersFellSilent reports whether a validator that signed before the restart is missing from the last commit.
-func (g *Gate) othersFellSilent() bool {
-	return g.Last != nil && slices.ContainsFunc(g.links.signing, func(o int) bool {
+func (g *Runner) othersFellSilent() bool {
+	return g.Last != nil && slices.ContainsFunc(g.Signing, func(o int) bool {
 		v := g.Last.Get(o)
 		return v != nil && v.Member != nil && (g.Last.Streak(v.Identity.Address) == 0 || g.Last.Redundant(*v))
 	})
 }
 
-// awaitRedial waits until Reconnect has restarted a validator, or finds nothing to repair.
-func (g *Gate) awaitRedial(ctx context.Context) error {
-	return g.s.Wait(ctx, "validators that have lost their peers", g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (bool, string, error) {
+// awaitRedial waits until Reconnect has chosen a validator and restarts it, or finds nothing to repair.
+func (g *Runner) awaitRedial(ctx context.Context) error {
+	poll := gate.WithEffects(g.s, func(ctx context.Context, then *gate.Effects) (bool, string, error) {
 		u, err := g.s.Workload.List(ctx)
 		if err != nil {
 			return false, "", err
 		}
-		note, err := g.Reconnect(ctx, u, nil, false)
-		return err == nil && (!g.links.active || len(g.links.pending) > 0), note, err
+		note := g.Reconnect(ctx, u, nil, false, then)
+		return !g.links.active, note, nil
+	})
+	return g.s.Wait(ctx, "validators that have lost their peers", g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (bool, string, error) {
+		done, note, err := poll(ctx)
+		return done || len(g.links.pending) > 0, note, err
 	})
 }

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"testing"
@@ -28,7 +28,7 @@ func TestWhichPauseYieldsToAHaltHeight(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.LastBlock = steptest.Height
 			f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{plan.HaltUpgrade(steptest.Height+c.ahead, "chain:v2")}
-			g := gateOn(t, f)
+			g := runnerOn(t, f)
 			pulse := g.s.Pulse(t.Context())
 			time.Sleep(c.pause)
 			_, err := g.Census(t.Context())
@@ -46,7 +46,7 @@ func TestOnlyAPodFromBeforeAnUpgradeStraggles(t *testing.T) {
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", PreviousRevisions: []string{"before"}}}
 	s := &step.Session{}
 	s.Network = n
-	g, exit := &Gate{s: s}, &corev1.ContainerStateTerminated{Message: `UPGRADE "v2" NEEDED at height: 50: `}
+	g, exit := &Runner{s: s}, &corev1.ContainerStateTerminated{Message: `UPGRADE "v2" NEEDED at height: 50: `}
 	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
 	require.True(t, g.straggles(workload.Unit{Pod: pod, Revision: "before"}))
 	require.False(t, g.straggles(workload.Unit{Pod: pod, Revision: "wrong image"}), "a rollback is its remedy")

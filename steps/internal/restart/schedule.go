@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -16,7 +16,7 @@ var errUnscheduled = errors.New("the new pod could not be scheduled")
 
 // onlyUnscheduled reports whether the last proof failed only for pods that the scheduler would not have
 // placed with their previous revision either.
-func (g *Gate) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
+func (g *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o int) bool {
 		if !g.unscheduled.Has(o) {
 			return true

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -30,8 +31,13 @@ func TestAPodThatCannotBeReplacedStaysInItsBackOff(t *testing.T) {
 			status.RestartCount = quickRestarts
 			status.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: "error with private validator socket client: can't get pubkey: send: endpoint connection timed out"}
 			f.Deleting = func(workload.Replacement) error { return c.deletion }
-			g := gateOn(t, f)
-			note, err := g.ResetBackOff(t.Context(), g.Last, 0)
+			f.Restarted(0)
+			g := runnerOn(t, f)
+			var then gate.Effects
+			var note string
+			g.ResetBackOff(t.Context(), g.Last, 0, &then, func(text string) { note = text })
+			require.Empty(t, f.Deleted, "a poll deletes no pod")
+			err := then.Restart(t.Context())
 			require.Equal(t, c.fails, err != nil, "%v", err)
 			require.Equal(t, c.stays, note != "", note)
 			require.Equal(t, c.deletion == nil, len(f.Deleted) == 1)

@@ -1,17 +1,19 @@
-package gate
+package restart
 
 import (
+	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
@@ -29,7 +31,7 @@ func silentTemplate(f *steptest.Fake) {
 
 // trialOf returns the restart that gives validator 0 its template.
 func trialOf(f *steptest.Fake) *v1alpha1.Transition {
-	t := Start(v1alpha1.TransitionRestart, steptest.Height, f.Validators[0].Unit)
+	t := gate.Start(v1alpha1.TransitionRestart, steptest.Height, f.Validators[0].Unit)
 	t.ToRevision, t.JailHeight = f.Validators[0].Template, steptest.Height+60
 	return t
 }
@@ -76,7 +78,7 @@ func TestWhatFollowsAFailedTrial(t *testing.T) {
 			silentTemplate(f)
 			trial := trialOf(f)
 			c.change(f, trial)
-			g := gateOn(t, f)
+			g := runnerOn(t, f)
 			_, err := g.Restart(t.Context(), map[int]*v1alpha1.Transition{0: trial}, nil)
 			require.Error(t, err)
 			require.Equal(t, c.deleted, f.Deleted, "%v", err)
@@ -92,7 +94,7 @@ func TestADelayedDeletionIsSkipped(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "late", func(t *testing.T, f *steptest.Fake) {
 		f.Deleting = func(workload.Replacement) error { return workload.ErrLate }
-		g := gateOn(t, f)
+		g := runnerOn(t, f)
 		skipped, err := g.Restart(t.Context(), map[int]*v1alpha1.Transition{0: trialOf(f)}, nil)
 		require.NoError(t, err)
 		require.Equal(t, roster.Ordinals{0}, skipped)
@@ -103,7 +105,7 @@ func TestADelayedDeletionIsSkipped(t *testing.T) {
 func TestATemplateThatReachesAKeyChangeIsRolledBackOnce(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "strayed", func(t *testing.T, f *steptest.Fake) {
-		change := restarted(f, 0)
+		change := f.Restarted(0)
 		change.Kind, change.JailHeight = v1alpha1.TransitionHandover, steptest.Height+60
 		silentTemplate(f)
 		v := f.Validators[0]
@@ -111,56 +113,11 @@ func TestATemplateThatReachesAKeyChangeIsRolledBackOnce(t *testing.T) {
 		v.Unready()
 		strayed := string(v.Pod.UID)
 		f.Recreated = nil // it stays silent, so the transition remains
-		g := gateOn(t, f)
+		g := runnerOn(t, f)
 		require.Error(t, g.Conclude(t.Context(), roster.Ordinals{0}, nil))
 		require.Equal(t, []string{"0 first"}, f.Deleted)
 		require.Equal(t, strayed, g.Pending(0).Pod, "the strayed pod proves nothing")
 	})
-}
-
-func TestTheOldestPermitOfABatchSetsItsDeadline(t *testing.T) {
-	t.Parallel()
-	steptest.Run(t, "two permits", func(t *testing.T, f *steptest.Fake) {
-		g, oldest := gateOn(t, f), time.Now().Add(-3*time.Second)
-		g.permits = map[int]time.Time{0: oldest.Add(time.Second), 1: oldest}
-		var got time.Time
-		require.NoError(t, g.WhileSpare(t.Context(), roster.Ordinals{0, 1}, nil, func(deadline time.Time) error { got = deadline; return nil }))
-		require.Equal(t, oldest.Add(decisionLife), got)
-		require.Empty(t, g.permits, "a permit allows one deletion")
-	})
-}
-
-func TestOnlyAServingPodNeedsAQuorumWithoutIt(t *testing.T) {
-	t.Parallel()
-	for name, ready := range map[string]bool{"ready": true, "not ready": false} {
-		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Validators[3].Signs = steptest.Never
-			restarted(f, 0).Pod = string(f.Validators[0].Pod.UID)
-			if !ready {
-				f.Validators[0].Unready()
-			}
-			err := gateOn(t, f).Recreate(t.Context(), roster.Ordinals{0})
-			require.Equal(t, ready, fault.Is(err, fault.Refused), "%v", err)
-			require.Equal(t, ready, len(f.Deleted) == 0)
-		})
-	}
-}
-
-func TestTheGateMeasuresTheGapBetweenBlocks(t *testing.T) {
-	t.Parallel()
-	steptest.Run(t, "one second", func(t *testing.T, f *steptest.Fake) { require.Equal(t, time.Second, gateOn(t, f).Gap) })
-}
-
-func TestWhichTransitionsCanBeRolledBack(t *testing.T) {
-	t.Parallel()
-	for kind, want := range map[v1alpha1.TransitionKind]bool{
-		v1alpha1.TransitionRestart: true, v1alpha1.TransitionRotate: true, v1alpha1.TransitionHandover: true,
-		v1alpha1.TransitionRollback: false, v1alpha1.TransitionRecover: false, v1alpha1.TransitionResync: false,
-	} {
-		require.Equal(t, want, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b"}), kind)
-		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "a"}), kind)
-		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b", NoRollback: true}), kind)
-	}
 }
 
 func TestAPauseIsTheRestartsOwnWhileTheOthersCouldResumeTheChain(t *testing.T) {
@@ -172,11 +129,11 @@ func TestAPauseIsTheRestartsOwnWhileTheOthersCouldResumeTheChain(t *testing.T) {
 	} {
 		for others := range 3 {
 			steptest.Run(t, fmt.Sprint(name, " ", others), func(t *testing.T, f *steptest.Fake) {
-				restarted(f, 0).Pause = true
+				f.Restarted(0).Pause = true
 				for _, v := range f.Validators[:1+others] {
 					down(v)
 				}
-				g := gateOn(t, f)
+				g := runnerOn(t, f)
 				require.Equal(t, others < 2, g.ownsPause(g.Last.Units, roster.Ordinals{0}))
 			})
 		}
@@ -194,11 +151,11 @@ func TestWhichFailureOfARollbackIsRetried(t *testing.T) {
 		"a missing permission": {fault.New(fault.Config, "forbidden"), 1},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			restarted(f, 0).Kind, f.Validators[0].Revision = v1alpha1.TransitionRollback, "bad"
+			f.Restarted(0).Kind, f.Validators[0].Revision = v1alpha1.TransitionRollback, "bad"
 			f.Validators[0].Unready()
 			attempts := 0
 			f.Deleting = func(workload.Replacement) error { attempts++; return c.err }
-			require.ErrorIs(t, gateOn(t, f).revertPromptly(t.Context(), roster.Ordinals{0}), c.err)
+			require.ErrorIs(t, runnerOn(t, f).revertPromptly(t.Context(), roster.Ordinals{0}), c.err)
 			require.Equal(t, c.attempts, attempts)
 		})
 	}
@@ -207,9 +164,9 @@ func TestWhichFailureOfARollbackIsRetried(t *testing.T) {
 func TestARotationWithoutItsPrivateKeyNamesTheSecret(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "public key", func(t *testing.T, f *steptest.Fake) {
-		restarted(f, 0).Kind, f.Validators[0].Remote = v1alpha1.TransitionRotate, true
+		f.Restarted(0).Kind, f.Validators[0].Remote = v1alpha1.TransitionRotate, true
 		f.Validators[0].Unready()
-		g := gateOn(t, f)
+		g := runnerOn(t, f)
 		require.ErrorIs(t, g.Conclude(t.Context(), roster.Ordinals{0}, nil), errKeyless)
 		require.Contains(t, g.Pending(0).Stalled, "restore the private key of the rotation")
 	})
@@ -219,11 +176,28 @@ func TestOnlyAMemberProvesAFailedTemplate(t *testing.T) {
 	t.Parallel()
 	for _, status := range []chain.Status{chain.Bonded, chain.Jailed} {
 		steptest.Run(t, string(status), func(t *testing.T, f *steptest.Fake) {
-			restarted(f, 0).ToRevision, f.Validators[0].Status = "bad", status
+			f.Restarted(0).ToRevision, f.Validators[0].Status = "bad", status
 			f.Network.Status.FailedRevisions = []string{"bad"}
-			g := gateOn(t, f)
+			g := runnerOn(t, f)
 			require.NoError(t, g.Complete(t.Context(), roster.Ordinals{0}, true))
 			require.Equal(t, status == chain.Bonded, len(g.s.Network.Status.FailedRevisions) == 0)
 		})
 	}
+}
+
+func TestTheRemedyOfAFailedRestart(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "a tag that has moved", func(t *testing.T, f *steptest.Fake) {
+		v := f.Validators[0]
+		f.Restarted(0).Before = &v1alpha1.Baseline{Image: v.Image, ImageID: "chain@sha256:aa"}
+		v.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: "chain@sha256:bb"}}
+		require.Contains(t, runnerOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil).String(), "set image statefulset/validator node=chain@sha256:aa")
+	})
+	steptest.Run(t, "a jailing", func(t *testing.T, f *steptest.Fake) {
+		f.Restarted(0).JailHeight, f.Validators[0].Status = steptest.Height+30, chain.Jailed
+		err := runnerOn(t, f).stallRollback(t.Context(), roster.Ordinals{0}, nil, errors.New("a crash"), errors.New("a crash"))
+		require.ErrorContains(t, err, "the chain has jailed it")
+		require.ErrorContains(t, err, "kubectl rollcall unjail validator-0")
+		require.NotContains(t, err.Error(), "remain")
+	})
 }

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file ends the waits that would keep the lock from an upgrade.
@@ -29,12 +30,12 @@ import (
 const unobservedFor = 10 * time.Second
 
 // Observed reports whether the last census still describes the chain, apart from a pause in which no poll was due.
-func (g *Gate) Observed(pause time.Duration) bool {
+func (g *Runner) Observed(pause time.Duration) bool {
 	return g.Last != nil && time.Since(g.Last.Taken) < unobservedFor+pause
 }
 
 // UpgradeWaits reports whether the chain is halted and an upgrade may need the lock to resume it.
-func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
+func (g *Runner) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 	observed := g.Observed(0)
 	if observed && !pulse.HaltSuspected() {
 		return false
@@ -53,7 +54,7 @@ func (g *Gate) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 
 // anyExitedFor reports whether a node has exited at the height of one of the upgrades, or of one that
 // has no entry yet. Such nodes cannot report that the chain is halted.
-func (g *Gate) anyExitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
+func (g *Runner) anyExitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
 	u, err := g.s.Workload.List(ctx)
 	if err != nil || control.Disabled("yield-to-exited-nodes") {
 		return false
@@ -76,7 +77,7 @@ func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
 
 // awaitsUpgrade reports whether a pod's node has exited for an upgrade that has not started, with or without
 // an entry in spec.upgrades. A node that replays old blocks exits for a past upgrade instead.
-func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
+func (g *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 	n := g.s.Network
 	upgrades := rollout.FutureUpgrades(n)
 	if exit := workload.LastExit(pod); exit != nil {
@@ -89,13 +90,13 @@ func (g *Gate) awaitsUpgrade(pod *corev1.Pod) bool {
 
 // missedUpgrade reports whether a pod's node has exited for an upgrade that reconcile reports as unprepared.
 // External validators may have passed its height long ago.
-func (g *Gate) missedUpgrade(pod *corev1.Pod) bool {
+func (g *Runner) missedUpgrade(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
 	return exit != nil && nodelog.Last(exit.Message, nodelog.UpgradeNeeded).Height > 0 && g.unprepared() != nil
 }
 
 // unprepared returns the condition UpgradeUnprepared if it is true, or nil.
-func (g *Gate) unprepared() *metav1.Condition {
+func (g *Runner) unprepared() *metav1.Condition {
 	c := meta.FindStatusCondition(g.s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	if c == nil || c.Status != metav1.ConditionTrue {
 		return nil
@@ -104,18 +105,18 @@ func (g *Gate) unprepared() *metav1.Condition {
 }
 
 // straggles reports whether a node has exited for an upgrade that has started without it.
-func (g *Gate) straggles(unit workload.Unit) bool {
+func (g *Runner) straggles(unit workload.Unit) bool {
 	return rollout.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)
 }
 
 // Overtaken returns an error if the external validators have applied an entry of spec.upgrades
 // during a validator's transition, and its node has stopped since. Only the upgrade can restart
 // that node, and it needs the lock.
-func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) error {
+func (g *Runner) Overtaken(ctx context.Context, c *census.Census, ordinal int) error {
 	history, ok := g.s.Adapter.(chain.UpgradeHistory)
 	sources, v := g.s.Sources(c), c.Get(ordinal)
 	// A template on trial may itself be why the node fails, and is rolled back first.
-	if !ok || v == nil || Revertible(g.Pending(ordinal)) || len(sources) == 0 || sources[0].Witness == 0 || control.Disabled("yield-to-upgrade") {
+	if !ok || v == nil || gate.Revertible(g.Pending(ordinal)) || len(sources) == 0 || sources[0].Witness == 0 || control.Disabled("yield-to-upgrade") {
 		return nil
 	}
 	n, err := g.s.Store.Get(ctx)
@@ -134,7 +135,7 @@ func (g *Gate) Overtaken(ctx context.Context, c *census.Census, ordinal int) err
 }
 
 // upgradeHint is the next step for a node that has halted for an upgrade.
-func (g *Gate) upgradeHint(unit workload.Unit) remedy.Advice {
+func (g *Runner) upgradeHint(unit workload.Unit) remedy.Advice {
 	if c := g.unprepared(); c != nil {
 		return network.Advice(g.s.Network, c.Message)
 	}

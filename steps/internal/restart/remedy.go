@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -16,12 +16,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file explains a restart that has failed.
 
 // remedy is the hint for restarts that stall with an error.
-func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
+func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
 	first, names := ordinals[0], g.s.Order.Names(ordinals)
 	t := g.Pending(first)
 	var unit workload.Unit
@@ -42,8 +43,8 @@ func (g *Gate) remedy(ctx context.Context, ordinals roster.Ordinals, err error) 
 		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s", remedy.Resync(g.s.Order.Name(first)))
 	case g.missedUpgrade(unit.Pod):
 		return g.upgradeHint(unit)
-	case movedTag(t, unit.Pod) != "":
-		return remedy.New("%s; %s, then run: %s", movedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), remedy.Roll(names...))
+	case gate.MovedTag(t, unit.Pod) != "":
+		return remedy.New("%s; %s, then run: %s", gate.MovedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), remedy.Roll(names...))
 	}
 	broken := "the cause"
 	if worked := t.Kind == v1alpha1.TransitionRollback || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
@@ -87,24 +88,24 @@ func settingsOf(ctx context.Context, s *step.Session, u *workload.Units, ordinal
 }
 
 // jailed reports whether the latest census shows a validator as jailed.
-func (g *Gate) jailed(ordinal int) bool {
+func (g *Runner) jailed(ordinal int) bool {
 	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Record.Status == chain.Jailed
 }
 
 // standing states how close a validator in transition is to being jailed; empty if that is unknown.
-func (g *Gate) standing(ordinal int) string {
+func (g *Runner) standing(ordinal int) string {
 	switch t := g.Pending(ordinal); {
 	case g.jailed(ordinal):
 		return " (the chain has jailed it)"
 	case t == nil || g.Last == nil:
 		return ""
 	default:
-		return Remaining(t, g.Last.Height)
+		return gate.Remaining(t, g.Last.Height)
 	}
 }
 
 // unjailHint is the last step of a remedy if the chain has jailed one of the validators.
-func (g *Gate) unjailHint(ordinals roster.Ordinals) remedy.Advice {
+func (g *Runner) unjailHint(ordinals roster.Ordinals) remedy.Advice {
 	if i := slices.IndexFunc(ordinals, g.jailed); i >= 0 {
 		return remedy.New("; after the jail period, run: %s", remedy.Unjail(g.s.Order.Name(g.s.Order.ValidatorOf(ordinals[i]))))
 	}
@@ -112,7 +113,7 @@ func (g *Gate) unjailHint(ordinals roster.Ordinals) remedy.Advice {
 }
 
 // symptom summarizes the failure of a proof.
-func (g *Gate) symptom(cause error) string {
+func (g *Runner) symptom(cause error) string {
 	if errors.Is(cause, errTrialFailed) || !g.Baselines.Remedy(cause).Empty() {
 		return "failed"
 	}

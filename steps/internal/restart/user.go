@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -8,18 +8,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // AwaitUser waits until a user's action has had an effect, and stalls the transition if it has
 // none in time, or an upgrade needs the lock. For an inherited transition it checks only once.
-func (g *Gate) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context) (bool, error)) error {
+func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context, *gate.Effects) (bool, error)) error {
 	limit := step.Limit{Blocks: 1, Floor: g.Patience.ReadyTimeout}
 	if g.Inherited {
 		limit = step.Limit{}
 	}
 	yields := false
-	err := g.s.WaitBlocks(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		done, err := acted(ctx)
+	err := g.Await(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
+		done, err := acted(ctx, then)
 		if yields = !done && (err == nil || fault.Is(err, fault.Transient)) && g.UpgradeWaits(ctx, pulse); yields {
 			return true, "", nil
 		}

@@ -1,4 +1,4 @@
-package gate
+package restart
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // This file ends a halt that a restart within a consensus round has caused. A node whose write-ahead log
@@ -25,16 +25,12 @@ func (p *prover) stuckNode(ctx context.Context, u *workload.Units) (ordinal int,
 	return 0, false
 }
 
-// restartStuck restarts one stuck node, because its vote may free the others. It reports whether such a
-// restart is due or has taken place.
-func (p *prover) restartStuck(ctx context.Context, u *workload.Units) (due bool, err error) {
+// findStuck chooses one stuck node for a restart, because its vote may free the others. It reports whether such a
+// restart is due.
+func (p *prover) findStuck(ctx context.Context, u *workload.Units, then *gate.Effects) bool {
 	o, due := p.stuckNode(ctx, u)
-	if !due || !slices.Contains(p.halt.stuck, u.Each[o].Pod.UID) || p.links.active || FreshAddresses(u, p.s.Now(), o) {
-		return due, nil
+	if due && slices.Contains(p.halt.stuck, u.Each[o].Pod.UID) && !p.links.active && !FreshAddresses(u, p.s.Now(), o) {
+		then.Restart = p.redialFor(u, o, v1alpha1.EventStuckRound, "does not leave the prevote step of the halted chain, and is restarted again")
 	}
-	deleted, err := p.redial(ctx, u, o)
-	if deleted {
-		p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound, p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
-	}
-	return true, err
+	return due
 }
