@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -138,4 +139,9 @@ func spare(mayMiss int64) string {
 		return ""
 	}
 	return fmt.Sprintf("; it may miss %d more blocks before it is jailed", mayMiss)
+}
+
+// StoppedSources returns the validators whose key has moved to another network, and whose node is stopped.
+func StoppedSources(n *v1alpha1.ValidatorNetwork, u *workload.Units) roster.Ordinals {
+	return roster.Ordinals(census.Elsewhere(n)).Without(u.Asked())
 }

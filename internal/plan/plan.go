@@ -303,7 +303,7 @@ func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
 		}
 	}
 	for _, o := range wanted {
-		if lacks := c.Units.Each[o].Lacks; lacks != "" && !after.Has(o) {
+		if lacks := c.Units.Each[o].Lacks; lacks != "" && !after.Has(o) && (c.Get(o) == nil || !c.Get(o).Elsewhere()) {
 			p.Missing = append(p.Missing, lacks)
 		}
 	}

@@ -95,7 +95,7 @@ func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordin
 			others = append(others, v.Ordinal)
 		}
 	}
-	return c.Units.NodesOf(wanted.And(others)).Without(c.Units.Unknown())
+	return c.Units.NodesOf(wanted.And(others)).Without(c.Units.Unknown()).Without(StoppedSources(n, c.Units))
 }
 
 // StartRoll decides which validators are restarted: the named ones; else those that lack the
@@ -116,7 +116,7 @@ func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named ros
 	case before != nil && !before.Fresh && len(before.Left(c)) > 0:
 		return *before
 	default:
-		r.Ordinals = c.Units.NodesOf(wanted)
+		r.Ordinals = c.Units.NodesOf(wanted).Without(StoppedSources(n, c.Units))
 	}
 	if r.Fresh {
 		r.Template = c.Units.Templates(r.Ordinals)

@@ -36,6 +36,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
@@ -74,6 +75,9 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 	rotated, err := compare(ctx, s, ids)
 	if err == nil {
 		err = check(ctx, s, ids)
+	}
+	if err == nil {
+		err = handover.UnfenceSuccessors(ctx, s, units, successors)
 	}
 	if err == nil && s.Held != nil {
 		maps.DeleteFunc(ids, func(o int, id chain.Identity) bool {

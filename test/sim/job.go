@@ -254,7 +254,8 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
 		}
-		if w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs {
+		onNode := w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs
+		if onNode && !p.w.stopsReturnedKey(w) {
 			p.w.checkLock(p.job, what)
 		}
 		if bytes.Contains(w.Patch, []byte(`"step":`)) {

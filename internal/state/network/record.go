@@ -218,7 +218,8 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 	st, want := &n.Status, Target(n, f)
 	wanted, _ := roster.OrderOf(n).First(int(want)) // Session.Choose reports too few names
 	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
-	if st.Validators == want && st.Bonded == here && st.Signing == here {
+	// A validator whose key has moved to another network needs no pod.
+	if here <= st.Validators && st.Validators <= want && st.Bonded == here && st.Signing == here {
 		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", here)
 	}
 	return false, ReasonNotAllSigning, fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing", want, st.Validators, st.Bonded, st.Signing)

@@ -65,7 +65,8 @@ type podWorker struct {
 	failures    int // of the probe, in a row
 	timer       int // only the newest scheduled step runs
 	status      corev1.ContainerStatus
-	unscheduled bool // its node is cordoned
+	unscheduled bool // its node is cordoned, or it is gated
+	gated       bool // it has a scheduling gate
 }
 
 // kubelet models the kubelets of all Kubernetes nodes.
@@ -120,12 +121,20 @@ func (k *kubelet) schedule(p *corev1.Pod) {
 	if wait := time.Until(k.cordoned[node]); wait > 0 {
 		w.unscheduled, node, delay = true, "", delay+wait
 	}
+	if w.gated = len(p.Spec.SchedulingGates) > 0; w.gated {
+		w.unscheduled, node = true, ""
+	}
 	p.Spec.NodeName, p.Status = node, k.podStatus(w)
 	k.workers = append(k.workers, w)
 	k.after(w, delay, k.start)
 }
 
 func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
+	if w.gated {
+		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonSchedulingGated},
+		}}
+	}
 	if w.unscheduled {
 		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
 			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "1 node(s) were unschedulable"},
@@ -214,6 +223,9 @@ func (k *kubelet) secrets(p *corev1.Pod) map[string]*corev1.Secret {
 }
 
 func (k *kubelet) start(w *podWorker) {
+	if w.gated {
+		return
+	}
 	if w.unscheduled {
 		w.unscheduled = false
 		k.report(w)

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -76,7 +77,7 @@ func (x *examination) workload(ctx context.Context) {
 		}
 	}
 	var lostNode string // the advice on the first one
-	known, inspect := x.readable(check), ""
+	known, inspect := roster.Ordinals(x.readable(check)).Without(plan.StoppedSources(x.n, units)), ""
 	for _, o := range known {
 		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()).String())
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {

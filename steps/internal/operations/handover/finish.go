@@ -52,6 +52,10 @@ func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
 	if h.Pending(ordinal).ToCluster != "" {
 		return move{h, ordinal}.release(ctx, releaseLimit)
 	}
+	leaves := h.Pending(ordinal).Side == plan.Out
 	_, err := h.releaseKey(ctx, ordinal, releaseLimit, func(*v1alpha1.ValidatorNetwork, int64) {})
+	if err == nil && leaves {
+		fenceReleased(ctx, h.s, ordinal)
+	}
 	return err
 }

@@ -62,6 +62,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, rele
 		}
 	}
 	if m.Side == plan.Out {
+		fenceReleased(ctx, s, m.Ordinal)
 		return step.Result{Message: releasedMessage(title, m.Floor), Outputs: m.outputs()}, nil
 	}
 	return m.awaitSigner(ctx, title+" signs with its new signer")

@@ -2,6 +2,7 @@ package handover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,7 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -91,6 +94,30 @@ func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
 			s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry, releaseCommand(s, ordinal))
 }
 
+// fenceReleased fences the source of a key that another network gets. It does not wait for the pod, and a
+// failure only warns, because the validator misses blocks until the user has the minimum signing height.
+func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
+	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
+	switch {
+	case err != nil:
+	case nodepod.Runs(workload.TemplateNode(set)): // rollcall-node refuses a key that its volume has released
+		return
+	case !s.Order.Named() || s.Order.SharesSigner(ordinal):
+		err = errors.New("the fence needs a validator with one node in a StatefulSet of its own")
+	case s.Network.Spec.Workload.Template != "":
+		err = errors.New("spec.workload.template is set, so Rollcall copies and starts the StatefulSets")
+	default:
+		err = workload.Fence(ctx, s.ClientsOf(ordinal), set.Name, s.Change())
+	}
+	if err != nil {
+		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest", "error", step.Line(err))
+		return
+	}
+	s.Log.Info("StatefulSet " + set.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)
+}
+
 // unfence prepares a StatefulSet that a key has left for the return of that key.
 func unfence(ctx context.Context, s *step.Session, ordinal int) (removed bool, err error) {
 	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Order.StatefulSet(ordinal), s.Change())
@@ -119,4 +146,17 @@ func refuseFenced(ctx context.Context, s *step.Session, ordinal int) error {
 	}
 	return fault.New(fault.Refused, "StatefulSet %s starts no pod, because an earlier move has left the scheduling gate %s", set.Name, workload.KeyMovedGate).
 		Hint("delete the StatefulSet and its volume, install it again, and once its node is synced, run: %s", moveCommand(s, ordinal, s.Order.Cluster(ordinal)))
+}
+
+// UnfenceSuccessors starts the fenced nodes that have got the keys of a new validator, except in a dry run.
+func UnfenceSuccessors(ctx context.Context, s *step.Session, u *workload.Units, successors roster.Ordinals) error {
+	if s.Held == nil {
+		return nil
+	}
+	for _, o := range successors {
+		if _, err := unfenceArrival(ctx, s, u, o, true); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,0 +1,61 @@
+package loadkeys
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+type validOptions struct{ chain.Adapter }
+
+func (validOptions) Check(context.Context, []chain.Identity) error { return nil }
+
+type startRecorder struct {
+	workload.Workloads
+	started bool
+}
+
+func (r *startRecorder) SetRunning(_ context.Context, _ int, running bool, _ workload.Change) error {
+	r.started = running
+	return nil
+}
+
+func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ newKeys, dry, starts bool }{
+		"the public key": {}, "new keys": {newKeys: true, starts: true}, "a dry run": {newKeys: true, dry: true},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Spread()
+			v, e := f.Validators[0], network.Entry(f.Network, 0)
+			f.Network.Spec.Clusters, e.State, e.RemoteSigner = nil, v1alpha1.BondElsewhere, true
+			if v.Pod, v.Asked, v.Remote = nil, false, !c.newKeys; c.newKeys {
+				v.Status, e.Operator, e.Address = chain.Unstaked, "previous", steptest.Address(steptest.SpareKey)
+			}
+			s := f.Session(t)
+			recorder := &startRecorder{Workloads: s.Workload}
+			s.Workload, s.Adapter, s.Common.Operation = recorder, validOptions{s.Adapter}, operation.Roll
+			require.NoError(t, f.Kube.Tracker().Add(&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "test"}}))
+			require.NoError(t, workload.Fence(t.Context(), s.Clients, "alice", s.Change()))
+			if c.dry {
+				s.Held = nil
+			}
+			_, err := enroll(t.Context(), s, Config{})
+			require.NoError(t, err)
+			set, err := workload.StatefulSetOf(t.Context(), s.Clients, s.Order, 0)
+			require.NoError(t, err)
+			require.Equal(t, !c.starts, workload.HasFence(set))
+			require.Equal(t, c.starts, recorder.started)
+		})
+	}
+}
