@@ -313,7 +313,7 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer remedy.Advice, rolls b
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		return f.answer(""), false
 	case !f.n.Spec.Drift.Roll:
-		return remedy.New("not repaired: run %s, or set spec.drift.roll", f.roll()), false
+		return remedy.New("not repaired: run %s, or set spec.drift.roll", f.roll(waiting)), false
 	case f.o.Upgrades.Planned != "":
 		return remedy.Text("deferred until after " + f.o.Upgrades.Planned), false
 	case slices.ContainsFunc(plan.Covered(f.n, f.c, f.wanted), func(o int) bool { return rollout.PodPredates(f.n, f.c.Units.Each[o]) != nil }):
@@ -323,18 +323,18 @@ func (f *finder) mayRoll(waiting roster.Ordinals) (answer remedy.Advice, rolls b
 	case f.halted() || f.stalled:
 		return remedy.Text("deferred until all validators are signing"), false
 	case f.failed(waiting):
-		return remedy.New("not repaired: a roll of this template failed; fix the template, or run %s", f.roll()), false
+		return remedy.New("not repaired: a roll of this template failed; fix the template, or run %s", f.roll(waiting)), false
 	case f.o.Upgrades.Hold != "":
-		return remedy.New("deferred while %s; if the template does not belong to an upgrade, run %s", f.o.Upgrades.Hold, f.roll()), false
+		return remedy.New("deferred while %s; if the template does not belong to an upgrade, run %s", f.o.Upgrades.Hold, f.roll(waiting)), false
 	case len(plan.Indispensable(f.c, waiting)) > 0:
-		return remedy.New("not repaired: a restart would pause the chain; run %s", f.roll().With(operation.ParamAllowPause, true)), false
+		return remedy.New("not repaired: a restart would pause the chain; run %s", f.roll(waiting).With(operation.ParamAllowPause, true)), false
 	}
 	return remedy.Text("repair: roll out to one validator at a time"), true
 }
 
-// roll returns the command that deploys a pending template, as an unfinished roll was asked to.
-func (f *finder) roll() remedy.Command {
-	return remedy.Roll().With(operation.ParamNoRollback, plan.WithoutRollback(f.n.Status.LastOperation))
+// roll returns the command that deploys the pending templates of some nodes, as they were requested.
+func (f *finder) roll(waiting roster.Ordinals) remedy.Command {
+	return remedy.Roll().With(operation.ParamNoRollback, slices.ContainsFunc(waiting, rollout.Of(f.n, f.c.Units).Irreversible))
 }
 
 // failed reports whether a validator did not sign with one of the waiting templates. Tried again

@@ -121,7 +121,7 @@ func (f *finder) strategies() (correctable bool) {
 			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated", remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true
 		default:
-			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", remedy.New("not repaired: run %s", f.roll()))
+			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", remedy.New("not repaired: run %s", f.roll(units.AskedNodes())))
 		}
 		reported = append(reported, set)
 	}

@@ -57,7 +57,7 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 	case !refusal.Empty() && h.Height > 0:
 		answer = remedy.New("not repaired: %s", refusal)
 	case f.stalled && !h.Removes() || len(h.Templates) == 0 && failed:
-		answer = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll())
+		answer = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll(h.Pods))
 	default:
 		repairable = true
 	}

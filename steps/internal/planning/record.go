@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -85,5 +86,8 @@ func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		}
 		return network.Planned(n, s.Common.RunUID, string(b))
 	})
+	if r := p.Rolling; err == nil && r != nil && r.NoRollback && len(r.Revisions) > 0 && len(s.Network.Status.Rollouts) == 0 {
+		s.Log.Warn(remedy.New("the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s", remedy.UpdateCRDs()).String())
+	}
 	return err
 }

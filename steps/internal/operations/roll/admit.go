@@ -36,7 +36,7 @@ func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, r pla
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseSilentConsent(s, c, r, left); err != nil {
+	if err := refuseFailedMigration(s, c, r, left); err != nil {
 		return nil, err
 	}
 	var checks []func() error
@@ -54,9 +54,9 @@ func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, r pla
 	return transitions, s.Overlap(checks...)
 }
 
-// refuseSilentConsent refuses to try an irreversible change again without --no-rollback, if no node has worked
-// with it. The consent of the first request would cost one validator after another.
-func refuseSilentConsent(s *step.Session, c *census.Census, r plan.Rolling, left roster.Ordinals) error {
+// refuseFailedMigration refuses to try an irreversible change again without --no-rollback, after it has
+// failed in a StatefulSet. The consent of the first request would cost one validator after another.
+func refuseFailedMigration(s *step.Session, c *census.Census, r plan.Rolling, left roster.Ordinals) error {
 	facts := rollout.Of(s.Network, c.Units)
 	for _, o := range left {
 		if r.Fresh && !r.NoRollback && facts.Irreversible(o) && facts.FailedBefore(o) && facts.Base(o) != c.Units.Each[o].Template {
