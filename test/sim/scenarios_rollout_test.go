@@ -15,12 +15,12 @@ import (
 var _ = addScenarios(map[string]history.History{
 	"irreversible-change": scenario(history.Setup{}, on(history.RollMigrating, 0).interrupted(history.Terminated, 11),
 		on(history.Roll, 0), isolated(1, 45).during(9, 0)),
-	"recovery-during-a-trial": scenario(history.Setup{Each: true}, on(history.RollSilent, 0).killedAfter(12),
+	"recovery-reverts-a-trial": scenario(history.Setup{Each: true}, on(history.RollSilent, 0).killedAfter(12),
 		on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(10*time.Second)),
 })
 
 func TestARecoveryIsOnRecordBeforeItsFirstEffect(t *testing.T) {
-	trace := strings.Join(play(t, scenarios["recovery-during-a-trial"], true).Trace, "\n")
+	trace := strings.Join(play(t, scenarios["recovery-reverts-a-trial"], true).Trace, "\n")
 	before, after, recorded := strings.Cut(trace, "kind:Recover")
 	require.True(t, recorded, trace)
 	require.NotContains(t, before, "spec:{template:")

@@ -1082,6 +1082,15 @@ spec:
                   this status reflects.
                 format: int64
                 type: integer
+              provenRevisions:
+                additionalProperties:
+                  type: string
+                description: |-
+                  ProvenRevisions has, for each node's name, the StatefulSet revision with which it last signed, or
+                  synced if it is outside the consensus set.
+                maxProperties: 4000
+                type: object
+                x-kubernetes-map-type: atomic
               remedies:
                 description: Remedies are the commands and edits in the messages of
                   the conditions and of the stalled transitions.
@@ -1171,6 +1180,40 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              rollouts:
+                description: Rollouts are the changes of the pod templates that are
+                  unfinished or have failed, newest first.
+                items:
+                  description: Rollout is one change of the pod templates.
+                  properties:
+                    irreversible:
+                      description: Irreversible is true once the change was requested
+                        with --no-rollback. No later run rolls it back.
+                      type: boolean
+                    revisions:
+                      description: Revisions has the change's revision in each StatefulSet,
+                        sorted.
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 4000
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    state:
+                      description: State of the change. Reconcile does not roll out
+                        a change that has failed.
+                      enum:
+                      - Accepted
+                      - Proven
+                      - Failed
+                      type: string
+                  required:
+                  - revisions
+                  - state
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               roster:
                 description: |-
                   Roster lists the managed validators by ordinal. The list is atomic, because tracking the
