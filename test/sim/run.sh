@@ -11,10 +11,13 @@
 #   SEEDS=N run.sh    only N random histories, from seed FIRST (default 1)
 #   FAMILY=NAME       with SEEDS: the histories of that family (test/history); SEED=NAME-N replays one
 #   DIGESTS=FILE      writes the digest of each history's trace; a refactoring must not change the file
+#   OUTCOMES=FILE     writes a line of JSON for each history: violation, exit codes, final state, exemptions
 #   JOBS=N            number of processes (default: one for each core)
 set -euo pipefail
 digests=${DIGESTS:+$(realpath "$DIGESTS")}
 [[ -z $digests ]] || : >"$digests"
+outcomes=${OUTCOMES:+$(realpath "$OUTCOMES")}
+[[ -z $outcomes ]] || : >"$outcomes"
 cd "$(dirname "$0")"
 
 mode=${1:-all}
@@ -42,13 +45,14 @@ simulate() {
 sharded() {
 	local shard pid pids=() failed=0
 	for ((shard = 0; shard < jobs; shard++)); do
-		simulate -test.run="^Test($1)\$" -shard="$shard" -shards="$jobs" -statistics="$work" -digests="$digests" "${@:2}" &
+		simulate -test.run="^Test($1)\$" -shard="$shard" -shards="$jobs" -statistics="$work" -digests="$digests" -outcomes="$outcomes" "${@:2}" &
 		pids+=($!)
 	done
 	for pid in "${pids[@]}"; do
 		wait "$pid" || failed=1
 	done
 	[[ -z $digests ]] || sort -o "$digests" "$digests"
+	[[ -z $outcomes ]] || sort -o "$outcomes" "$outcomes"
 	return "$failed"
 }
 

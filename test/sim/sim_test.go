@@ -94,7 +94,7 @@ func (s *suite) check(name string, h history.History) {
 		fmt.Printf("%s: %d histories so far\n", s.t.Name(), s.played)
 	}
 	r := judge(s.t, h)
-	s.storeDigest(name, r.Trace)
+	s.storeResult(name, r)
 	r.Statistics.Add(s.statistics)
 	if s.statistics = r.Statistics; r.Violation == nil {
 		return

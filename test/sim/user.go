@@ -363,9 +363,12 @@ func (w *world) rollCommand(j *job, a history.Action) {
 
 // startCommand starts a command's Job, whose outcome is counted and checked.
 func (w *world) startCommand(j *job) *job {
-	a, c := j.action, &j.common
+	a, c, ended := j.action, &j.common, w.noteCommand(j)
 	if a.DryRun {
-		j.action, j.finished = history.Action{}, func() { w.checkRefusal(j) }
+		j.action, j.finished = history.Action{}, func() {
+			ended()
+			w.checkRefusal(j)
+		}
 		return w.start("dry-run", j)
 	}
 	if operation.Of(c.Operation).Retires {
@@ -377,6 +380,7 @@ func (w *world) startCommand(j *job) *job {
 		w.count(interruptionTable, string(a.Interruption), planned)
 	}
 	j.finished = func() {
+		ended()
 		if w.following {
 			w.count(adviceTable, string(c.Operation), j.outcome())
 		} else {

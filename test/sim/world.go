@@ -44,6 +44,7 @@ type Result struct {
 	Ready      bool           // the condition at the end
 	Missed     map[string]int // blocks, by validator
 	Statistics Statistics
+	Outcome    Outcome
 }
 
 // Command is the outcome of a command.
@@ -151,7 +152,8 @@ func Run(h history.History, o Options) Result {
 	if last != nil {
 		w.LastErr = last.err
 	}
-	w.count(endTable, w.state(), "after reconcile")
+	w.Outcome.Settled = w.state()
+	w.count(endTable, w.Outcome.Settled, "after reconcile")
 	if o.Progress {
 		w.repairDamage()
 		w.followAdvice()
@@ -161,6 +163,7 @@ func Run(h history.History, o Options) Result {
 		}
 	}
 	w.Duration, w.Ready = time.Since(w.began), w.condition(v1alpha1.ConditionReady)
+	w.noteEnd()
 	w.shutDown()
 	w.removeBackup()
 	w.countWorld()
