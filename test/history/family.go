@@ -1,7 +1,7 @@
 package history
 
-// Family generates random histories that concentrate on one feature. Scenarios refer to the seeds
-// of the families, which therefore must keep their histories.
+// Family generates random histories that concentrate on one feature. A change to a family changes
+// the histories of its seeds, so a regression test stores the text of Format instead.
 type Family func(seed uint64) History
 
 // Families are the families by name. The history "live-17" is seed 17 of the family "live".

@@ -203,13 +203,18 @@ func (a Action) String() string {
 	return text
 }
 
-func (h History) String() string {
-	text := "  network: " + h.Setup.describe()
-	for _, o := range h.Setup.Options() {
+func (s Setup) summary() string {
+	text := s.describe()
+	for _, o := range s.Options() {
 		if *o.On {
 			text += ", " + o.Name
 		}
 	}
+	return text
+}
+
+func (h History) String() string {
+	text := "  network: " + h.Setup.summary()
 	for i, a := range h.Actions {
 		text += fmt.Sprintf("\n  %d. %s", i+1, a)
 	}

@@ -25,7 +25,6 @@ func init() {
 		"expire-silent-run":   scenario(onNodes, on(history.RollTemplate, 0), nodeFault(history.LoseRun, 0, 420).during(9, 0)),
 		"lost-upgrade":        scenario(onNodes, on(history.Upgrade, 0), nodeFault(history.LoseRun, 0, 420).during(6, time.Second)),
 		"restart-schedulable": scenario(history.Setup{NodeReader: true}, nodeFault(history.Cordon, 2, 150), on(history.RollOne, 2).after(time.Second)),
-		"outdated-restart":    history.Nodes(60),
 		"restart-grace":       scenario(history.Setup{SlowStop: true}, on(history.RollOne, 2)),
 		"unscheduled-trial":   scenario(onNodes, nodeFault(history.Cordon, 0, 45), on(history.RollTemplate, 0)),
 		"lost-validator":      scenario(onNodes, nodeFault(history.LoseNode, 2, 55), on(history.RollOne, 2).after(42*time.Second)),

@@ -8,6 +8,9 @@
 #
 #   SEED=N run.sh     the trace of one history: a seed, a pair or a scenario. A failing history is
 #                     shrunk first, unless SHRINK=false. GUARD=NAME disables that guard.
+#   STORE=NAME        with SEED: stores that history in testdata/histories
+#   ONLY=REGEXP       only the scenarios with such a name, which include the stored histories
+#   RECORD=1          rewrites the expected outcomes of the stored histories
 #   SEEDS=N run.sh    only N random histories, from seed FIRST (default 1)
 #   FAMILY=NAME       with SEEDS: the histories of that family (test/history); SEED=NAME-N replays one
 #   DIGESTS=FILE      writes the digest of each history's trace; a refactoring must not change the file
@@ -70,7 +73,9 @@ statistics() {
 case $mode in
 all)
 	if [[ -n ${SEED:-} ]]; then
-		simulate -test.run='^TestReplay$' -replay="$SEED"
+		simulate -test.run='^TestReplay$' -replay="$SEED" -store="${STORE:-}"
+	elif [[ -n ${ONLY:-}${RECORD:-} ]]; then
+		sharded Scenarios -scenarios="${ONLY:-}" ${RECORD:+-record} -failures=20
 	elif [[ -n ${SEEDS:-} && -n ${FAMILY:-} ]]; then
 		sharded Families -family="$FAMILY" -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
 		statistics

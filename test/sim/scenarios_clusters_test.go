@@ -99,7 +99,6 @@ var clusterOutcomes = map[string]struct {
 }
 
 func init() {
-	addScenarios(map[string]history.History{"clusters-rollback-in-a-silent-cut": history.Clusters(940), "clusters-resync-beside-a-cut": history.Clusters(2261)})
 	for name, outcome := range clusterOutcomes {
 		addScenarios(map[string]history.History{name: outcome.history})
 	}

@@ -29,8 +29,6 @@ var _ = addScenarios(map[string]history.History{
 	"joining-member": scenario(in(history.World{StartSeconds: 5, Stakes: history.Stakes{100, 100, 100, 100}}),
 		scaleTo(5).killedAfter(15), on(history.DeletePod, 4), on(history.RollOne, 1)),
 	"prepared-secret-at-the-first-run": scenario(history.Setup{DriftReport: true}, on(history.PrepareHandover, 2), on(history.Roll, 0)),
-	"removal-of-a-straggler":           history.Worlds(477),
-	"returning-member":                 {Seed: 1, Setup: history.Worlds(963).Setup, Actions: history.Worlds(963).Actions[:3]},
 	"upgrade-with-a-lagging-node": scenario(history.Setup{ExitsAtHalt: true},
 		action{Kind: history.Isolate, Validator: 2, N: 70}, on(history.Upgrade, 0), on(history.BreakTemplate, 0).during(7, 0)),
 	"recovery-of-a-slow-stop": scenario(history.Setup{ExitsAtHalt: true, SlowStop: true}, on(history.PanicSoon, 0), on(history.RecoverImage, 0)),

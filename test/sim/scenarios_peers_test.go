@@ -23,7 +23,6 @@ var (
 
 var _ = addScenarios(map[string]history.History{
 	"restart-connectivity": scenario(in(history.World{Topology: history.Star}), on(history.RollOne, 0)),
-	"trial-on-a-lost-node": history.Generate(593),
 	"connected-handover":   scenario(in(history.World{Topology: history.Line}), on(history.Handover, 2)),
 	"reconnect":            scenario(plain, on(history.Upgrade, 0)),
 	"slow-start":           scenario(in(history.World{Stakes: fourEqual, StartSeconds: 400, Window: 1000}), on(history.EditTemplate, 0), on(history.RollOne, 1)),

@@ -4,6 +4,7 @@ package sim
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,7 @@ func addScenarios(more map[string]history.History) bool {
 }
 
 // scenarios are histories that have shown a fault. One with the name of a guard needs that guard.
+// loadStored adds those in testdata.
 var scenarios = map[string]history.History{
 	"release-ended-run":                    scenario(history.Setup{}, on(history.RollOne, 2).killedAfter(11)),
 	"surplus-stake":                        scenario(history.Setup{}, on(history.Remove, 2).killedAfter(8), action{Kind: history.Scale, N: 5}),
@@ -64,26 +66,13 @@ var scenarios = map[string]history.History{
 	"retry-keeps-template":                 scenario(history.Setup{}, on(history.RollTemplate, 0).interrupted(history.Retried, 11), on(history.EditTemplate, 0).during(12, 0)),
 	"stake-after-leaving":                  scenario(history.Setup{Each: true}, on(history.Remove, 2).killedAfter(12), on(history.Reinstate, 2)),
 	"silent-bystander":                     scenario(history.Setup{}, on(history.RollSilent, 0), on(history.DeletePod, 1).during(10, 0)),
-	"shared-downgrade":                     history.Generate(6005),
 	"planned-halt":                         scenario(history.Setup{}, action{Kind: history.LoseNode, Validator: 4, N: 70}, action{Kind: history.Scale, N: 4}, on(history.DeclareUpgrade, 0).during(12, 0)),
 	"finish-after-halt":                    scenario(history.Setup{}, on(history.RollSilent, 0), action{Kind: history.ScaleSet, N: 4}.during(10, 20*time.Second)),
-	"handover-after-a-rollback":            history.Generate(7373),
-	"extend-trial":                         history.Generate(13557),
-	"recheck-template":                     history.Generate(10085),
-	"stale-witness":                        history.Generate(12104),
-	"isolated-member":                      history.Generate(12868),
 	"recovering-deadline":                  scenario(history.Setup{}, action{Kind: history.Isolate, Validator: 3, N: 20}, on(history.RollUnpullable, 0).during(0, 19*time.Second)),
-	"stalled-without-a-census":             history.Generate(13374),
-	"roll-after-a-stake":                   history.Generate(13896),
-	"stray-revision-interrupted":           history.Generate(13870),
 	"replacement-after-cleared-retired":    scenario(history.Setup{Each: true}, on(history.Replace, 1).killedAfter(8), on(history.ClearRetired, 0)),
-	"halt-by-an-extended-trial":            history.Generate(15945),
-	"lost-reply-before-an-upgrade":         history.Generate(17082),
-	"trial-on-a-halted-chain":              history.Generate(17965),
 	"replacement-with-surplus-pods":        scenario(history.Setup{}, action{Kind: history.ScaleSet, N: 7}, on(history.Replace, 1)),
 	"replacement-killed-with-surplus-pods": scenario(history.Setup{}, action{Kind: history.ScaleSet, N: 7}, on(history.Replace, 1).killedAfter(8)),
 	"halt-after-a-scale-down":              scenario(history.Setup{}, action{Kind: history.Scale, N: 4}, action{Kind: history.Isolate, Validator: 0, N: 45}.during(15, 0), action{Kind: history.Isolate, Validator: 1, N: 45}.during(15, 0)),
-	"cleared-retired-with-surplus-pods":    history.Generate(19550),
 	"keyless-restart":                      scenario(history.Setup{}, on(history.RollOne, 2), on(history.PrepareHandover, 2).during(8, 0), on(history.Handover, 2)),
 	"cancelled-upgrade":                    scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second)),
 	"failed-revisions":                     scenario(history.Setup{DriftRoll: true}, on(history.RollCrashing, 0), action{Kind: history.Scale, N: 5, Delay: 2 * time.Minute}),
@@ -123,9 +112,13 @@ var scenarios = map[string]history.History{
 }
 
 func TestScenarios(t *testing.T) {
-	s := suite{t: t}
+	pattern, err := regexp.Compile(*selected)
+	require.NoError(t, err)
+	s := suite{t: t, compares: true}
 	for _, name := range slices.Sorted(maps.Keys(scenarios)) {
-		s.check(name, scenarios[name])
+		if pattern.MatchString(name) {
+			s.check(name, scenarios[name])
+		}
 	}
 	s.finish()
 }

@@ -30,7 +30,6 @@ var (
 )
 
 var _ = addScenarios(map[string]history.History{
-	"trial-at-an-upgrade-height": history.SharedSigner(42),
 	"failing-node-first": scenario(together,
 		on(history.CorruptData, history.FirstSentry), on(history.CorruptData, history.FirstSentry+1), on(history.Roll, 0).after(20*time.Second)),
 })

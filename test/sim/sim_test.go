@@ -4,6 +4,7 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -27,6 +28,7 @@ var (
 	firstSeed = flag.Uint64("first", 1, "first seed of the random histories")
 	seeds     = flag.Uint64("seeds", 1000, "number of random histories")
 	family    = flag.String("family", "", "play only the histories of this family")
+	selected  = flag.String("scenarios", "", "play only the scenarios whose name matches this regular expression")
 	sample    = flag.Int("sample", 1, "play every Nth of the pairs")
 	shard     = flag.Int("shard", 0, "index of this process")
 	shards    = flag.Int("shards", 1, "number of processes that share the histories")
@@ -39,7 +41,7 @@ func TestMain(m *testing.M) {
 	klog.SetLogger(logr.Discard())
 	// The default handlers limit their rate by the real time, and would sleep for years in a bubble.
 	utilruntime.ErrorHandlers = nil
-	if err := cluster.LoadCRDs("../../manifests/crds"); err != nil {
+	if err := errors.Join(cluster.LoadCRDs("../../manifests/crds"), loadStored()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -83,6 +85,8 @@ type suite struct {
 	offered, played int
 	violations      int
 	statistics      Statistics
+	// compares is true if a stored history must also have its expected outcome.
+	compares bool
 }
 
 func (s *suite) check(name string, h history.History) {
@@ -95,6 +99,9 @@ func (s *suite) check(name string, h history.History) {
 	}
 	r := judge(s.t, h)
 	s.storeResult(name, r)
+	if s.compares {
+		checkStored(s.t, name, r.Outcome)
+	}
 	r.Statistics.Add(s.statistics)
 	if s.statistics = r.Statistics; r.Violation == nil {
 		return
@@ -247,6 +254,9 @@ func TestReplay(t *testing.T) {
 		require.Subset(t, r.Trace, judge(t, h).Trace)
 	} else {
 		fmt.Printf("%s\n%s\n", strings.Join(r.Trace, "\n"), h)
+	}
+	if *storeAs != "" {
+		store(t, *storeAs, h)
 	}
 	require.Nil(t, r.Violation)
 }
