@@ -245,8 +245,9 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 	what := fmt.Sprintf("%s %s/%s%s", w.Verb, w.Resource, w.Name, to.suffix())
 	serve = p.unreliable(what, serve)
 	if !w.Effect {
-		if w.Resource == cluster.Locks { // a renewal would otherwise race with the end of its step
-			p.w.clock.Yield(p.job.name + to.suffix())
+		// A renewal would otherwise race with the end of its step. The key sorts after that of the step's first read.
+		if w.Resource == cluster.Locks {
+			p.w.clock.Yield(p.job.name + to.suffix() + " renewal")
 		}
 		return p.request(ctx, serve)
 	}
