@@ -42,21 +42,22 @@ build: ## build programs and images into bin/ and out/
 # Suites are selected by package and build tag: none (unit), integration (API servers), chain
 # (chains on loopback) and e2e (the embedded cluster). The tag long adds what CI has no time for.
 # test/suites checks that these lists reach every test.
-QUICK_SUITES = test-unit docs-check test-sim-ci prepare-quick test-api test-steps-quick
+# `make test` sets PART=quick, which narrows test-unit and test-sim-ci. `make test-ci` then runs both with PART=rest.
+QUICK_SUITES = test-unit docs-check test-sim-ci prepare-quick test-steps-quick
 # The suites that need a responsive API server or chain run alone, one after another.
-CI_SUITES = test-lock-timing test-steps-slow test-chain test-e2e-ci test-interactions-sample
+CI_SUITES = test-unit test-sim-ci test-api test-lock-timing test-steps-slow test-chain test-e2e-ci test-interactions-sample
 CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
 	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-clusters test-soak test-soak-nodes test-fuzz \
 	test-browser test-keys test-daemons test-matrix test-versions
 
-test: ## the tests for every change, cheapest first: unit tests, the documentation, the simulator, real API servers and a real chain
-	@KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
+test: ## the tests for every change, cheapest first: the product's unit tests, the documentation, a sample of the simulator, a real API server and a real chain
+	@PART=quick KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
 
-test-ci: ## what CI runs: make test, the embedded cluster, samples of the long suites, and the linters
+test-ci: ## what CI runs: make test, the other unit and integration tests, the embedded cluster, samples of the long suites, and the linters
 	@test/phases.sh prepare
-	@KUBERNETES=$${KUBERNETES:-source} test/ci.sh "test $(CI_SUITES)" "$(CI_BESIDE)"
+	@PART=rest KUBERNETES=$${KUBERNETES:-source} test/ci.sh "test $(CI_SUITES)" "$(CI_BESIDE)"
 
 test-long: ## every other suite, as the nightly workflow runs them; takes many hours
 	@test/phases.sh --keep-going $(LONG_SUITES)
@@ -65,7 +66,7 @@ list-long-suites:
 	@printf '%s\n' $(LONG_SUITES)
 
 list-suites: list-long-suites
-	@printf '%s\n' $(QUICK_SUITES) $(CI_SUITES) $(E2E_BESIDE)
+	@printf '%s\n' $(sort $(QUICK_SUITES) $(CI_SUITES) $(E2E_BESIDE))
 
 prepare: ### build what the tests need (Kubernetes, Argo, the demo chain); quick when cached
 	@test/demo/demo.sh prepare
@@ -76,9 +77,17 @@ prepare-quick:
 MODULES = . images/build images/demo-chain test/argo test/cluster
 # $(call in_modules,MODULES,FLAGS) tests all packages of these modules.
 in_modules = $(foreach module,$(1),test/gotest.sh $(module) $(2) ./... &&) true
+# lint-static vets the root module. On a first run, go vet would analyze every dependency.
 test-unit: ## unit tests of every module
-	$(call say,unit tests)
-	@$(call in_modules,$(MODULES))
+ifneq ($(PART),rest)
+	$(call say,unit tests of the product)
+	@test/gotest.sh . -vet=off ./api/... ./cmd/... ./internal/... ./steps/... ./workflows/...
+endif
+ifneq ($(PART),quick)
+	$(call say,unit tests of the images and tools)
+	@test/gotest.sh . -vet=off ./images/... ./test/... ./tools/...
+	@$(call in_modules,$(filter-out .,$(MODULES)))
+endif
 
 test-race: export CGO_ENABLED := 1
 test-race: ### unit tests with the race detector
@@ -86,13 +95,18 @@ test-race: ### unit tests with the race detector
 	$(call need,gcc,gcc libc6-dev)
 	@$(call in_modules,$(filter-out images/demo-chain,$(MODULES)),-race)
 
-test-sim: ## the simulator: random histories and all pairs of operations; SEED=N replays one
+test-sim: ## the simulator: random histories and all pairs of operations; SEED=N replays one; ONLY=REGEXP selects scenarios
 	$(call say,the simulator)
 	@test/sim/run.sh
 
 test-sim-ci: ### the simulator with the fixed seeds of CI
+ifeq ($(PART),quick)
+	$(call say,a sample of the simulator)
+	@test/sim/run.sh sample
+else
 	$(call say,the simulator with fixed seeds)
 	@test/sim/run.sh ci
+endif
 
 test-sim-controls: ### disable each safety guard in turn; the simulator must notice
 	$(call say,the simulator with each guard disabled)
@@ -168,7 +182,7 @@ test-lock-timing:
 	$(call say,the lock: renewals and expiry and takeovers)
 	@test/gotest.sh . -tags integration -count=1 -timeout 20m ./internal/state/lock
 
-test-api:
+test-api: ### the CRDs, the plugin and the Kubernetes clients on real API servers
 	$(call say,integration tests on real API servers)
 	@test/gotest.sh . -tags integration -count=1 -p 2 -timeout 20m \
 		$(filter-out ./internal/state/lock ./test/integration ./test/lock ./tools/dist,$(call tagged,integration))
@@ -179,7 +193,7 @@ test-installation:
 
 # PARALLEL is how many tests, each with its own chain, run at once. Two chains saturate two cores.
 PARALLEL ?= 1
-test-steps:
+test-steps: ### every operation as a process, on a real API server and a real chain
 	$(call say,the steps as processes on a real API server and a real chain: every operation)
 	@test/gotest.sh . -tags integration$(TAGS:%=,%) -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
 
@@ -187,7 +201,7 @@ test-steps:
 SLOW_STEPS = ^Test(EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll|Roll|Upgrade)$$
 test-steps-quick:
 	$(call say,the steps as processes on a real API server and a real chain: scaling and reconcile)
-	@test/gotest.sh . -tags integration -count=1 -parallel 2 -timeout 20m -skip '$(SLOW_STEPS)' ./test/integration
+	@test/gotest.sh . -tags integration -vet=off -count=1 -parallel 2 -timeout 20m -skip '$(SLOW_STEPS)' ./test/integration
 
 test-steps-slow:
 	$(call say,the steps as processes on a real API server and a real chain: the other operations)

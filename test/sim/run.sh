@@ -3,6 +3,7 @@
 #
 #   run.sh            1,000 histories whose seed chooses the network, 200 of each family, and all pairs of operations
 #   run.sh ci         fixed seeds and a sample of the pairs
+#   run.sh sample     every 15th scenario and seed of ci
 #   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
 #
@@ -33,7 +34,7 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 # jitter_test.go says why the linker needs the flag.
-[[ -n ${SELECTION:-} ]] || CGO_ENABLED=0 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
+[[ -n ${SELECTION:-} ]] || CGO_ENABLED=0 GOGC=400 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
 
 # simulate SELECTION FLAGS... runs tests. One history uses one core.
 simulate() {
@@ -70,6 +71,14 @@ statistics() {
 	simulate -test.run='^TestStatistics$' -statistics="$work" "$@"
 }
 
+# quietly COMMAND... prints the output only after a failure.
+quietly() {
+	local output code=0
+	output=$("$@" 2>&1) || code=$?
+	[[ $code == 0 && -z ${SELECTION:-} ]] || echo "$output"
+	return "$code"
+}
+
 case $mode in
 all)
 	if [[ -n ${SEED:-} ]]; then
@@ -89,9 +98,15 @@ all)
 	fi
 	;;
 ci)
-	check_simulator -seeds=10
-	sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=200 -sample=23
-	statistics -complete
+	check_simulator -seeds=10 & # alone, it would use only one core
+	checks=$! code=0
+	sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=200 -sample=23 || code=$?
+	wait "$checks"
+	[[ $code == 0 ]] || exit "$code"
+	quietly statistics -complete
+	;;
+sample)
+	quietly sharded 'Scenarios|RandomHistories|Families' -seeds=200 -every=15
 	;;
 controls)
 	sharded Controls -guards="${GUARDS:-}" -seeds="${SEEDS:-1000}"
@@ -102,7 +117,7 @@ bench)
 	simulate -test.run='^TestBench$' -took="$SECONDS"
 	;;
 *)
-	echo "error: unknown mode $mode; use ci, controls, bench, or no argument" >&2
+	echo "error: unknown mode $mode; use ci, sample, controls, bench, or no argument" >&2
 	exit 2
 	;;
 esac

@@ -30,6 +30,7 @@ var (
 	family    = flag.String("family", "", "play only the histories of this family")
 	selected  = flag.String("scenarios", "", "play only the scenarios whose name matches this regular expression")
 	sample    = flag.Int("sample", 1, "play every Nth of the pairs")
+	every     = flag.Int("every", 1, "play every Nth history of each suite")
 	shard     = flag.Int("shard", 0, "index of this process")
 	shards    = flag.Int("shards", 1, "number of processes that share the histories")
 	failures  = flag.Int("failures", 3, "stop a suite after this many violations")
@@ -91,7 +92,7 @@ type suite struct {
 
 func (s *suite) check(name string, h history.History) {
 	s.t.Helper()
-	if s.offered++; s.offered%*shards != *shard {
+	if s.offered++; s.offered%*every != 0 || (s.offered / *every)%*shards != *shard {
 		return
 	}
 	if s.played++; s.played%100 == 0 {

@@ -33,13 +33,26 @@ var notTests = map[string]string{
 
 func TestEveryTestIsReachedByASuite(t *testing.T) {
 	t.Parallel()
-	functions, selections := findFunctions(t), findSelections(t)
+	functions, selections := findFunctions(t), findSelections(t, "", strings.Fields(output(t, "make --silent list-suites"))...)
 	for _, f := range functions {
 		reached := slices.ContainsFunc(selections, func(s selection) bool { return s.reaches(f) })
 		assert.True(t, reached || isNoTest(f), "no suite of the Makefile runs %s in %s", f.name, f.dir)
 	}
 	for _, s := range selections {
 		assert.True(t, slices.ContainsFunc(functions, s.reaches), "a command of make %s selects no test: %+v", s.suite, s)
+	}
+}
+
+// CI runs these suites in two parts. The long suites would hide a test that both parts omit.
+func TestThePartsOfCIReachEveryUnitAndSimulatorTest(t *testing.T) {
+	t.Parallel()
+	parts := slices.Concat(findSelections(t, "quick", "test-unit", "test-sim-ci"), findSelections(t, "rest", "test-unit", "test-sim-ci"))
+	whole := findSelections(t, "", "test-sim")
+	for _, f := range findFunctions(t) {
+		reaches := func(s selection) bool { return s.reaches(f) }
+		if f.constraint == nil || slices.ContainsFunc(whole, reaches) {
+			assert.True(t, slices.ContainsFunc(parts, reaches), "make test-ci does not run %s in %s", f.name, f.dir)
+		}
 	}
 }
 
@@ -84,10 +97,11 @@ func moduleOf(repository fs.FS, dir string) string {
 	return moduleOf(repository, path.Dir(dir))
 }
 
-func findSelections(t *testing.T) (all []selection) {
+// findSelections returns what the suites select with a value of the Makefile's variable PART.
+func findSelections(t *testing.T, part string, suites ...string) (all []selection) {
 	t.Helper()
-	for suite := range strings.FieldsSeq(output(t, "make --silent list-suites")) {
-		for command := range strings.Lines(strings.ReplaceAll(output(t, "make --dry-run "+suite), "\\\n", " ")) {
+	for _, suite := range suites {
+		for command := range strings.Lines(strings.ReplaceAll(output(t, "make --dry-run PART="+part+" "+suite), "\\\n", " ")) {
 			if !runner.MatchString(command) {
 				continue
 			}
