@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 var _ chain.OfflineSigner = (*Adapter)(nil)
@@ -38,7 +39,7 @@ func (a *Adapter) CheckSigned(ctx context.Context, prepared chain.Unsigned, sign
 	}
 	r, err := a.queryAny(ctx, Query{Method: methodCheck, Tx: Tx{Operator: prepared.Account}})
 	if err == nil && strconv.FormatInt(r.Sequence, 10) != prepared.Sequence {
-		return fault.New(fault.Refused, "the transaction is stale, or was already used").Hint("run the operation again")
+		return fault.New(fault.Refused, "the transaction is stale, or was already used").Hint("%s", remedy.OperationAgain)
 	}
 	return err
 }
@@ -64,7 +65,7 @@ func authorize(tx Tx, k keys.Validator, sequence int64, origin chain.Origin) err
 	case signed == nil:
 		return &chain.SignatureRequired{Unsigned: next}
 	case string(signed) != Sign(next):
-		return fault.New(fault.Refused, "the transaction is stale").Hint("run the operation again")
+		return fault.New(fault.Refused, "the transaction is stale").Hint("%s", remedy.OperationAgain)
 	}
 	return nil
 }
