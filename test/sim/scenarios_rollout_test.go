@@ -14,7 +14,7 @@ import (
 
 var _ = addScenarios(map[string]history.History{
 	"irreversible-change": scenario(history.Setup{}, on(history.RollMigrating, 0).interrupted(history.Terminated, 11),
-		on(history.Roll, 0), isolated(1, 45).during(9, 0)),
+		on(history.Roll, 0), isolated(1, 45).during(8, 0)),
 	"recovery-reverts-a-trial": scenario(history.Setup{Each: true}, on(history.RollSilent, 0).killedAfter(12),
 		on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(10*time.Second)),
 })

@@ -83,18 +83,26 @@ func (f *Facts) irreversible(node int) bool {
 // Needs returns the revision that a node keeps if its trial ends now: the proven one, or an irreversible one
 // that has started. One that fails is not imposed on the other nodes of a StatefulSet.
 func (f *Facts) Needs(node int) string {
-	if f.irreversible(node) && (!f.u.Shared(node) || starts(f.u.Each[node].Pod) && !control.Disabled("migration-before-a-halt")) {
+	if f.irreversible(node) && (!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
 		return f.u.Each[node].Revision
 	}
 	return f.Proven(node)
 }
 
-// starts reports whether a pod's node runs, or has exited only for an upgrade.
-func starts(p *corev1.Pod) bool {
-	if exit := workload.LastExit(p); exit != nil && !workload.Ready(p) {
-		return nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.None
+// starts reports whether a node runs, or has exited for a cause outside its revision: for an upgrade, or like the
+// nodes with another revision.
+func (f *Facts) starts(node int) bool {
+	unit := f.u.Each[node]
+	exit := workload.LastExit(unit.Pod)
+	if exit == nil || workload.Ready(unit.Pod) {
+		return workload.NodeStatus(unit.Pod).State.Running != nil
 	}
-	return workload.NodeStatus(p).State.Running != nil
+	for _, other := range f.u.Each {
+		if same := workload.LastExit(other.Pod); same != nil && !workload.Ready(other.Pod) && other.Revision != unit.Revision && same.ExitCode == exit.ExitCode && !network.Failed(f.n, unit.Revision) {
+			return true
+		}
+	}
+	return nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.None
 }
 
 // set is the decision for one StatefulSet.
