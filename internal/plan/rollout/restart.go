@@ -53,9 +53,10 @@ func (f *Facts) Irreversible(node int) bool {
 // fallback returns the revision to which a node returns if its pod template fails. A rollback may give that
 // revision to every lost pod of the StatefulSet.
 func (f *Facts) fallback(node int) string {
-	unit, proven := f.u.Each[node], f.Proven(node)
+	unit, proven, t := f.u.Each[node], f.Proven(node), network.Transition(f.n, node)
+	final := f.irreversible(node) || t != nil && t.NoRollback // such as a recovery or an upgrade that has stalled
 	switch crashes := workload.CrashLooping(unit.Pod); {
-	case f.irreversible(node) && !f.superseded(node, unit.Revision):
+	case final && !f.superseded(node, unit.Revision):
 		return unit.Revision
 	case f.superseded(node, proven), crashes && f.u.Shared(node) && !network.Failed(f.n, f.Base(node)):
 		return f.Base(node)

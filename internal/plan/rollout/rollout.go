@@ -15,8 +15,6 @@ import (
 	"maps"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -98,7 +96,10 @@ func (f *Facts) starts(node int) bool {
 		return workload.NodeStatus(unit.Pod).State.Running != nil
 	}
 	for _, other := range f.u.Each {
-		if same := workload.LastExit(other.Pod); same != nil && !workload.Ready(other.Pod) && other.Revision != unit.Revision && same.ExitCode == exit.ExitCode && !network.Failed(f.n, unit.Revision) {
+		if other.Revision == unit.Revision || workload.Ready(other.Pod) {
+			continue
+		}
+		if same := workload.LastExit(other.Pod); same != nil && same.ExitCode == exit.ExitCode && !network.Failed(f.n, unit.Revision) {
 			return true
 		}
 	}

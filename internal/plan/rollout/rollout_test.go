@@ -58,3 +58,10 @@ func TestTheFallbackOfATrial(t *testing.T) {
 		require.Equal(t, c.want, c.facts().Target(2, Request{Fresh: true}), name)
 	}
 }
+
+func TestNoFallbackCrossesAStalledRecovery(t *testing.T) {
+	t.Parallel()
+	f := world{pods: "bbb", proven: "bba", crashes: true, each: true}.facts()
+	f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
+	require.Equal(t, "b2", f.Target(2, Request{Fresh: true}).From)
+}

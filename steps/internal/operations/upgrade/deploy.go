@@ -167,7 +167,7 @@ func (d *deployment) notePrevious(next action, nodes roster.Ordinals) {
 			continue
 		}
 		target := cmp.Or(d.record.Image, unit.Image)
-		for _, revision := range []string{unit.Revision, unit.Current, unit.Template} {
+		for _, revision := range []string{unit.Revision, unit.Current, unit.Template, d.gate.Facts(next.units).Proven(o)} {
 			if revision != unit.Template || unit.Image != target {
 				add(&d.record.PreviousRevisions, revision)
 			}
