@@ -71,7 +71,7 @@ func (f *Facts) fallback(node int) string {
 func (f *Facts) MayReturn(node int, revision string) bool {
 	e := network.Entry(f.n, node)
 	pointless := (e == nil || e.Power == 0) && network.Failed(f.n, revision)
-	return !pointless && f.Crosses(node, revision) == nil && (!f.superseded(node, revision) || control.Disabled("irreversible-change"))
+	return !pointless && f.Crosses(node, revision) == nil && !f.superseded(node, revision)
 }
 
 // Crosses returns the upgrade that forbids a node's return to a revision, or nil. A node that is still below

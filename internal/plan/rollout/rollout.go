@@ -119,7 +119,7 @@ func (f *Facts) Base(node int) string { return f.setOf(node).base }
 // superseded reports whether a revision would lock another node of the StatefulSet out of its data.
 func (f *Facts) superseded(node int, revision string) bool {
 	s := f.setOf(node)
-	return f.u.Shared(node) && revision != s.base && slices.Contains(s.superseded, revision)
+	return f.u.Shared(node) && revision != s.base && slices.Contains(s.superseded, revision) && !control.Disabled("irreversible-change")
 }
 
 func (f *Facts) setOf(node int) *set {

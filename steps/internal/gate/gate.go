@@ -138,10 +138,11 @@ func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error)
 	if len(ordinals) == 0 {
 		return cause
 	}
+	why := step.Advice(g.s.CompleteHints(cause))
 	if control.Disabled("stalled-advice") {
 		cause = fault.New(fault.CodeOf(cause), "the transition has stalled")
+		why = step.Advice(cause)
 	}
-	why := step.Advice(g.s.CompleteHints(cause))
 	if err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.Stall(n, ordinals, why) }); err != nil {
 		return err
 	}
