@@ -5,7 +5,6 @@ import (
 	"context"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
@@ -29,12 +30,10 @@ const maxAdvice = 6
 const byDoctor = "doctor: "
 
 var (
-	commandLine = regexp.MustCompile(`kubectl rollcall (roll|scale|remove|replace|reinstate|upgrade|rotate|handover|unjail|resync|recover)\b((?: (?:(?:validator|sentry)-\d+|NAME|\d+|--to [a-e]\b|--[a-z-]+))*)`)
-	again       = regexp.MustCompile(`run (the command |the operation )?again`)
 	// repair matches a demand to remove a cause that Rollcall cannot remove.
 	repair = regexp.MustCompile(`\b(fix|revert|restore|find the cause|check|put) `)
-	// otherAdvice matches an edit or a command that the simulated user does not know.
-	otherAdvice = regexp.MustCompile(`kubectl |spec\.|--[a-z]+|Secret|snapshot|stop the other process`)
+	// otherAdvice matches an edit that the simulated user does not know.
+	otherAdvice = regexp.MustCompile(`spec\.|--[a-z]+|Secret|snapshot|stop the other process`)
 	// modelRefusal matches an error that the model of the adapter has worded.
 	modelRefusal = regexp.MustCompile(`(stake|unjail|rotate) valoper\w+: `)
 	// otherEdit matches an edit that precedes a command, and that the simulated user does not know.
@@ -44,16 +43,6 @@ var (
 	waitForReconcile = regexp.MustCompile(`reconcile (continues|completes)`)
 	// numbers matches what varies between two messages with the same advice, and keeps the validators' names.
 	numbers = regexp.MustCompile(`(validator-\d+\b)|\d+`)
-
-	verbs = map[string]history.Kind{
-		"roll": history.Roll, "scale": history.Scale, "remove": history.Remove, "replace": history.Replace, "reinstate": history.Reinstate,
-		"upgrade": history.Upgrade, "rotate": history.Rotate, "handover": history.Handover, "unjail": history.Unjail, "resync": history.Resync,
-		"recover": history.Recover,
-	}
-	flagKinds = map[string]history.Kind{
-		"--in": history.HandoverIn, "--out": history.HandoverOut, "--snapshot": history.ResyncArchive, "--image": history.RecoverImage,
-		"--no-rollback": history.RollOneKept,
-	}
 )
 
 // checkRefusal checks that a refusal advises something.
@@ -61,7 +50,7 @@ func (w *world) checkRefusal(j *job) {
 	if !fault.Is(j.err, fault.Refused) || modelRefusal.MatchString(j.err.Error()) {
 		return
 	}
-	if fault.Describe(j.err).Next == "" && !strings.Contains(j.err.Error(), "kubectl ") { // the text of a stalled transition includes its advice
+	if fault.Describe(j.err).Next == "" && !fault.Message(j.err).HasCommandLine() { // the text of a stalled transition includes its advice
 		w.violate(NoDeadEnd, "%s is refused without advice: %v", j.name, j.err)
 	}
 }
@@ -122,7 +111,7 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 	w.do(w.withdrawCopies) // the refusal of any command names this edit
 	j := w.typeCommand(a, "")
 	w.await("a command does not end", func() bool { return j.ended })
-	if a.Kind == history.ResyncArchive && fault.Is(j.err, fault.Refused) && strings.Contains(step.Line(j.err), "deploy it first") && w.follow(step.Line(j.err), 0) {
+	if a.Kind == history.ResyncArchive && fault.Is(j.err, fault.Refused) && strings.Contains(step.Line(j.err), "deploy it first") && w.follow(step.Advice(j.err), 0) {
 		w.settle()
 		j = w.typeCommand(a, "")
 		w.await("a command does not end", func() bool { return j.ended })
@@ -144,20 +133,21 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 // followAdvice follows the messages of Stalled until the condition is gone.
 func (w *world) followAdvice() {
 	var seen []string
-	var previous, other string // other is the last message that does not offer to restore a key
+	var previous, other remedy.Advice // other is the last message that does not offer to restore a key
 	for w.Violation == nil && w.condition(v1alpha1.ConditionStalled) {
-		message := meta.FindStatusCondition(w.network().Status.Conditions, v1alpha1.ConditionStalled).Message
+		n := w.network()
+		message := network.Advice(n, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled).Message)
 		// A command that is refused before it has the lock leaves the condition as it is.
 		if j := w.lastTyped; j != nil && j.err != nil && !j.locked && !fault.Is(j.err, fault.LockBusy) && message == previous {
-			message = step.Line(j.err)
+			message = step.Advice(j.err)
 		}
 		previous, w.lastTyped = message, nil
-		if message = w.diagnosed(message); !restoreKey.MatchString(message) {
+		if message = w.diagnosed(message); !restoreKey.MatchString(message.String()) {
 			other = message
 		}
-		gist := numbers.ReplaceAllString(message, "$1")
+		gist := numbers.ReplaceAllString(message.String(), "$1")
 		attempt := len(slices.DeleteFunc(slices.Clone(seen), func(earlier string) bool { return earlier != gist }))
-		stuck := attempt >= max(1, len(commandLine.FindAllString(message, -1))) || len(seen) == maxAdvice
+		stuck := attempt >= max(1, len(changingCommands(message))) || len(seen) == maxAdvice
 		// Messages that name each other's commands also offer to undo the edit of a Secret.
 		if stuck && slices.ContainsFunc(seen, restoreKey.MatchString) && w.restoreKeys() {
 			seen, stuck, attempt, message = nil, false, 0, cmp.Or(other, message)
@@ -174,12 +164,12 @@ func (w *world) followAdvice() {
 }
 
 // diagnosed returns doctor's diagnosis of a halt in place of a message that only refers to doctor.
-func (w *world) diagnosed(message string) string {
-	switch {
-	case !strings.HasSuffix(message, "kubectl rollcall doctor") || commandLine.MatchString(message):
+func (w *world) diagnosed(message remedy.Advice) remedy.Advice {
+	switch commands := message.Commands(); {
+	case len(commands) == 0 || !commands[len(commands)-1].Is(remedy.Doctor()) || len(changingCommands(message)) > 0:
 		return message
 	case w.condition(v1alpha1.ConditionReady):
-		return message + "; the cause has passed, so run again"
+		return remedy.New("%s; the cause has passed, so %s", message, remedy.Again)
 	case !w.halted():
 		return message
 	}
@@ -189,7 +179,7 @@ func (w *world) diagnosed(message string) string {
 		}
 		d, err := s.Diagnose(ctx)
 		if err == nil {
-			message = byDoctor + d.Message + "; " + d.Next().String()
+			message = remedy.New("%s%s; %s", byDoctor, d.Message, d.Next())
 		}
 		return err
 	}}
@@ -201,10 +191,10 @@ func (w *world) diagnosed(message string) string {
 }
 
 // follow does what a message advises, and reports false if the user does not know how.
-func (w *world) follow(message string, attempt int) bool {
-	edited := false
+func (w *world) follow(advice remedy.Advice, attempt int) bool {
+	message, edited := advice.String(), false
 	w.do(func() { edited = w.advisedEdit(message) })
-	a, known := w.advisedCommand(message, attempt)
+	a, known := w.advisedCommand(advice, attempt)
 	defer func() { w.furtherNames = nil }()
 	switch {
 	case known:
@@ -249,12 +239,12 @@ func (w *world) restoreKey(v *validator) (restored bool) {
 }
 
 // giveUp judges a message that the user cannot follow, or has followed in vain.
-func (w *world) giveUp(message string, stuck bool) {
-	switch {
+func (w *world) giveUp(advice remedy.Advice, stuck bool) {
+	switch message := advice.String(); {
 	case (repair.MatchString(message) || modelRefusal.MatchString(message)) && w.needsRepair(),
 		(strings.HasPrefix(message, byDoctor) || strings.Contains(message, "a backup of its volume")) && w.hasOtherDamage():
 		w.exempt("advice: it needs a repair of data, a Secret or a binary by the user")
-	case !stuck && otherAdvice.MatchString(message), stuck && otherEdit.MatchString(message):
+	case !stuck && (advice.HasCommandLine() || otherAdvice.MatchString(message)), stuck && otherEdit.MatchString(message):
 		w.exempt("advice: the simulated user does not know the edit or the command")
 	case stuck:
 		w.violate(NoDeadEnd, "the user has followed the advice, and the network is stalled again: %s", message)
@@ -342,50 +332,6 @@ func (w *world) needsRepair() bool {
 		}
 		return r.Power > 0 && v.elsewhere == nil && (w.lacksKey(v) || (v.stranded || v.disk.Damage != "") && !w.available(v, r.Key))
 	})
-}
-
-// advisedCommand returns a command that a message names, or else the one to run again. The first
-// attempt is the last command, and each further attempt the one before.
-func (w *world) advisedCommand(message string, attempt int) (a history.Action, known bool) {
-	matches := commandLine.FindAllStringSubmatch(message, -1)
-	if len(matches) == 0 {
-		a, known = w.lastCommand()
-		return a, known && again.MatchString(message) && !strings.Contains(message, "again with --")
-	}
-	if strings.Contains(message, "kubectl rollcall scale N") { // the user would have to choose the count
-		return a, false
-	}
-	match := matches[len(matches)-1-attempt%len(matches)]
-	a.Kind = verbs[match[1]]
-	if a.Kind == history.Upgrade {
-		a.Kind = w.lastUpgrade
-	}
-	named := false
-	for word := range strings.FieldsSeq(strings.ReplaceAll(match[2], "--to ", "--to=")) {
-		switch n, err := strconv.Atoi(word); {
-		case err == nil:
-			a.N = n
-		case word == "NAME":
-			a.Validator, named = w.firstUnavailable(), true
-		case word == "--allow-pause":
-			a.AllowPause = true
-		case flagKinds[word] != "":
-			a.Kind = flagKinds[word]
-		case strings.HasPrefix(word, "--to="):
-			a.Kind, a.Other = history.Move, w.memberNamed(strings.TrimPrefix(word, "--to=")).index
-		case strings.HasPrefix(word, "--"):
-			return a, false
-		default:
-			if named {
-				w.furtherNames = append(w.furtherNames, w.validators[a.Validator].name)
-			}
-			a.Validator, named = w.named(word).index, true
-		}
-	}
-	if a.Kind == history.Roll && named {
-		a.Kind = history.RollOne
-	}
-	return a, named == strings.Contains(string(a.Kind), "NAME") && (a.Kind != history.Scale || a.N > 0)
 }
 
 func (w *world) firstUnavailable() int {
