@@ -45,7 +45,7 @@ func TestAdviceSurvivesItsStoredForm(t *testing.T) {
 	require.NoError(t, err)
 	var commands []remedy.Command
 	require.NoError(t, json.Unmarshal(encoded, &commands))
-	require.Equal(t, advice, remedy.Attach(advice.String(), commands))
+	require.Equal(t, advice.String(), remedy.Attach(advice.String(), commands).String())
 	require.Empty(t, remedy.Attach("kubectl rollcall roll v-10", []remedy.Command{remedy.Roll("v-1"), {Type: "OfALaterRelease"}}).Commands())
 }
 

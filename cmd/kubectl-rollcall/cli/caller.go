@@ -32,6 +32,13 @@ func callerOf(cmd *cobra.Command) remedy.Caller {
 	return to
 }
 
+// applierOf is callerOf for a command that prints a manifest, which has its own namespace and network.
+func applierOf(cmd *cobra.Command) remedy.Caller {
+	to := callerOf(cmd)
+	to.Namespace, to.Network = "", ""
+	return to
+}
+
 // withoutUser removes the credentials from a server's address, which may lack its scheme.
 func withoutUser(server string) string {
 	at := strings.LastIndex(server, "@")

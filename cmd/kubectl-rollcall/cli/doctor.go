@@ -56,7 +56,10 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 				}
 				defer archive.Close()
 			}
-			result := doctorResult{Checks: doctor.Run(ctx, d, contexts, o.network, account)}
+			var result doctorResult
+			for _, check := range doctor.Run(ctx, d, contexts, o.network, account) {
+				result.Checks = append(result.Checks, check.For(callerOf(cmd)))
+			}
 			if ctx.Err() != nil { // the remaining checks have failed for that reason alone
 				return fault.New(fault.Transient, "the checks were interrupted")
 			}

@@ -58,13 +58,15 @@ belong to the chain, and that the nodes agree.`,
 			if err := m.write(cmd, o); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), `The manifest has %[1]s to join %[2]s. Next:
-  kubectl apply -f FILE
-  kubectl -n %[3]s get configmap chain-genesis -o jsonpath='{.data.accounts}'   # fund each account with its stake and fees
-  kubectl rollcall -n %[3]s scale %[4]d   # stakes the validators when their nodes are synced
-`, plan.Count(m.Validators, "validator"), m.ChainID, m.Name, m.Validators)
+			to := applierOf(cmd)
+			accounts := remedy.Kubectl("get configmap chain-genesis -o jsonpath='{.data.accounts}'").In(m.Name)
+			fmt.Fprint(cmd.ErrOrStderr(), to.Render(remedy.New(`The manifest has %s to join %s. Next:
+  %s
+  %s   # fund each account with its stake and fees
+  %s   # stakes the validators when their nodes are synced
+`, plan.Count(m.Validators, "validator"), m.ChainID, remedy.Kubectl("apply -f FILE"), accounts, remedy.Scale(m.Validators).In(m.Name))))
 			if len(m.Operators.Addresses) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n", callerOf(cmd).Line(remedy.ShowOnlyTx().In(m.Name)))
+				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n", to.Line(remedy.ShowOnlyTx().In(m.Name)))
 			}
 			return nil
 		},

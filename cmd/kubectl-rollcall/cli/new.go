@@ -124,8 +124,7 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
 			if err := m.write(cmd, o); err != nil {
 				return err
 			}
-			to := callerOf(cmd)
-			to.Namespace, to.Network = "", "" // the manifest has its own
+			to := applierOf(cmd)
 			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  %s\n  %s\n", m.ChainID, plan.Count(m.Validators, "validator"),
 				to.Line(remedy.Kubectl("apply -f FILE")), to.Line(remedy.WatchStatus().In(m.Name)))
 			return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// followNote ends the help of every command that submits a run.
-const followNote = `The command submits an Argo Workflow, or a Job if the cluster has no Argo, and follows it.
+// followHelp ends the help of every command that submits a run.
+const followHelp = `The command submits an Argo Workflow, or a Job if the cluster has no Argo, and follows it.
 After Ctrl-C or with --wait=false the run continues; kubectl rollcall follow returns to it.`
 
 // operationCommands returns the commands of the table of operations.
@@ -92,7 +92,7 @@ func longHelp(operations []operation.Operation) string {
 	if c := operations[0].Command.Confirm; c != nil {
 		paragraphs = append(paragraphs, confirmNote(c))
 	}
-	return strings.Join(append(paragraphs, followNote), "\n\n")
+	return strings.Join(append(paragraphs, followHelp), "\n\n")
 }
 
 func positionalArgs(op operation.Operation) cobra.PositionalArgs {

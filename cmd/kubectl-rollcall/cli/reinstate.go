@@ -27,7 +27,7 @@ func (o *options) reinstate() *cobra.Command {
 other validator is affected. Then it runs a scale-up, which stakes the validators and verifies
 that they sign. The command can be repeated.
 
-` + followNote,
+` + followHelp,
 		Example: `  kubectl rollcall reinstate validator-2 --reason "disk replaced"
   kubectl rollcall reinstate bob --dry-run`,
 		Args: cobra.MinimumNArgs(1),

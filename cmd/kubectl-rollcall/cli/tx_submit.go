@@ -27,7 +27,7 @@ again. The run repeats every safety check, broadcasts the transaction, and verif
 It exits with code 8 if the operation needs a further signature. With - as the file, the
 command reads standard input.
 
-` + followNote,
+` + followHelp,
 		Example: `  kubectl rollcall tx submit signed.json --dry-run
   kubectl rollcall tx submit signed.json`,
 		Args: cobra.ExactArgs(1),

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -27,13 +28,9 @@ func RefuseRestorable(n *v1alpha1.ValidatorNetwork, ordinal int, s *corev1.Secre
 	if tool == "" || atOrigin || s.Annotations[RemovedAnnotation] == order.Name(ordinal) {
 		return nil
 	}
-	kubectl := "kubectl"
-	if cluster := order.Cluster(ordinal); cluster != "" {
-		kubectl += " --context " + cluster
-	}
+	confirm := remedy.Kubectl("annotate --overwrite secret %s %s=%s", s.Name, RemovedAnnotation, order.Name(ordinal)).In(s.Namespace).InCluster(order.Cluster(ordinal))
 	return fault.New(fault.Refused, "%s would restore the private key of %s, which could then double-sign", tool, order.Title(ordinal)).
 		Because("Secret %s%s was changed manually, and not by the tool that deploys it", s.Name, kube.InCluster(order.Cluster(ordinal))).
-		Hint("replace %s with %s in the Secret's origin (Git, Helm values or a secret store), deploy that, and run the command again; "+
-			"if the origin no longer has the key, confirm that: %s -n %s annotate --overwrite secret %s %s=%s",
-			private, public, kubectl, s.Namespace, s.Name, RemovedAnnotation, order.Name(ordinal))
+		Hint("replace %s with %s in the Secret's origin (Git, Helm values or a secret store), deploy that, and %s; if the origin no longer has the key, confirm that: %s",
+			private, public, remedy.CommandAgain, confirm)
 }

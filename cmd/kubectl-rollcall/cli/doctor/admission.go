@@ -22,7 +22,7 @@ import (
 func (x *examination) pods(ctx context.Context) {
 	const check = "new pods"
 	if len(x.shapes) == 0 {
-		x.add(check, Unknown, "", "not checked: no template of Rollcall can be read in namespace %s", x.d.Clients.Namespace)
+		x.note(check, Unknown, "not checked: no template of Rollcall can be read in namespace %s", x.d.Clients.Namespace)
 		return
 	}
 	if d, err := x.d.Clients.Kube.AppsV1().Deployments(x.d.Clients.Namespace).Get(ctx, "rollcall-watch", metav1.GetOptions{}); err == nil {
@@ -33,7 +33,7 @@ func (x *examination) pods(ctx context.Context) {
 	// Runs continue without the pull pods, and most runs need no resync Job.
 	const helperCheck = "helper pods"
 	if helpers, err := x.helperShapes(ctx); apierrors.IsForbidden(err) {
-		x.add(helperCheck, Unknown, "", "not checked: %v", err)
+		x.note(helperCheck, Unknown, "not checked: %v", err)
 	} else if err != nil {
 		x.addError(helperCheck, err, x.kubectl("get configmap rollcall-settings -o yaml"))
 	} else if len(helpers) > 0 {
@@ -66,17 +66,17 @@ func (x *examination) admit(ctx context.Context, check string, rejection Result,
 		switch err := errs[tried[i]]; {
 		case err == nil:
 		case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
-			x.add(check, Unknown, "", "not checked: you do not have permission to create pods")
+			x.note(check, Unknown, "not checked: you do not have permission to create pods")
 			return
 		case !slices.Contains(rejected[err.Error()], s.source):
 			rejected[err.Error()] = append(rejected[err.Error()], s.source)
 		}
 	}
 	if len(rejected) == 0 {
-		x.add(check, OK, "", "the API server admits Rollcall's pods")
+		x.note(check, OK, "the API server admits Rollcall's pods")
 	}
 	for _, cause := range slices.Sorted(maps.Keys(rejected)) {
-		fix := cmp.Or(kube.Refusal(cause), remedy.Text("correct the pod template")).String() + "; to see the limits: " + x.kubectl("describe namespace %s", ns)
+		fix := remedy.New("%s; to see the limits: %s", cmp.Or(kube.Refusal(cause), remedy.Text("correct the pod template")), x.kubectl("describe namespace %s", ns))
 		x.add(check, rejection, fix, "the API server rejects the pods of %s: %s", fault.Several(rejected[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // staleAfter is when a new workflow without a phase means that no controller works.
@@ -30,7 +31,7 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 	// Argo CD serves the same API group.
 	served, err := x.d.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
 	if apierrors.IsNotFound(err) || err == nil && !crds.Serves(served, "workflowtemplates") {
-		x.add("Argo", Absent, "", "Argo Workflows is not installed, "+asJobs)
+		x.note("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
 		return
 	}
 	var problems []string
@@ -46,7 +47,7 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s: %v", name, err))
 			continue
 		case err != nil:
-			x.add(check, Unknown, "", "cannot read WorkflowTemplate %s: %v", name, err)
+			x.note(check, Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
 			return
 		}
 		x.usesArgo = true
@@ -67,7 +68,7 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 		}
 	}
 	if !x.usesArgo {
-		x.add("Argo", Absent, "", "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
+		x.note("Argo", Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
 		return
 	}
 	x.addProblems(check, fmt.Sprintf("all %d exist", len(operation.Templates())), x.reinstall(ctx), problems)
@@ -77,7 +78,7 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 func (x *examination) controller(ctx context.Context) {
 	l, err := x.d.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(x.d.Clients.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		x.add("Argo", Unknown, "", "cannot list workflows: %v", err)
+		x.note("Argo", Unknown, "cannot list workflows: %v", err)
 		return
 	}
 	var problems []string
@@ -86,5 +87,6 @@ func (x *examination) controller(ctx context.Context) {
 			problems = append(problems, fmt.Sprintf("workflow %s was created at %s, and no controller has started it", w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 		}
 	}
-	x.addProblems("Argo", "no workflow is waiting for a controller", "check that the controller is running and watches this namespace: kubectl -n argo get deployment workflow-controller", problems)
+	x.addProblems("Argo", "no workflow is waiting for a controller", remedy.New("check that the controller is running and watches this namespace: %s",
+		remedy.Kubectl("get deployment workflow-controller").In("argo")), problems)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -21,8 +22,8 @@ const (
 	checkConsensus = "consensus"
 )
 
-func (x *examination) fixNodes() string {
-	return "check spec.chain.rpc, and read the node's log: " + x.kubectl("logs POD")
+func (x *examination) fixNodes() remedy.Advice {
+	return remedy.New("check spec.chain.rpc, and read the node's log: %s", x.kubectl("logs POD"))
 }
 
 // nodes takes a census through the API server, and reports the nodes and consensus.
@@ -36,13 +37,13 @@ func (x *examination) nodes(ctx context.Context) {
 	t, err := live.Taker(ctx, x.d, n)
 	switch {
 	case errors.Is(err, live.ErrInsideOnly):
-		x.add(checkConsensus, Unknown, x.plugin("verify"), "%v", err)
+		x.add(checkConsensus, Unknown, x.plugin(remedy.Verify()), "%v", err)
 		return
 	case apierrors.IsForbidden(err):
-		x.add(checkNodes, Unknown, "", "%v", err)
+		x.note(checkNodes, Unknown, "%v", err)
 		return
 	case err != nil:
-		x.add(checkNodes, Failed, x.fixNodes(), "%s", step.Line(err))
+		x.add(checkNodes, Failed, x.fixNodes(), "%s", step.Advice(err))
 		x.halt(ctx, nil, err)
 		return
 	}
@@ -59,7 +60,7 @@ func (x *examination) nodes(ctx context.Context) {
 		switch ok, why := c.Synced(&v); {
 		case !slices.Contains(x.ordinals(), x.order.ValidatorOf(v.Ordinal)), v.Elsewhere():
 		case c.Unknown(v):
-			x.add(checkNodes, Unknown, "", "not checked for %s: %s", x.order.Name(v.Ordinal), c.Units.Each[v.Ordinal].Lacks)
+			x.note(checkNodes, Unknown, "not checked for %s: %s", x.order.Name(v.Ordinal), c.Units.Each[v.Ordinal].Lacks)
 		case ok:
 			synced++
 		case v.NodeErr != nil:
@@ -83,7 +84,7 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 	var problems []string
 	for _, o := range slices.Sorted(maps.Keys(errs)) {
 		if apierrors.IsForbidden(errs[o]) {
-			x.add(checkNodes, Unknown, "", "you do not have permission to use pods/proxy")
+			x.note(checkNodes, Unknown, "you do not have permission to use pods/proxy")
 			return
 		}
 		problems = append(problems, x.unanswered(t, o, errs[o]))
@@ -92,9 +93,9 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(cause, census.ErrNoWitness):
-		x.add(checkConsensus, Failed, "read the nodes' logs: "+x.kubectl("logs POD"), "%s", step.Line(cause))
+		x.add(checkConsensus, Failed, remedy.New("read the nodes' logs: %s", x.kubectl("logs POD")), "%s", step.Advice(cause))
 	default:
-		x.add(checkConsensus, Unknown, "", "%s", step.Line(cause))
+		x.note(checkConsensus, Unknown, "%s", step.Advice(cause))
 	}
 }
 
@@ -113,7 +114,7 @@ func (x *examination) consensus(c *census.Census) {
 	if chain.State == census.Down {
 		problems = append(problems, chain.Message)
 	}
-	fix := x.plugin("status") + ", and read the logs of the validators that are not signing"
+	fix := remedy.New("%s, and read the logs of the validators that are not signing", x.plugin(remedy.Status()))
 	for _, v := range c.Validators {
 		h, name := c.Health(c.Serving(v)), x.order.Name(v.Ordinal)
 		if !slices.Contains(x.ordinals(), v.Ordinal) || !live.NeedsAttention(h) {
@@ -122,7 +123,7 @@ func (x *examination) consensus(c *census.Census) {
 		problems = append(problems, name+" is not signing: "+h.Message)
 		// On a halted chain no block shows which side is right, and the diagnosis has the remedy.
 		if h.Reason == census.ReasonDiverged && !c.Halted() {
-			fix = "compare its binary and settings with the other nodes', then replace its data: " + x.plugin("resync %s", name)
+			fix = remedy.New("compare its binary and settings with the other nodes', then replace its data: %s", x.plugin(remedy.Resync(name)))
 		}
 	}
 	x.addProblems(checkConsensus, chain.Message, fix, problems)

@@ -3,13 +3,13 @@ package doctor
 import (
 	"context"
 	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -24,7 +24,7 @@ func (x *examination) clusters(ctx context.Context) {
 		check := "cluster " + m.Name
 		// A network whose validators run in one cluster does not require the user to have contexts.
 		if apierrors.IsForbidden(m.Err) || m.Err != nil && !roster.OrderOf(x.n).Spread() {
-			x.add(check, Unknown, "", "%s", step.Line(m.Err))
+			x.note(check, Unknown, "%s", step.Advice(m.Err))
 			continue
 		}
 		err := m.Err
@@ -32,7 +32,7 @@ func (x *examination) clusters(ctx context.Context) {
 			err = m.CheckCredentials(ctx, all)
 		}
 		if err != nil {
-			x.addError(check, err, x.plugin("clusters add %s", m.Name))
+			x.addError(check, err, x.plugin(remedy.AddCluster(m.Name)))
 			continue
 		}
 		x.memberPermissions(ctx, check, m, all)
@@ -43,12 +43,12 @@ func (x *examination) clusters(ctx context.Context) {
 func (x *examination) memberPermissions(ctx context.Context, check string, m *members.Member, all []*members.Member) {
 	const valid = "responds, has the CRDs, and accepts the stored credentials"
 	if !x.order.Spread() {
-		x.add(check, OK, "", valid)
+		x.note(check, OK, valid)
 		return
 	}
 	grant, err := rbac.ForMember(x.n.Namespace)
 	if err != nil {
-		x.add(check, Unknown, "", "%v", err)
+		x.note(check, Unknown, "%v", err)
 		return
 	}
 	shared := expand(grant.Role.Rules)
@@ -56,13 +56,13 @@ func (x *examination) memberPermissions(ctx context.Context, check string, m *me
 	denied, err := x.deniedAt(ctx, m.AsRuns(all), "", needed)
 	switch {
 	case err != nil:
-		x.add(check, Unknown, "", "cannot review the permissions of the stored credentials: %v", err)
+		x.note(check, Unknown, "cannot review the permissions of the stored credentials: %v", err)
 	case len(denied) == 0:
-		x.add(check, OK, "", valid+", which have all %d permissions", len(needed))
+		x.note(check, OK, valid+", which have all %d permissions", len(needed))
 	default:
-		fix := x.plugin("rbac --apply")
+		fix := x.plugin(remedy.ApplyRBAC())
 		if slices.Contains(shared, denied[0]) {
-			fix = x.plugin("clusters add %s", m.Name) + " && " + fix
+			fix = remedy.New("%s && %s", x.plugin(remedy.AddCluster(m.Name)), fix)
 		}
 		x.add(check, Failed, fix, "the stored credentials lack permission to %s", describe(denied))
 	}
@@ -83,21 +83,22 @@ func (x *examination) readable(check string) []int {
 	all := roster.Ordinals(x.ordinals())
 	known := slices.DeleteFunc(slices.Clone(all), x.unknown)
 	for _, o := range all.Without(known) {
-		x.add(check, Unknown, "", "not checked for %s: %s", x.order.Name(o), x.units.Each[o].Lacks)
+		x.note(check, Unknown, "not checked for %s: %s", x.order.Name(o), x.units.Each[o].Lacks)
 	}
 	return known
 }
 
 // commandIn directs the kubectl commands of a fix at a member cluster.
-func commandIn(cluster, fix string) string {
-	if cluster == "" {
-		return fix
-	}
-	there := "kubectl --context " + cluster
-	return strings.NewReplacer("kubectl -n ", there+" -n ", "kubectl apply ", there+" apply ").Replace(fix)
+func commandIn(cluster string, fix remedy.Advice) remedy.Advice {
+	return fix.Map(func(c remedy.Command) remedy.Advice {
+		if c.Type == remedy.TypeKubectl || c.Type == remedy.TypeEdit {
+			c = c.InCluster(cluster)
+		}
+		return c.Advice()
+	})
 }
 
 // kubectlFor returns a command for the cluster of a node.
-func (x *examination) kubectlFor(ordinal int, format string, args ...any) string {
+func (x *examination) kubectlFor(ordinal int, format string, args ...any) remedy.Advice {
 	return commandIn(x.order.Cluster(ordinal), x.kubectl(format, args...))
 }

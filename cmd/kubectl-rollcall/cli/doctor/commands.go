@@ -7,20 +7,24 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
 // kubectl returns a command for the examined namespace.
-func (x *examination) kubectl(format string, args ...any) string {
-	return "kubectl -n " + x.d.Clients.Namespace + " " + fmt.Sprintf(format, args...)
+func (x *examination) kubectl(format string, args ...any) remedy.Advice {
+	return remedy.Kubectl(format, args...).In(x.d.Clients.Namespace).Advice()
 }
 
 // plugin returns a command of the plugin for the examined network.
-func (x *examination) plugin(format string, args ...any) string {
-	return fmt.Sprintf("kubectl rollcall -n %s --network %s ", x.n.Namespace, x.n.Name) + fmt.Sprintf(format, args...)
+func (x *examination) plugin(c remedy.Command) remedy.Advice {
+	return c.Of(x.n.Namespace, x.n.Name).Advice()
 }
 
-func (x *examination) editNetwork() string { return x.kubectl("edit validatornetwork %s", x.n.Name) }
+func (x *examination) editNetwork() remedy.Advice {
+	return edit.Object("ValidatorNetwork", x.n).Advice()
+}
 
 // chart returns the argument for Helm that names the chart of this version.
 func chart() string {
@@ -47,12 +51,12 @@ func (x *examination) helmUpgrade(ctx context.Context) (command string, installe
 }
 
 // reinstall returns the command that restores Rollcall's objects, for the way it was installed.
-func (x *examination) reinstall(ctx context.Context) string {
+func (x *examination) reinstall(ctx context.Context) remedy.Advice {
 	switch upgrade, installed := x.helmUpgrade(ctx); {
 	case upgrade != "":
-		return upgrade
+		return remedy.Text(upgrade)
 	case installed:
-		return "apply the installation of this version again: " + x.kubectl("apply -f FILE") + ", or kubectl apply -k DIRECTORY"
+		return remedy.New("apply the installation of this version again: %s, or %s", x.kubectl("apply -f FILE"), remedy.Kubectl("apply -k DIRECTORY"))
 	}
-	return fmt.Sprintf("install Rollcall in this namespace: helm install rollcall %s -n %s", chart(), x.d.Clients.Namespace)
+	return remedy.New("install Rollcall in this namespace: helm install rollcall %s -n %s", chart(), x.d.Clients.Namespace)
 }

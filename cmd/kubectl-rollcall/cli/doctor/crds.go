@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // oldest is the oldest Kubernetes that Rollcall is tested with.
@@ -16,16 +17,17 @@ var oldest = version.MustParseGeneric("1.30.0")
 
 // resources checks the cluster's version and the CRDs, and reports whether both CRDs exist.
 func (x *examination) resources(ctx context.Context) bool {
-	const check, fix = "CRDs", "kubectl rollcall new definitions | kubectl apply --server-side --force-conflicts -f -"
+	const check = "CRDs"
+	fix := remedy.ForceCRDs().Advice()
 	client := x.d.Clients.Kube.Discovery()
 	if v, err := client.ServerVersion(); err == nil {
 		if now, err := version.ParseGeneric(v.GitVersion); err == nil && now.LessThan(oldest) {
-			x.add("Kubernetes", Unknown, "", "the cluster runs %s; Rollcall is tested with %d.%d and later", v.GitVersion, oldest.Major(), oldest.Minor())
+			x.note("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later", v.GitVersion, oldest.Major(), oldest.Minor())
 		}
 	}
 	missing, err := crds.Missing(x.d.Clients)
 	if err != nil {
-		x.add(check, Failed, "check the cluster and your kubeconfig: kubectl cluster-info", "the API server does not respond: %v", err)
+		x.add(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")), "the API server does not respond: %v", err)
 		return false
 	}
 	for i := range missing {
@@ -37,11 +39,11 @@ func (x *examination) resources(ctx context.Context) bool {
 	}
 	switch unknown, err := crds.UnknownFields(ctx, x.d.Clients); {
 	case err != nil:
-		x.add(check, Unknown, "", "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
+		x.note(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
 	case len(unknown) > 0:
 		x.add(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Clip(strings.Join(unknown, ", "), 300))
 	default:
-		x.add(check, OK, "", "%s is served with all fields of this version", v1alpha1.GroupVersion)
+		x.note(check, OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
 	}
 	return true
 }

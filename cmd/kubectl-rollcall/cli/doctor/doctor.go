@@ -4,15 +4,16 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
 // Result is the result of a check.
@@ -34,6 +35,16 @@ type Check struct {
 	Result  Result `json:"result"`
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"`
+	// Remedies are the commands in Message and Fix.
+	Remedies []remedy.Remedy `json:"remedies,omitempty"`
+
+	message, fix remedy.Advice
+}
+
+// For returns a check of Run with commands that reach the caller's network.
+func (c Check) For(to remedy.Caller) Check {
+	c.Message, c.Fix, c.Remedies = to.Render(c.message), to.Render(c.fix), to.Remedies(c.Name, remedy.Join("; ", c.message, c.fix))
+	return c
 }
 
 // Run makes all checks. network may be empty if the namespace has only one; account is the
@@ -61,32 +72,37 @@ type examination struct {
 	checks    []Check
 }
 
-func (x *examination) add(check string, result Result, fix, format string, args ...any) {
+func (x *examination) add(check string, result Result, fix remedy.Advice, format string, args ...any) {
 	if result == OK {
-		fix = ""
+		fix = remedy.None
 	}
-	x.checks = append(x.checks, Check{Name: check, Result: result, Message: fmt.Sprintf(format, args...), Fix: fix})
+	x.checks = append(x.checks, Check{Name: check, Result: result, message: remedy.New(format, args...), fix: fix}.For(remedy.Caller{Via: remedy.ViaPlugin}))
+}
+
+// note adds a check that has no fix.
+func (x *examination) note(check string, result Result, format string, args ...any) {
+	x.add(check, result, remedy.None, format, args...)
 }
 
 // addProblems adds one check for a list of problems. It passes if the list is empty.
-func (x *examination) addProblems(check, okMessage, fix string, problems []string) {
+func (x *examination) addProblems(check, okMessage string, fix remedy.Advice, problems []string) {
 	if len(problems) == 0 {
-		x.add(check, OK, "", "%s", okMessage)
+		x.note(check, OK, "%s", okMessage)
 		return
 	}
 	x.add(check, Failed, fix, "%s", strings.Join(problems, "; "))
 }
 
 // addError adds a failed check for an error. The fix is the error's own hint, followed by a command.
-func (x *examination) addError(check string, err error, command string) {
+func (x *examination) addError(check string, err error, command remedy.Advice) {
 	r := fault.Describe(err)
 	if r.Cause != "" {
 		r.Summary += ": " + r.Cause
 	}
-	if fix := strings.ReplaceAll(r.Next, "\n", "; "); strings.Contains(fix, "kubectl ") {
+	if fix := remedy.Attach(termination.OneLine(r.Next), r.Commands); fix.HasCommandLine() {
 		command = fix
-	} else if fix != "" {
-		command = fix + ": " + command
+	} else {
+		command = remedy.Join(": ", fix, command)
 	}
 	x.add(check, Failed, command, "%s", strings.ReplaceAll(r.Summary, "\n", "; "))
 }

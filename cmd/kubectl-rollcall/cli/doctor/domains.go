@@ -5,6 +5,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const domainsGuide = "docs/guides/failure-domains.md"
@@ -32,6 +33,6 @@ func (x *examination) failureDomains(set domains.Set) {
 		if fix != "" {
 			fix += " (" + domainsGuide + ")"
 		}
-		x.add("loss of a "+string(s.Kind), result, fix, "%s", s.Verdict())
+		x.add("loss of a "+string(s.Kind), result, remedy.Text(fix), "%s", s.Verdict())
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // recentRestart is how long a container restart is reported. Kubernetes keeps events as long by default.
@@ -67,14 +68,14 @@ func (x *examination) readFailures(ctx context.Context, pods []*corev1.Pod, read
 	})
 }
 
-func (x *examination) fixFailure(p *corev1.Pod, f workload.Failure) string {
+func (x *examination) fixFailure(p *corev1.Pod, f workload.Failure) remedy.Advice {
 	switch f.Kind {
 	case workload.FailureProbe:
-		return "correct or remove the probe in the pod template, then run " + x.plugin("roll")
+		return remedy.New("correct or remove the probe in the pod template, then run %s", x.plugin(remedy.Roll()))
 	case workload.FailureMemory:
-		return "give the container more memory in the pod template, then run " + x.plugin("roll")
+		return remedy.New("give the container more memory in the pod template, then run %s", x.plugin(remedy.Roll()))
 	case workload.FailureDisk:
-		return "expand the volume or free space on it, then run " + x.plugin("roll NAME")
+		return remedy.New("expand the volume or free space on it, then run %s", x.plugin(remedy.Roll("NAME")))
 	}
 	return commandIn(kube.ClusterOf(p), x.kubectl("logs %s -c %s --previous", p.Name, f.Container))
 }

@@ -14,9 +14,9 @@ func (x *examination) halt(ctx context.Context, c *census.Census, failure error)
 	if d == nil {
 		return
 	}
-	fix := remedy.Join(": ", d.Remedy, d.Command.Of(x.n.Namespace, x.n.Name).Advice())
-	x.add("cause of the halt", Failed, fix.String(), "%s: %s", d.Cause, d.Message)
+	fix := remedy.Join(": ", d.Remedy, x.plugin(d.Command))
+	x.add("cause of the halt", Failed, fix, "%s: %s", d.Cause, d.Message)
 	for _, g := range d.Groups {
-		x.add("node group", Differs, "", "%s", d.Describe(g))
+		x.note("node group", Differs, "%s", d.Describe(g))
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -32,23 +31,23 @@ func (x *examination) hazards(ctx context.Context) {
 	}
 	sets, err := x.statefulSets(ctx)
 	if err != nil {
-		x.add(checkStrategy, Unknown, "", "cannot list StatefulSets: %v", err)
-		x.add(checkClaims, Unknown, "", "cannot list StatefulSets: %v", err)
+		x.note(checkStrategy, Unknown, "cannot list StatefulSets: %v", err)
+		x.note(checkClaims, Unknown, "cannot list StatefulSets: %v", err)
 		return
 	}
 	before := len(x.checks)
 	for _, name := range slices.Sorted(maps.Keys(sets)) {
 		if f, found := hazard.Strategy(sets[name]); found && x.n.Annotations[automaticRollouts] == "true" {
-			x.add(checkStrategy, Differs, "", "%s, which the annotation %s accepts", f.Message, automaticRollouts)
+			x.note(checkStrategy, Differs, "%s, which the annotation %s accepts", f.Message, automaticRollouts)
 		} else if found {
-			x.add(checkStrategy, Failed, commandIn(x.order.ClusterOfSet(name), f.Fix.String()), "%s", f.Message)
+			x.add(checkStrategy, Failed, commandIn(x.order.ClusterOfSet(name), f.Fix), "%s", f.Message)
 		}
 	}
 	if watched := slices.DeleteFunc(x.ordinals(), func(o int) bool { return !x.order.WatchOnly(o) }); len(watched) > 0 {
-		x.add(checkStrategy, Differs, "", "another tool restarts %d of the validators; update them one at a time", len(watched))
+		x.note(checkStrategy, Differs, "another tool restarts %d of the validators; update them one at a time", len(watched))
 	}
 	if len(x.checks) == before && len(sets) > 0 {
-		x.add(checkStrategy, OK, "", "a change of a pod template restarts no validator")
+		x.note(checkStrategy, OK, "a change of a pod template restarts no validator")
 	}
 	x.claims(ctx, sets)
 	x.emergencies(ctx, x.restarts(ctx))
@@ -59,13 +58,13 @@ func (x *examination) restarts(ctx context.Context) (found bool) {
 	results := map[restartcheck.Verdict]Result{restartcheck.Unknown: Unknown, restartcheck.Warning: Warning, restartcheck.Refused: Failed}
 	for _, r := range x.d.Checks(x.units).Report(ctx, restartcheck.Possible(x.units, x.units.AskedNodes())) {
 		if r.Verdict == restartcheck.OK {
-			x.add(string(r.Check), OK, "", "%s", r.Message)
+			x.note(string(r.Check), OK, "%s", r.Message)
 			continue
 		}
 		if r.Check == restartcheck.Scheduling { // a cordon is routine, and a lost node fails the check of the pods
 			r.Verdict = min(r.Verdict, restartcheck.Warning)
 		}
-		x.add(string(r.Check), results[r.Verdict], r.Fix.String(), "%s", r.Text())
+		x.add(string(r.Check), results[r.Verdict], r.Fix, "%s", r.Text())
 		found = found || r.Verdict >= restartcheck.Warning
 	}
 	return found
@@ -93,19 +92,19 @@ func (x *examination) emergencies(ctx context.Context, hindered bool) {
 	r, err := hazard.OfNetwork(ctx, x.d.Clients, x.n, x.units)
 	switch {
 	case err != nil:
-		x.add(checkEmergencies, Unknown, "", "%s", step.Line(err))
+		x.note(checkEmergencies, Unknown, "%s", step.Advice(err))
 	case len(r.Findings)+len(r.Unchecked) == 0 && !hindered:
-		x.add(checkEmergencies, OK, "", "no visible setting hinders an upgrade or a recovery")
+		x.note(checkEmergencies, OK, "no visible setting hinders an upgrade or a recovery")
 	}
 	for _, f := range r.Findings {
 		result := Warning
 		if f.Kind == hazard.DoubleSignCheck {
 			result = Failed
 		}
-		x.add(string(f.Kind), result, f.Fix.String(), "%s", f.Message)
+		x.add(string(f.Kind), result, f.Fix, "%s", f.Message)
 	}
 	for _, f := range r.Unchecked {
-		x.add(string(f.Kind), Unknown, "", "%s", f.Message)
+		x.note(string(f.Kind), Unknown, "%s", f.Message)
 	}
 }
 
@@ -117,7 +116,7 @@ func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.Statef
 		core := x.clientsOf(o).Kube.CoreV1()
 		pod, err := core.Pods(x.n.Namespace).Get(ctx, pods[o].Name, metav1.GetOptions{}) // a unit's pod has no volumes
 		if err != nil {
-			x.add(checkClaims, Unknown, "", "cannot read pod %s: %v", pods[o].Name, err)
+			x.note(checkClaims, Unknown, "cannot read pod %s: %v", pods[o].Name, err)
 			return
 		}
 		for _, v := range pod.Spec.Volumes {
@@ -126,7 +125,7 @@ func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.Statef
 			}
 			claim, err := core.PersistentVolumeClaims(x.n.Namespace).Get(ctx, v.PersistentVolumeClaim.ClaimName, metav1.GetOptions{})
 			if err != nil {
-				x.add(checkClaims, Unknown, "", "cannot read PersistentVolumeClaim %s: %v", v.PersistentVolumeClaim.ClaimName, err)
+				x.note(checkClaims, Unknown, "cannot read PersistentVolumeClaim %s: %v", v.PersistentVolumeClaim.ClaimName, err)
 				return
 			}
 			checked++
@@ -136,9 +135,9 @@ func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.Statef
 	switch {
 	case len(x.checks) > before, len(pods) == 0:
 	case checked == 0:
-		x.add(checkClaims, Absent, "", "no validator has a PersistentVolumeClaim, so a new pod may lack the signing state")
+		x.note(checkClaims, Absent, "no validator has a PersistentVolumeClaim, so a new pod may lack the signing state")
 	default:
-		x.add(checkClaims, OK, "", "the data of %d claims outlives an uninstall of the validators", checked)
+		x.note(checkClaims, OK, "the data of %d claims outlives an uninstall of the validators", checked)
 	}
 }
 
@@ -147,11 +146,11 @@ func (x *examination) claim(ctx context.Context, ordinal int, claim *corev1.Pers
 	if !found || claim.Spec.VolumeName == "" { // an unbound claim has no data, and its pod is reported
 		return
 	}
-	f.Fix = remedy.Text(commandIn(x.order.Cluster(ordinal), f.Fix.String()))
+	f.Fix = commandIn(x.order.Cluster(ordinal), f.Fix)
 	volume, err := x.clientsOf(ordinal).Kube.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		x.add(checkClaims, Unknown, f.Fix.String(), "%s, unless its volume is retained; you do not have permission to read the volume", f.Message)
+		x.add(checkClaims, Unknown, f.Fix, "%s, unless its volume is retained; you do not have permission to read the volume", f.Message)
 	case err != nil || volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
 		x.addOnce(checkClaims, f)
 	}
@@ -159,7 +158,7 @@ func (x *examination) claim(ctx context.Context, ordinal int, claim *corev1.Pers
 
 // addOnce adds a hazard unless an earlier finding has the same fix, as the claims of one StatefulSet do.
 func (x *examination) addOnce(check string, f hazard.Finding) {
-	if !slices.ContainsFunc(x.checks, func(c Check) bool { return c.Fix == f.Fix.String() }) {
-		x.add(check, Failed, f.Fix.String(), "%s", f.Message)
+	if !slices.ContainsFunc(x.checks, func(c Check) bool { return c.fix == f.Fix }) {
+		x.add(check, Failed, f.Fix, "%s", f.Message)
 	}
 }

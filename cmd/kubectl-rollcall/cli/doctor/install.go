@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // volumes looks whether the validators' claims get a volume where none is named.
@@ -23,7 +24,7 @@ func (x *examination) volumes(ctx context.Context) {
 	var names []string
 	for _, c := range classes.Items {
 		if c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
-			x.add(check, OK, "", "StorageClass %s is the default", c.Name)
+			x.note(check, OK, "StorageClass %s is the default", c.Name)
 			return
 		}
 		names = append(names, c.Name)
@@ -40,16 +41,16 @@ func (x *examination) volumes(ctx context.Context) {
 			return
 		}
 		if without < 0 {
-			x.add(check, OK, "", "the claims of StatefulSet %s specify a StorageClass", set.Name)
+			x.note(check, OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
 			return
 		}
 		open, result = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[without].Name, set.Name), Failed
 	}
 	there := "the cluster has no StorageClass"
-	do := "install a storage driver, and check it with kubectl get storageclass"
+	do := remedy.New("install a storage driver, and check it with %s", remedy.Kubectl("get storageclass"))
 	if len(names) > 0 {
 		there = "StorageClasses: " + strings.Join(names, ", ")
-		do = fmt.Sprintf("kubectl annotate storageclass %s storageclass.kubernetes.io/is-default-class=true, or set storageClassName in volumeClaimTemplates", names[0])
+		do = remedy.New("%s, or set storageClassName in volumeClaimTemplates", remedy.Kubectl("annotate storageclass %s storageclass.kubernetes.io/is-default-class=true", names[0]))
 	}
 	x.add(check, result, do, "no StorageClass is the default, so %s stays Pending; %s", open, there)
 }
@@ -58,12 +59,12 @@ func (x *examination) volumes(ctx context.Context) {
 func (x *examination) image(ctx context.Context) {
 	const check = "image pulls"
 	ns := x.d.Clients.Namespace
-	fix := fmt.Sprintf("load the image onto the Kubernetes nodes or push it to a registry; if the registry requires credentials: "+
-		"kubectl -n %s create secret docker-registry registry --docker-server=... --docker-username=... --docker-password=... "+
-		"&& kubectl -n %s patch serviceaccount %s -p '{\"imagePullSecrets\":[{\"name\":\"registry\"}]}'", ns, ns, strings.Join(rbac.Accounts, " "))
+	fix := remedy.New("load the image onto the Kubernetes nodes or push it to a registry; if the registry requires credentials: %s && %s",
+		x.kubectl("create secret docker-registry registry --docker-server=... --docker-username=... --docker-password=..."),
+		x.kubectl(`patch serviceaccount %s -p '{"imagePullSecrets":[{"name":"registry"}]}'`, strings.Join(rbac.Accounts, " ")))
 	pods, err := x.d.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
-		x.add(check, Unknown, "", "cannot list pods: %v", err)
+		x.note(check, Unknown, "cannot list pods: %v", err)
 		return
 	}
 	var problems []string

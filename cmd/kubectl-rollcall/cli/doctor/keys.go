@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // load returns a validator's keys, as a run would read them.
@@ -36,7 +37,7 @@ func (x *examination) keys(ctx context.Context) {
 	for _, o := range x.readable(check) {
 		k, err := x.load(ctx, o)
 		if apierrors.IsForbidden(err) {
-			x.add(check, Unknown, "", "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", census.SecretName(x.n, o))
+			x.note(check, Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", census.SecretName(x.n, o))
 			return
 		}
 		if err != nil {
@@ -57,8 +58,7 @@ func (x *examination) keys(ctx context.Context) {
 	if signers > 0 {
 		valid += fmt.Sprintf("; %d Secrets contain only a public key, for a remote signer", signers)
 	}
-	x.addProblems(check, valid, "correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: "+
-		x.plugin("restore BACKUP --identity FILE"), problems)
+	x.addProblems(check, valid, remedy.New("correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: %s", x.plugin(remedy.Restore())), problems)
 	x.operatorKeys(ctx, loaded)
 }
 
@@ -68,13 +68,13 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	const check, blocked = "next candidate", "so scale-up and replace would fail"
 	more, err := x.order.First(x.wanted() + 1)
 	if err != nil {
-		x.add(check, Absent, x.plugin("adopt --spare NAME"), "spec.workload.names has no further validator, "+blocked)
+		x.add(check, Absent, x.plugin(remedy.AdoptSpare("NAME")), "spec.workload.names has no further validator, "+blocked)
 		return
 	}
 	ordinal := more.Without(x.ordinals())[0]
 	name, secret := x.order.Name(ordinal), census.SecretName(x.n, ordinal)
 	if x.unknown(ordinal) {
-		x.add(check, Unknown, "", "not checked for %s: %s", name, x.units.Each[ordinal].Lacks)
+		x.note(check, Unknown, "not checked for %s: %s", name, x.units.Each[ordinal].Lacks)
 		return
 	}
 	create := x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE", secret, x.order.ConsensusEntry(ordinal))
@@ -92,12 +92,12 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	case errors.Is(err, census.ErrNoOperatorKey):
 		x.add(check, Absent, x.storeOperatorKey(ordinal), "the operator key of %s is not in the cluster, "+blocked, name)
 	case apierrors.IsForbidden(err):
-		x.add(check, Unknown, "", "you do not have permission to read Secret %s of %s", secret, name)
+		x.note(check, Unknown, "you do not have permission to read Secret %s of %s", secret, name)
 	case err != nil:
 		x.addError(check, err, x.kubectlFor(ordinal, "edit secret %s", secret))
 	case other != "":
-		x.add(check, Failed, "give it a new key: "+x.kubectlFor(ordinal, "edit secret %s", secret), "%s has the same consensus key as %s, and would double-sign", name, other)
+		x.add(check, Failed, remedy.New("give it a new key: %s", x.kubectlFor(ordinal, "edit secret %s", secret)), "%s has the same consensus key as %s, and would double-sign", name, other)
 	default:
-		x.add(check, OK, "", "the keys of %s are valid", name)
+		x.note(check, OK, "the keys of %s are valid", name)
 	}
 }

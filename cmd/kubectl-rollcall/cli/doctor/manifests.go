@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -36,9 +37,10 @@ func (x *examination) manifests(ctx context.Context) {
 	desired := network.DesiredFor(x.n, network.Facts{Runs: x.n.Status.Validators})
 	switch {
 	case desired.Copied != "":
-		x.add(check, Failed, "remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run "+x.plugin("scale N"), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
+		x.add(check, Failed, remedy.New("remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run %s",
+			x.plugin(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
 	case desired.Overridden != nil:
-		x.add(check, Differs, "", "%s", desired.Advice(x.n))
+		x.note(check, Differs, "%s", desired.Advice(x.n))
 	}
 	set := x.set(ctx)
 	if set == nil {
@@ -52,7 +54,7 @@ func (x *examination) manifests(ctx context.Context) {
 	}
 	if len(by) == 0 {
 		if desired.Copied == "" && desired.Overridden == nil {
-			x.add(check, OK, "", "no manifest sets a conflicting validator count")
+			x.note(check, OK, "no manifest sets a conflicting validator count")
 		}
 		return
 	}
@@ -60,11 +62,12 @@ func (x *examination) manifests(ctx context.Context) {
 	kept, err := x.kept(ctx, set)
 	switch {
 	case err != nil:
-		x.add(check, Unknown, "", "%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v", who, set.Name, err)
+		x.note(check, Unknown, "%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v", who, set.Name, err)
 	case kept:
-		x.add(check, OK, "", "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
+		x.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
 	default:
-		x.add(check, Failed, "configure the tool to ignore the field (docs/guides/gitops.md), or on Kubernetes 1.36 or later run kubectl apply -f manifests/components/keep-replicas/policy.yaml",
+		x.add(check, Failed, remedy.New("configure the tool to ignore the field (docs/guides/gitops.md), or on Kubernetes 1.36 or later run %s",
+			remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -26,7 +27,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.n, err = x.d.Discover(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
-		x.add(check, Failed, "select another namespace with -n, or adopt running validators: kubectl rollcall -n "+x.d.Clients.Namespace+" adopt",
+		x.add(check, Failed, remedy.New("select another namespace with -n, or adopt running validators: %s", remedy.Adopt().In(x.d.Clients.Namespace)),
 			"there is no ValidatorNetwork in namespace %s", x.d.Clients.Namespace)
 		return false
 	}
@@ -44,7 +45,7 @@ func (x *examination) network(ctx context.Context, name string) bool {
 	if order, err := x.d.Workload.Order(ctx); err == nil { // the next check reports the error
 		x.order = order
 	}
-	x.add(check, OK, "", "%s/%s has %d desired validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
+	x.note(check, OK, "%s/%s has %d desired validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
 	return true
 }
 
@@ -76,10 +77,10 @@ func (x *examination) workload(ctx context.Context) {
 			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", kind, r, x.wanted()))
 		}
 	}
-	var lostNode string // the advice on the first one
-	known, inspect := roster.Ordinals(x.readable(check)).Without(plan.StoppedSources(x.n, units)), ""
+	var lostNode remedy.Advice // the advice on the first one
+	known, inspect := roster.Ordinals(x.readable(check)).Without(plan.StoppedSources(x.n, units)), remedy.None
 	for _, o := range known {
-		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()).String())
+		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()))
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
 		case "":
 			continue
@@ -91,7 +92,7 @@ func (x *examination) workload(ctx context.Context) {
 		inspect = cmp.Or(inspect, x.kubectlFor(o, "describe pod"))
 	}
 	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind),
-		cmp.Or(lostNode, cmp.Or(inspect, x.kubectl("describe pod"))+"; to change the count, run "+x.plugin("scale N")), problems)
+		cmp.Or(lostNode, remedy.New("%s; to change the count, run %s", cmp.Or(inspect, x.kubectl("describe pod")), x.plugin(remedy.ScaleN()))), problems)
 	x.containerFailures(ctx)
 }
 
@@ -105,23 +106,27 @@ func (x *examination) lock(ctx context.Context) {
 	s, err := l.Look(ctx)
 	switch {
 	case err != nil:
-		x.add(check, Unknown, "", "%v", err)
+		x.note(check, Unknown, "%v", err)
 	case !s.Info.Held:
-		x.add(check, OK, "", "free (last token %d)", s.Info.Token)
+		x.note(check, OK, "free (last token %d)", s.Info.Token)
 	case s.Over != "":
-		x.add(check, Failed, "start a run, which takes over the lock immediately: "+x.plugin("scale %d", x.wanted()), "%s, but its %s", s.Line(), s.Over)
+		x.add(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s", x.plugin(remedy.Scale(x.wanted()))), "%s, but its %s", s.Line(), s.Over)
 	default:
-		x.add(check, OK, "", "%s", s.Line())
+		x.note(check, OK, "%s", s.Line())
 	}
 }
 
 func (x *examination) conditions() {
 	const check = "conditions"
-	var problems []string
+	var problems []remedy.Advice
 	for _, t := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
 		if c := meta.FindStatusCondition(x.n.Status.Conditions, t); c != nil && c.Status == metav1.ConditionTrue {
-			problems = append(problems, fmt.Sprintf("%s: %s", t, c.Message))
+			problems = append(problems, remedy.New("%s: %s", t, network.Advice(x.n, c.Message)))
 		}
 	}
-	x.addProblems(check, "neither stalled nor drifted", x.plugin("status")+", then run the operation again", problems)
+	if len(problems) == 0 {
+		x.note(check, OK, "neither stalled nor drifted")
+		return
+	}
+	x.add(check, Failed, remedy.New("%s, then run the operation again", x.plugin(remedy.Status())), "%s", remedy.Join("; ", problems...))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // operatorKeys checks the keys that sign the validators' transactions. A validator needs none until
@@ -28,7 +29,7 @@ func (x *examination) operatorKeys(ctx context.Context, validators []keys.Valida
 		case errors.Is(err, census.ErrNoOperatorKey):
 			without = append(without, x.order.Name(k.Ordinal))
 		case apierrors.IsForbidden(err):
-			x.add(check, Unknown, "", "you do not have permission to read Secret %s", x.operatorSecret(k.Ordinal))
+			x.note(check, Unknown, "you do not have permission to read Secret %s", x.operatorSecret(k.Ordinal))
 			return
 		case err != nil:
 			x.addError(check, err, x.kubectlFor(k.Ordinal, "edit secret %s", x.operatorSecret(k.Ordinal)))
@@ -36,11 +37,11 @@ func (x *examination) operatorKeys(ctx context.Context, validators []keys.Valida
 	}
 	if len(without) > 0 {
 		first, _ := x.order.Ordinal(without[0])
-		x.add(check, Absent, "when needed, set spec.keys.offline or run: "+x.storeOperatorKey(first),
+		x.add(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", x.storeOperatorKey(first)),
 			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Several(without))
 	}
 	if len(x.checks) == before {
-		x.add(check, OK, "", "%d operator keys are valid", len(validators))
+		x.note(check, OK, "%d operator keys are valid", len(validators))
 	}
 }
 
@@ -70,7 +71,7 @@ func (x *examination) operatorSecret(ordinal int) string {
 }
 
 // storeOperatorKey returns the command that adds an operator key, and keeps a Secret's other entries.
-func (x *examination) storeOperatorKey(ordinal int) string {
-	return x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml", x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.n.Spec), ordinal)) +
-		commandIn(x.order.Cluster(ordinal), " | kubectl apply --server-side --field-manager=operator-key -f -")
+func (x *examination) storeOperatorKey(ordinal int) remedy.Advice {
+	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml", x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.n.Spec), ordinal)).
+		Into("kubectl apply --server-side --field-manager=operator-key -f -").In(x.n.Namespace).InCluster(x.order.Cluster(ordinal)).Advice()
 }

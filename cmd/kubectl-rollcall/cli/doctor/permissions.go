@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const checkPermissions = "permissions"
@@ -34,7 +34,7 @@ func (x *examination) permissions(ctx context.Context) {
 	}
 	accounts, err := x.needs(ctx)
 	if err != nil {
-		x.add(checkPermissions, Unknown, "", "%v", err)
+		x.note(checkPermissions, Unknown, "%v", err)
 		return
 	}
 	names := slices.Sorted(maps.Keys(accounts))
@@ -50,7 +50,7 @@ func (x *examination) permissions(ctx context.Context) {
 		total += len(all)
 		denied, err := x.denied(ctx, account, all)
 		if err != nil {
-			x.add(checkPermissions, Unknown, "", "cannot review the permissions of ServiceAccount %s: %v", account, err)
+			x.note(checkPermissions, Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
 			return
 		}
 		what := describe(denied)
@@ -62,7 +62,7 @@ func (x *examination) permissions(ctx context.Context) {
 		}
 	}
 	if len(x.checks) == before {
-		x.add(checkPermissions, OK, "", "all %d are granted, to %s", total, strings.Join(names, ", "))
+		x.note(checkPermissions, OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
 	}
 }
 
@@ -72,22 +72,22 @@ func (x *examination) lacksAccount(ctx context.Context, name string) bool {
 }
 
 // grant returns the commands that give an account its denied permissions.
-func (x *examination) grant(ctx context.Context, n *needs, denied []permission) string {
+func (x *examination) grant(ctx context.Context, n *needs, denied []permission) remedy.Advice {
 	lacks := func(some []permission) bool {
 		return slices.ContainsFunc(denied, func(p permission) bool { return slices.Contains(some, p) })
 	}
-	var commands []string
+	var commands []remedy.Advice
 	if lacks(n.installed) {
 		commands = append(commands, x.reinstall(ctx))
 	}
 	if lacks(n.network) {
-		commands = append(commands, x.plugin("rbac --apply"))
+		commands = append(commands, x.plugin(remedy.ApplyRBAC()))
 	}
 	if lacks(n.ownWorkloads) {
-		commands = append(commands, x.kubectl("create role rollcall-create-workloads --verb=create --resource=statefulsets")+" && "+
-			x.kubectl("create rolebinding rollcall-create-workloads --role=rollcall-create-workloads --serviceaccount=%s:%s", x.n.Namespace, x.account))
+		commands = append(commands, remedy.New("%s && %s",
+			x.kubectl("create role rollcall-create-workloads --verb=create --resource=statefulsets"), x.kubectl("create rolebinding rollcall-create-workloads --role=rollcall-create-workloads --serviceaccount=%s:%s", x.n.Namespace, x.account)))
 	}
-	return strings.Join(commands, "; ")
+	return remedy.Join("; ", commands...)
 }
 
 // needs returns the permissions of each ServiceAccount that an installed part uses.
@@ -201,12 +201,13 @@ func (x *examination) reachable() []int {
 }
 
 // withoutAccount returns the fix for a missing ServiceAccount of the runs.
-func (x *examination) withoutAccount(ctx context.Context) string {
+func (x *examination) withoutAccount(ctx context.Context) remedy.Advice {
 	if l, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(x.d.Clients.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
 		for _, a := range l.Items {
 			own := slices.Contains(rbac.Accounts, a.Name) || a.Name == "rollcall-try" || a.Name == rbac.MemberAccount
 			if strings.HasSuffix(a.Name, "-"+x.account) || strings.HasPrefix(a.Name, x.account+"-") && !own {
-				return fmt.Sprintf("ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and run kubectl apply -k DIRECTORY", a.Name)
+				return remedy.New("ServiceAccount %s exists, but Rollcall's names are fixed: remove namePrefix and nameSuffix from your kustomization, and run %s",
+					a.Name, remedy.Kubectl("apply -k DIRECTORY"))
 			}
 		}
 	}
@@ -219,16 +220,16 @@ func (x *examination) ownPermissions(ctx context.Context) {
 	const check = "your permissions"
 	m, err := rbac.Read("components/user-roles")
 	if err != nil {
-		x.add(check, Unknown, "", "%v", err)
+		x.note(check, Unknown, "%v", err)
 		return
 	}
 	var all []permission
-	var commands []string
+	var commands []remedy.Advice
 	for _, role := range slices.Sorted(maps.Keys(m.Roles)) {
 		needed := slices.DeleteFunc(expand(m.Roles[role]), func(p permission) bool { return p.resource == "workflows" && !x.usesArgo })
 		denied, err := x.denied(ctx, "", needed)
 		if err != nil {
-			x.add(check, Unknown, "", "cannot review them: %v", err)
+			x.note(check, Unknown, "cannot review them: %v", err)
 			return
 		}
 		if len(denied) > 0 {
@@ -236,9 +237,9 @@ func (x *examination) ownPermissions(ctx context.Context) {
 		}
 	}
 	if len(all) == 0 {
-		x.add(check, OK, "", "you can submit every operation")
+		x.note(check, OK, "you can submit every operation")
 		return
 	}
-	x.add(check, Differs, "as an administrator (docs/reference/rbac.md): "+strings.Join(commands, " && "),
+	x.add(check, Differs, remedy.New("as an administrator (docs/reference/rbac.md): %s", remedy.Join(" && ", commands...)),
 		"some commands will fail, because you lack permission to %s", describe(all))
 }

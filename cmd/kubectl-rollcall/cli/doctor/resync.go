@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // resyncJob reports validators whose resync needs the optional permission to create a Job.
@@ -34,14 +35,14 @@ func (x *examination) resyncJob(ctx context.Context) {
 	}
 	switch {
 	case err != nil:
-		x.add(check, Unknown, "", "cannot review the permissions of ServiceAccount %s: %v", x.account, err)
+		x.note(check, Unknown, "cannot review the permissions of ServiceAccount %s: %v", x.account, err)
 	case len(denied) == 0:
-		x.add(check, OK, "", "ServiceAccount %s may create the Job that replaces chain data", x.account)
+		x.note(check, OK, "ServiceAccount %s may create the Job that replaces chain data", x.account)
 	default:
 		fix := x.kubectl("apply -f manifests/components/resync-job/rbac.yaml")
 		if upgrade, _ := x.helmUpgrade(ctx); upgrade != "" {
-			fix = upgrade + " --set resyncJob.enabled=true"
+			fix = remedy.Text(upgrade + " --set resyncJob.enabled=true")
 		}
-		x.add(check, Absent, "when needed: "+fix, "a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Several(names), describe(denied))
+		x.add(check, Absent, remedy.New("when needed: %s", fix), "a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Several(names), describe(denied))
 	}
 }

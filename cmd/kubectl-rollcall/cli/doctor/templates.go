@@ -36,7 +36,7 @@ func (x *examination) templates(ctx context.Context) {
 	x.argo(ctx, users)
 	jobs, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		x.add(check, Unknown, "", "cannot list CronJobs: %v", err)
+		x.note(check, Unknown, "cannot list CronJobs: %v", err)
 		return
 	}
 	names := []string{"verify"}
@@ -49,7 +49,7 @@ func (x *examination) templates(ctx context.Context) {
 	if len(missing) > 0 {
 		x.add(check, Failed, x.reinstall(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
 	} else {
-		x.add(check, OK, "", "all %d exist", len(names))
+		x.note(check, OK, "all %d exist", len(names))
 	}
 	for _, j := range jobs.Items {
 		if j.Labels["app.kubernetes.io/part-of"] == "rollcall" {
@@ -64,7 +64,7 @@ func (x *examination) versions(ctx context.Context, users imageUsers) {
 	switch images := slices.Sorted(maps.Keys(users)); len(images) {
 	case 0: // the missing templates are reported
 	case 1:
-		x.add("image", OK, "", "all templates use %s", images[0])
+		x.note("image", OK, "all templates use %s", images[0])
 	default:
 		for i, image := range images {
 			images[i] += " in " + strings.Join(slices.Sorted(slices.Values(users[image])), ", ")

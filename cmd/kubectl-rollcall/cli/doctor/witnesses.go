@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const checkWitnesses = "witnesses"
@@ -26,8 +27,9 @@ func (x *examination) witnesses(c *census.Census) {
 	switch {
 	case len(c.Witnesses) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
-		x.add(checkWitnesses, Unknown, "", "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Several(unqueried))
+		x.note(checkWitnesses, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Several(unqueried))
 	default:
-		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(c.Witnesses), "witness node"), "fix or replace these entries of spec.chain.witnesses: "+x.editNetwork(), problems)
+		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(c.Witnesses), "witness node"), remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
+			x.editNetwork()), problems)
 	}
 }

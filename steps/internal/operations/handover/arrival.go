@@ -8,6 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -21,7 +23,8 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 		if err := m.runWithTemporaryKey(ctx); err != nil {
 			return step.Result{}, err
 		}
-		return step.Result{Message: fmt.Sprintf("%s runs with a temporary key and is synced; release the key in the source network (kubectl rollcall handover NAME --out), put it into the Secret, then run in this network: kubectl rollcall handover %s --in --floor N", title, name)}, nil
+		return step.Advising(remedy.New("%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
+			title, remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere(), remedy.Handover(name).With(operation.ParamSide, "in").With(operation.ParamFloor, "N"))), nil
 	}
 	// The plan has recorded the transition, together with the key.
 	if m.s.Order.Named() { // reconcile stops a source to which the key returns before this run
@@ -67,7 +70,7 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 	})
 	if err = cmp.Or(stuck, err); fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
 		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).Because("%s", pods.Trouble(m.Ordinal)).
-			Hint("fix the pod template, and deploy it before you repeat this command: kubectl rollcall roll %s", m.s.Order.Name(m.Ordinal))
+			Hint("fix the pod template, and deploy it before you repeat this command: %s", remedy.Roll(m.s.Order.Name(m.Ordinal)))
 	}
 	if err != nil {
 		return err

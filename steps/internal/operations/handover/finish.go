@@ -8,7 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -28,7 +30,7 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 		return move{h, ordinal}.finish(ctx, unit)
 	case gate.Untouched(unit, t) && t.Side == plan.In: // the check that the key is silent is out of date
 		return h.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", h.s.Order.Title(ordinal)).
-			Hint("run: kubectl rollcall handover %s --in --floor %d", h.s.Order.Name(ordinal), t.MinSigningHeight))
+			Hint("run: %s", remedy.Handover(h.s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, t.MinSigningHeight)))
 	case gate.Untouched(unit, t): // it still signs, and no user is there to start the new signer
 		return h.Drop(ctx, ordinal)
 	case t.MinSigningHeight == 0:

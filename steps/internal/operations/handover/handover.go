@@ -63,7 +63,9 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, rele
 	}
 	if m.Side == plan.Out {
 		fenceReleased(ctx, s, m.Ordinal)
-		return step.Result{Message: releasedMessage(title, m.Floor), Outputs: m.outputs()}, nil
+		res := step.Advising(releasedMessage(title, m.Floor))
+		res.Outputs = m.outputs()
+		return res, nil
 	}
 	return m.awaitSigner(ctx, title+" signs with its new signer")
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -12,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -38,7 +38,7 @@ func (h *Handover) runMove(ctx context.Context, planned plan.Moving, release ste
 	if network.Move(h.s.Network, m.ordinal) != nil { // otherwise an earlier attempt of the step has ended it
 		message, err := m.carryOut(ctx, release)
 		if err != nil || h.s.Order.Cluster(m.ordinal) == planned.To {
-			return step.Result{Message: message}, err
+			return step.Advising(message), err
 		}
 	}
 	if h.s.Order.Cluster(m.ordinal) != planned.To {
@@ -57,7 +57,7 @@ func (m move) finish(ctx context.Context, unit workload.Unit) error {
 }
 
 // carryOut runs the remaining stages, and returns the result for the user.
-func (m move) carryOut(ctx context.Context, release step.Limit) (message string, err error) {
+func (m move) carryOut(ctx context.Context, release step.Limit) (message remedy.Advice, err error) {
 	defer m.s.Focus(roster.Ordinals{m.ordinal})()
 	t := m.Pending(m.ordinal)
 	if t.MinSigningHeight == 0 {
@@ -79,26 +79,26 @@ func (m move) carryOut(ctx context.Context, release step.Limit) (message string,
 		err = m.prove(ctx)
 	}
 	if err != nil {
-		return "", err
+		return remedy.None, err
 	}
 	message = m.outcome(t, stopped)
-	m.s.Event(ctx, network.Normal, v1alpha1.EventHandedOver, message)
+	m.s.Event(ctx, network.Normal, v1alpha1.EventHandedOver, message.String())
 	return message, nil
 }
 
-func (m move) outcome(t *v1alpha1.Transition, stopped bool) string {
+func (m move) outcome(t *v1alpha1.Transition, stopped bool) remedy.Advice {
 	title, set := m.s.Order.Title(m.ordinal), m.s.Order.StatefulSet(m.ordinal)
-	message := fmt.Sprintf("%s now signs in cluster %s", title, t.ToCluster)
+	message := remedy.New("%s now signs in cluster %s", title, t.ToCluster)
 	if m.Last.Get(m.ordinal).Member == nil {
-		message = fmt.Sprintf("%s now runs in cluster %s, but is not in consensus (kubectl rollcall unjail %s)", title, t.ToCluster, m.s.Order.Name(m.ordinal))
+		message = remedy.New("%s now runs in cluster %s, but is not in consensus (%s)", title, t.ToCluster, remedy.Unjail(m.s.Order.Name(m.ordinal)))
 	}
 	switch {
 	case t.FromCluster == t.ToCluster:
 		return message
 	case stopped:
-		return fmt.Sprintf("%s; uninstall StatefulSet %s in cluster %s", message, set, t.FromCluster)
+		return remedy.New("%s; uninstall StatefulSet %s in cluster %s", message, set, t.FromCluster)
 	}
-	return fmt.Sprintf("%s; its node in cluster %s has no private key, but could not be stopped: uninstall StatefulSet %s there", message, t.FromCluster, set)
+	return remedy.New("%s; its node in cluster %s has no private key, but could not be stopped: uninstall StatefulSet %s there", message, t.FromCluster, set)
 }
 
 // prove completes the transition once the validator signs. The gate's remedies are those of a restart.
@@ -111,11 +111,11 @@ func (m move) prove(ctx context.Context) error {
 }
 
 // stall records that the move needs a user, with the way forward and the way back.
-func (m move) stall(ctx context.Context, cause error, remedy string) error {
+func (m move) stall(ctx context.Context, cause error, advice string) error {
 	t := m.Pending(m.ordinal)
-	hint := remedy + ", then run: " + moveCommand(m.s, m.ordinal, t.ToCluster)
+	hint := remedy.New("%s, then run: %s", advice, moveCommand(m.s, m.ordinal, t.ToCluster))
 	if t.FromCluster != t.ToCluster {
-		hint += "; to go back, use --to " + t.FromCluster
+		hint = remedy.New("%s; to go back, use --to %s", hint, t.FromCluster)
 	}
 	return m.Stall(ctx, roster.Ordinals{m.ordinal}, fault.New(fault.CodeOf(cause), "%s", withoutHint(cause)).Hint("%s", hint))
 }
@@ -129,8 +129,8 @@ func withoutHint(err error) string {
 	return fault.Clip(step.Line(err), 500) // leaves room for the hint in Transition.Stalled
 }
 
-func moveCommand(s *step.Session, ordinal int, cluster string) string {
-	return "kubectl rollcall " + operation.Of(operation.Handover).CommandLine(operation.Values{operation.ParamNames: s.Order.Name(ordinal), operation.ParamTo: cluster})
+func moveCommand(s *step.Session, ordinal int, cluster string) remedy.Command {
+	return remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamTo, cluster)
 }
 
 // record writes the transition. If it has a minimum signing height, the same write gives the validator
@@ -220,7 +220,7 @@ func installedIn(ctx context.Context, s *step.Session, ordinal int, cluster stri
 	defer view.Focus(roster.Ordinals{ordinal})()
 	u, err := view.Workload.List(ctx)
 	if errors.Is(err, workload.ErrUnknown) { // its text assumes that the validator runs there
-		err = fault.New(fault.CodeOf(err), "cannot read cluster %s", cluster).Because("%s", fault.Describe(err).Cause).Hint("check it with kubectl rollcall doctor, and run the command again")
+		err = fault.New(fault.CodeOf(err), "cannot read cluster %s", cluster).Because("%s", fault.Describe(err).Cause).Hint("check it with %s, and %s", remedy.Doctor(), remedy.CommandAgain)
 	}
 	if err != nil {
 		return workload.Unit{}, err

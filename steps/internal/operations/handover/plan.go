@@ -10,7 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -58,8 +60,8 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 	}
 	if !ks[o].Remote {
 		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
-			Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key for the new signer%s",
-				s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry, originAdvice(ctx, s, o))
+			Hint("replace the entry %s with %s, which holds only the public key, and %s; keep the private key for the new signer%s",
+				s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry, remedy.Again, originAdvice(ctx, s, o))
 	}
 	c, err := planning.Census(ctx, s)
 	if err != nil {
@@ -78,7 +80,7 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 	case v == nil: // refused below
 	case v.Elsewhere() && m.Side != plan.Out:
 		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
-			Hint("to move the key back, release it in that network, and run here: kubectl rollcall handover %s --in", s.Order.Name(o))
+			Hint("to move the key back, release it in that network, and run here: %s", remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
 	case v.Elsewhere():
 		if signs, err := votedLately(ctx, s, c, v); err != nil {
 			return step.Result{}, err
@@ -158,7 +160,7 @@ func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *cens
 	}
 	return false, fault.New(fault.Transient, "it is unknown whether another network signs with the key of %s", c.Title(v.Ordinal)).
 		Because("%w", cmp.Or(err, fmt.Errorf("the nodes have %d of the last %d blocks", len(commits), plan.Silence))).
-		Hint("check the nodes with kubectl rollcall doctor, and run again")
+		Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
 }
 
 // freshBlocks is for how many blocks an unfinished handover can be continued.

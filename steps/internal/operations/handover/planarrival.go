@@ -14,7 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -108,9 +110,9 @@ func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m pl
 func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity) error {
 	title := s.Order.Title(k.Ordinal)
 	if k.Remote {
-		hint := "put a temporary key in the Secret until the source network has released the key"
+		hint := remedy.Text("put a temporary key in the Secret until the source network has released the key")
 		if slices.Contains(census.Elsewhere(s.Network), k.Ordinal) { // rollcall-node refuses another key on a volume that has signed
-			hint += "; its volume belongs to the key that has moved, so then give the node an empty one: kubectl delete pvc/CLAIM pod/" + s.Order.Pod(k.Ordinal)
+			hint = remedy.New("%s; its volume belongs to the key that has moved, so then give the node an empty one: %s", hint, remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Order.Pod(k.Ordinal)))
 		}
 		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", k.Source, title).
 			Hint("%s", hint)
@@ -135,7 +137,7 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 	}
 	if !r.Status.Eligible() {
 		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network", s.Order.Title(ordinal), id.Operator).
-			Hint("put the moving validator's operator key in the Secret; to add a new validator, use kubectl rollcall scale")
+			Hint("put the moving validator's operator key in the Secret; to add a new validator, use %s", remedy.ScaleN())
 	}
 	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
 		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network", s.Order.Title(ordinal), id.Address).
@@ -150,7 +152,7 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	taken := known != nil && known.Address == id.Address // an earlier run has started the arrival
 	if !taken && (known == nil || chain.Status(known.State) != chain.Moved) {
 		return m, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
-			Hint("put a temporary key in its Secret, and first run: kubectl rollcall handover %s --in", name)
+			Hint("put a temporary key in its Secret, and first run: %s", remedy.Handover(name).With(operation.ParamSide, "in"))
 	}
 	c, err := arrivalCensus(ctx, s, k.Ordinal, taken)
 	if err != nil {
@@ -176,7 +178,8 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	// A release ends with a silence of its own, so a key that has voted more recently was not released.
 	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
 		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
-			Hint("restore the temporary key in the Secret now, because a restart of the pod would load this key; stop the process that signs, then get a new minimum signing height in the source network: kubectl rollcall handover NAME --out")
+			Hint("restore the temporary key in the Secret now, because a restart of the pod would load this key; stop the process that signs, then get a new minimum signing height in the source network: %s",
+				remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
 	}
 	s.ReadMesh(ctx, c)
 	return m, cmp.Or(err, plan.RefuseRelay(c, *v))

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -75,7 +76,7 @@ func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
 	case t != nil && t.ToCluster == "" && plan.ChangesKey(t):
-		return fault.New(fault.Refused, "the %s of %s is unfinished", plan.Noun(t.Kind), title).Hint("run: kubectl rollcall %s %s", plan.Finisher(t.Kind), name)
+		return fault.New(fault.Refused, "the %s of %s is unfinished", plan.Noun(t.Kind), title).Hint("run: %s", remedy.On(plan.Finisher(t.Kind), name))
 	}
 	return s.Clients.Knows(r.To)
 }
@@ -85,7 +86,7 @@ func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	v, e, pending := c.Get(ordinal), network.Entry(s.Network, ordinal), network.Move(s.Network, ordinal)
 	if v == nil || e == nil || v.Member == nil && pending == nil {
 		return nil, nil, fault.New(fault.Refused, "%s is not in consensus, so no signature could prove its move", c.Title(ordinal)).
-			Hint("if it is jailed, run kubectl rollcall unjail %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes", s.Order.Name(ordinal))
+			Hint("if it is jailed, run %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes", remedy.Unjail(s.Order.Name(ordinal)))
 	}
 	t := nextMove(c, v, e.RemoteSigner, pending, to)
 	mayMiss, err := gate.JailBudget(ctx, s, c, v)

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -50,7 +51,7 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 	t.MinSigningHeight, t.JailHeight = height, 0 // from here on, the user decides the time
 	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it", title, height, signingState(height))
 	if t.Side == plan.Out {
-		t, message = nil, releasedMessage(title, height)
+		t, message = nil, releasedMessage(title, height).String()
 	}
 	err = h.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		network.NoteSigners(n, map[int]bool{ordinal: true})
@@ -92,14 +93,14 @@ func (h *Handover) awaitRelease(ctx context.Context, ordinal int, limit step.Lim
 }
 
 // releasedMessage is the result of a handover in the source network.
-func releasedMessage(title string, height int64) string {
-	return fmt.Sprintf("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: kubectl rollcall handover NAME --in --floor %d", title, height, height)
+func releasedMessage(title string, height int64) remedy.Advice {
+	return remedy.New("%s released its key at height %d: put the key into the destination network's Secret, then run in that network: %s",
+		title, height, remedy.Handover("NAME").With(operation.ParamSide, "in").With(operation.ParamFloor, height).Elsewhere())
 }
 
-// releaseCommand returns the arguments that repeat a validator's pending handover.
-func releaseCommand(s *step.Session, ordinal int) string {
-	side := network.Transition(s.Network, ordinal).Side
-	return operation.Of(operation.Handover).CommandLine(operation.Values{operation.ParamNames: s.Order.Name(ordinal), operation.ParamSide: side})
+// releaseCommand returns the command that repeats a validator's pending handover.
+func releaseCommand(s *step.Session, ordinal int) remedy.Command {
+	return remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, network.Transition(s.Network, ordinal).Side)
 }
 
 // awaitSilence waits until the previous pod is gone, the new one has no private key, and the key
@@ -133,13 +134,13 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 			report := gate.KeyReport(ctx, h.s, v.Pod)
 			if report == gate.HasKey {
 				return false, "", fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
-					Hint("do not start the new signer; check the Secret, then run: kubectl rollcall %s", command)
+					Hint("do not start the new signer; check the Secret, then run: %s", command)
 			}
 			keyless = report.Keyless()
 		}
 		if q.broken() && !control.Disabled("handover-silence") {
 			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
-				Hint("do not start the new signer; stop the process that signs, then run: kubectl rollcall %s", command)
+				Hint("do not start the new signer; stop the process that signs, then run: %s", command)
 		}
 		height = c.Height
 		silent := q.blocks()
@@ -156,7 +157,7 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 	})
 	if yields {
 		return 0, fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
-			Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: kubectl rollcall doctor")
+			Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s", remedy.Doctor())
 	}
 	return height, err
 }
@@ -185,7 +186,7 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			v := c.Get(ordinal)
 			if replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod; replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
 				return false, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s", title, v.Node.Address, t.ToKey).
-					Hint("give the signer this validator's key, then run: kubectl rollcall handover %s", h.s.Order.Name(ordinal)))
+					Hint("give the signer this validator's key, then run: %s", remedy.Handover(h.s.Order.Name(ordinal))))
 			}
 			synced, _ := c.Synced(v)
 			overtaken = h.Overtaken(ctx, c, ordinal)

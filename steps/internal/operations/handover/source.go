@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -76,8 +77,8 @@ func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error 
 		return err
 	}
 	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s", s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
-		Hint("replace the entry %s with %s, which holds only the public key, and run again; keep the private key%s",
-			s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry, originAdvice(ctx, s, ordinal))
+		Hint("replace the entry %s with %s, which holds only the public key, and %s; keep the private key%s",
+			s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry, remedy.Again, originAdvice(ctx, s, ordinal))
 }
 
 // refuseRestored refuses to complete a release during which the private key has returned to the Secret.
@@ -90,7 +91,7 @@ func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	return fault.New(fault.Refused, "the private key of %s has returned to Secret %s, so its pod could double-sign", s.Order.Title(ordinal), s.Order.Secret(ordinal)).
-		Hint("do not start the new signer; replace the entry %s with %s, also in the Secret's manifest, then run: kubectl rollcall %s",
+		Hint("do not start the new signer; replace the entry %s with %s, also in the Secret's manifest, then run: %s",
 			s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry, releaseCommand(s, ordinal))
 }
 
