@@ -51,7 +51,7 @@ type RemedyAction struct {
 
 // Failure classifies why an operation has failed.
 type Failure struct {
-	// Token is the fencing token of the run that has failed. The record is void if the operation has another token.
+	// Token is the fencing token of the run that has failed. The failure is void if the operation has another token.
 	Token int64 `json:"token"`
 	// Reason is the name of the exit code, such as TimedOut.
 	Reason string `json:"reason"`

@@ -774,7 +774,7 @@ spec:
                           type: string
                         token:
                           description: Token is the fencing token of the run that
-                            has failed. The record is void if the operation has another
+                            has failed. The failure is void if the operation has another
                             token.
                           format: int64
                           type: integer
@@ -914,7 +914,7 @@ spec:
                         type: string
                       token:
                         description: Token is the fencing token of the run that has
-                          failed. The record is void if the operation has another
+                          failed. The failure is void if the operation has another
                           token.
                         format: int64
                         type: integer

@@ -11,7 +11,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // recorded is a network whose last run was refused after one that succeeded.
@@ -98,4 +100,14 @@ func TestHistoryBeginsWithTheNewest(t *testing.T) {
 	out.Reset()
 	require.NoError(t, historyOf(&v1alpha1.ValidatorNetwork{}).writeText(&out))
 	require.Equal(t, "no operation is recorded\n", out.String())
+}
+
+func TestStoredAdviceGetsTheCallersFlags(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	network.Fail(n, "", "plan", v1alpha1.ReasonRefused, remedy.New("run: %s", remedy.Roll()), time.Now())
+	p := picture{Network: n, caller: remedy.Caller{Context: "test", Namespace: "chain"}}
+	const line = "kubectl rollcall roll --context test -n chain"
+	require.Regexp(t, "Stalled.*True: run: "+line, statusText(t, p))
+	require.Equal(t, []remedy.Remedy{{Reason: v1alpha1.ReasonRefused, Line: line, Command: remedy.Roll()}}, p.withLiveValues().Remedies)
 }

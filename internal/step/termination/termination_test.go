@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
@@ -67,4 +68,12 @@ func TestTheRepetitionsNeverDisplaceText(t *testing.T) {
 	require.True(t, complete)
 	require.Equal(t, err.Error(), m.Text)
 	require.Equal(t, err.Advice.String(), m.Report().Next)
+}
+
+func TestTheCommandsSurviveACauseOfAnyLength(t *testing.T) {
+	t.Parallel()
+	for words := 0; words < 400; words += 10 {
+		m, _ := roundTrip(t, fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", words)).Hint("run %s, or %s", remedy.Resync("a"), remedy.Roll()))
+		require.Contains(t, m.Report().Text(remedy.Caller{Namespace: "ns"}), "run kubectl rollcall resync a -n ns, or kubectl rollcall roll -n ns", words)
+	}
 }

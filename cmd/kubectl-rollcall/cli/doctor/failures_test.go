@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -30,8 +31,11 @@ func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 	x := examination{d: &step.Session{}, units: &workload.Units{Each: map[int]workload.Unit{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
 	x.d.Clients = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}
 	x.containerFailures(t.Context())
-	require.Equal(t, []Check{{
-		Name: "container restarts", Result: Warning,
-		Message: "pod v-1 (restart count 1), container node exited 2: panic: nil map", Fix: "kubectl -n net logs v-1 -c node --previous",
-	}}, x.checks)
+	require.Len(t, x.checks, 1)
+	c := x.checks[0].For(remedy.Caller{Context: "test"})
+	require.Equal(t, "container restarts", c.Name)
+	require.Equal(t, Warning, c.Result)
+	require.Equal(t, "pod v-1 (restart count 1), container node exited 2: panic: nil map", c.Message)
+	require.Equal(t, "kubectl -n net logs v-1 -c node --previous --context test", c.Fix)
+	require.Equal(t, c.Fix, c.Remedies[0].Line)
 }
