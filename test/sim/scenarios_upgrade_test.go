@@ -249,7 +249,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 // The chain resumes without the last validator, whose pod only the next run replaces.
 func TestAnUpgradeOnALostNodeGetsNoValidatorJailed(t *testing.T) {
 	partial := 0
-	for effect := 12; effect <= 18; effect++ {
+	for effect := 10; effect <= 16; effect++ {
 		r := play(t, scenario(onNodes, on(history.Upgrade, 0), nodeFault(history.LoseRun, 0, 150).during(effect, 0)), false)
 		trace := strings.Join(r.Trace, "\n")
 		require.Nil(t, r.Violation, trace)
