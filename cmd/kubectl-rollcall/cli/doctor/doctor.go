@@ -35,15 +35,18 @@ type Check struct {
 	Result  Result `json:"result"`
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"`
-	// Remedies are the commands in Message and Fix.
-	Remedies []remedy.Remedy `json:"remedies,omitempty"`
+	// Remedies are the commands in Message and Fix; nil for none. A slice would make Check incomparable.
+	Remedies *[]remedy.Remedy `json:"remedies,omitempty"`
 
 	message, fix remedy.Advice
 }
 
 // For returns a check of Run with commands that reach the caller's network.
 func (c Check) For(to remedy.Caller) Check {
-	c.Message, c.Fix, c.Remedies = to.Render(c.message), to.Render(c.fix), to.Remedies(c.Name, remedy.Join("; ", c.message, c.fix))
+	c.Message, c.Fix, c.Remedies = to.Render(c.message), to.Render(c.fix), nil
+	if all := to.Remedies(c.Name, remedy.Join("; ", c.message, c.fix)); len(all) > 0 {
+		c.Remedies = &all
+	}
 	return c
 }
 
