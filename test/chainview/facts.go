@@ -123,6 +123,10 @@ func (n Node) Blocks(ctx context.Context, from, to int64) (out []Block, err erro
 			return nil, fmt.Errorf("%d blocks from %d to %d", len(s.Metas), low, high)
 		}
 		for _, m := range slices.Backward(s.Metas) { // newest first
+			// CometBFT raises its height before it writes a block, and returns null for a block whose write has failed.
+			if want := from + int64(len(out)); m.Header.Height != want {
+				return nil, fmt.Errorf("the node has not stored block %d", want)
+			}
 			out = append(out, Block{m.Header.Height, m.Header.Time, m.Txs, m.Header.Evidence != empty})
 		}
 	}
