@@ -143,5 +143,5 @@ func spare(mayMiss int64) string {
 
 // StoppedSources returns the validators whose key has moved to another network, and whose node is stopped.
 func StoppedSources(n *v1alpha1.ValidatorNetwork, u *workload.Units) roster.Ordinals {
-	return roster.Ordinals(census.Elsewhere(n)).Without(u.Asked())
+	return census.Elsewhere(n).Without(u.Asked())
 }

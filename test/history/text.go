@@ -51,7 +51,7 @@ var validatorsText = regexp.MustCompile(`^(?:five validators|validators with the
 func parseSetup(text string) (s Setup, err error) {
 	parts := strings.Split(text, ", ")
 	match := validatorsText.FindStringSubmatch(parts[0])
-	if match == nil || len(strings.Fields(match[1])) > MaxValidators {
+	if len(match) < 2 || len(strings.Fields(match[1])) > MaxValidators {
 		return s, fmt.Errorf("%q does not describe 1 to %d validators", parts[0], MaxValidators)
 	}
 	for i, stake := range strings.Fields(match[1]) {

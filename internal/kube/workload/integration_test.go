@@ -209,9 +209,6 @@ func TestWhatKeepsAPodsVolumesIsInItsEvents(t *testing.T) {
 	require.Equal(t, workload.Lasting, workload.Preparing(t.Context(), c, p).Outlook)
 }
 
-// both are the ordinals of the tests' StatefulSet.
-var both = roster.Ordinals{0, 1}
-
 func TestANewImageComesToNoPodByItself(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -69,15 +69,6 @@ func (w sets) forEach(names []string, do func(*statefulSet) error) error {
 	})...)
 }
 
-func (w sets) namesOf(ordinals roster.Ordinals) (names []string) {
-	for _, o := range ordinals {
-		if !w.order.WatchOnly(o) {
-			names = append(names, w.order.StatefulSet(o))
-		}
-	}
-	return names
-}
-
 // Recreate implements Workloads.
 func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
 	pods := map[string]map[string][]Replacement{} // by StatefulSet and revision
