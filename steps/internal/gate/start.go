@@ -67,6 +67,14 @@ func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals 
 	return progress && !control.Disabled("slow-start")
 }
 
+// Responded reports whether Progress has seen the current process of each node respond.
+func (s *Starts) Responded(u *workload.Units, ordinals roster.Ordinals) bool {
+	return !slices.ContainsFunc(ordinals, func(o int) bool {
+		pod := u.Each[o].Pod
+		return pod == nil || s.pods[pod.UID] == nil || !s.pods[pod.UID].responded || !RunsWithoutCrash(pod)
+	})
+}
+
 // RunsWithoutCrash reports whether an init container or the node's container runs, and none of them has failed.
 func RunsWithoutCrash(p *corev1.Pod) bool {
 	node := workload.NodeContainer(p).Name

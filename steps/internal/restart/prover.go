@@ -145,6 +145,8 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 	if p.busy = progress || p.links.active; p.busy {
 		pulse.Extend()
 	}
+	// A failed query must not begin the wait again, or a paused chain would never get its rollback.
+	responding = responding || p.paused && p.starts.Responded(u, p.left)
 	diagnosis, idle := p.halt.follow(ctx, p.Runner, pulse.HaltSuspected(), !responding || p.busy)
 	switch {
 	case p.findStuck(ctx, u, then):
