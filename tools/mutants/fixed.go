@@ -26,7 +26,7 @@ var fixedMutants = []fixed{
 	{"short-silence", `left := (plan\.Silence) - silent`, "int", "2"},
 	{"proof-without-signatures", `case (in && c\.Streak\(a\) < n):`, "bool", "false"},
 	{"unstake-all", `May: (departure\.Batch\(\))`, "int", "len(leaving)"},
-	{"unpinned-migration", `Pin: (migrates),`, "bool", "false"},
+	{"unpinned-migration", `GraceSeconds = (network\.Migrates\(t\)),`, "bool", "false"},
 	{"stake-all", `full := (c\.Power\.StakeBatch\(powers\))`, "int", "len(powers)"},
 	{"stop-a-third", `return (3\*\(p\.Live-n\) > 2\*p\.Total)`, "bool", "3*(p.Live-n) >= 2*p.Total"},
 	{"send-without-lock", `err := (p\.origin\.Check\(ctx\));`, "error", "nil"},

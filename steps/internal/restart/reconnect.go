@@ -99,7 +99,9 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 	case (r.redials[victim] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), victim):
 		return note + ", and is restarted once DNS caches have expired"
 	}
-	then.Restart = g.redialFor(u, victim, "Reconnecting", "has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	then.Restart = g.redialFor(u, victim, func() {
+		g.s.Event(ctx, network.Warning, "Reconnecting", g.s.Order.Name(victim)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+	})
 	return note
 }
 
@@ -231,13 +233,13 @@ func (g *Runner) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
 }
 
-// redialFor returns the effect that restarts a node on the current facts, and reports that in an event.
-func (g *Runner) redialFor(u *workload.Units, ordinal int, reason, why string) func(context.Context) error {
+// redialFor returns the effect that restarts a node on the current facts, and then calls report.
+func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(context.Context) error {
 	deadline := g.Deadline(time.Now())
 	return func(ctx context.Context) error {
 		deleted, err := g.redial(ctx, u, ordinal, deadline)
 		if deleted {
-			g.s.Event(ctx, network.Warning, reason, g.s.Order.Name(ordinal)+" "+why)
+			report()
 		}
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -30,7 +31,9 @@ func (p *prover) stuckNode(ctx context.Context, u *workload.Units) (ordinal int,
 func (p *prover) findStuck(ctx context.Context, u *workload.Units, then *gate.Effects) bool {
 	o, due := p.stuckNode(ctx, u)
 	if due && slices.Contains(p.halt.stuck, u.Each[o].Pod.UID) && !p.links.active && !FreshAddresses(u, p.s.Now(), o) {
-		then.Restart = p.redialFor(u, o, v1alpha1.EventStuckRound, "does not leave the prevote step of the halted chain, and is restarted again")
+		then.Restart = p.redialFor(u, o, func() {
+			p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound, p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
+		})
 	}
 	return due
 }
