@@ -55,7 +55,8 @@ func (x *examination) permissions(ctx context.Context) {
 		}
 		what := describe(denied)
 		if i, again := reported[what]; again {
-			x.checks[i].Message += "; so does " + account
+			x.checks[i].message = remedy.New("%s; so does %s", x.checks[i].message, account)
+			x.checks[i] = x.checks[i].For(remedy.Caller{Via: remedy.ViaPlugin})
 		} else if what != "" {
 			reported[what] = len(x.checks)
 			x.add(checkPermissions, Failed, x.grant(ctx, n, denied), "ServiceAccount %s lacks permission to %s", account, what)
