@@ -70,13 +70,15 @@ func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.S
 		return nil, err
 	}
 	restores := p.Base != "" && p.Image == "" && p.HaltHeight == nil
-	var generation int64 // without another writer
+	var generation int64 // of the restored template
 	var unpinned bool
 	s, err := w.write(ctx, c, func(s *appsv1.StatefulSet) (e setWrite) {
 		if e.template = base; base == nil || observed(s) && s.Status.UpdateRevision == p.Base {
 			e.template = templatePatch(s, p)
 		}
-		generation = s.Generation + 1
+		if generation = s.Generation; e.template != nil {
+			generation++
+		}
 		e.strategy, unpinned = overrideFor(s, p.Strategy)
 		return e
 	})

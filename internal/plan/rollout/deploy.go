@@ -44,6 +44,8 @@ type Deployment struct {
 	// Applied is true once the chain has continued. A later image then stays, except on the halted
 	// nodes of a run that a user has Requested.
 	Applied, Requested bool
+	// Late is true if a run without a user finishes an upgrade that was applied before the run began.
+	Late bool
 	// SpentHeights are the halt heights to remove.
 	SpentHeights []int64
 }
@@ -101,7 +103,7 @@ func (f *Facts) chooseBase(d Deployment, p *workload.SetPlan) {
 			p.Base = d.Bases[unit.Template]
 		}
 	case slices.ContainsFunc(s.nodes, d.Halted.Has):
-		if d.Applied && !d.Requested && d.Image != "" && !f.u.Shared(p.Node) && f.FailedBefore(p.Node) {
+		if d.Late && d.Image != "" && !f.u.Shared(p.Node) && f.FailedBefore(p.Node) {
 			p.Base, p.Image = s.base, d.Image
 		}
 	case pinned && unit.Next != unit.Template && slices.ContainsFunc(s.nodes, d.Following.Has):

@@ -54,7 +54,7 @@ func (f *Facts) Irreversible(node int) bool {
 // revision to every lost pod of the StatefulSet.
 func (f *Facts) fallback(node int) string {
 	unit, proven, t := f.u.Each[node], f.Proven(node), network.Transition(f.n, node)
-	final := f.irreversible(node) || t != nil && t.NoRollback // such as a recovery or an upgrade that has stalled
+	final := f.migrated(node) || t != nil && t.NoRollback // such as a recovery or an upgrade that has stalled
 	switch crashes := workload.CrashLooping(unit.Pod); {
 	case final && !f.superseded(node, unit.Revision):
 		return unit.Revision

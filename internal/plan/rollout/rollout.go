@@ -15,6 +15,8 @@ import (
 	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -72,8 +74,8 @@ func (f *Facts) recorded(node int) string {
 	return revision
 }
 
-// irreversible reports whether a node's pod has a revision that may have migrated its data.
-func (f *Facts) irreversible(node int) bool {
+// migrated reports whether a node's pod has a revision that may have migrated its data.
+func (f *Facts) migrated(node int) bool {
 	revision, t := f.u.Each[node].Revision, network.Transition(f.n, node)
 	return network.Irreversible(f.n, revision) || network.Migrates(t) && t.ToRevision == revision
 }
@@ -81,7 +83,7 @@ func (f *Facts) irreversible(node int) bool {
 // Needs returns the revision that a node keeps if its trial ends now: the proven one, or an irreversible one
 // that has started. One that fails is not imposed on the other nodes of a StatefulSet.
 func (f *Facts) Needs(node int) string {
-	if f.irreversible(node) && (!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
+	if f.migrated(node) && (!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
 		return f.u.Each[node].Revision
 	}
 	return f.Proven(node)
@@ -99,11 +101,16 @@ func (f *Facts) starts(node int) bool {
 		if other.Revision == unit.Revision || workload.Ready(other.Pod) {
 			continue
 		}
-		if same := workload.LastExit(other.Pod); same != nil && same.ExitCode == exit.ExitCode && !network.Failed(f.n, unit.Revision) {
+		if sameCause(exit, workload.LastExit(other.Pod)) && !network.Failed(f.n, unit.Revision) {
 			return true
 		}
 	}
 	return nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.None
+}
+
+// sameCause reports whether two exits look alike. Exit code 1 without a message fits any invalid setting, too.
+func sameCause(a, b *corev1.ContainerStateTerminated) bool {
+	return b != nil && a.ExitCode == b.ExitCode && (a.Message != "" || a.ExitCode != 1) && nodelog.CrashCause(a.Message) == nodelog.CrashCause(b.Message)
 }
 
 // set is the decision for one StatefulSet.

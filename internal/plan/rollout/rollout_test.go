@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 func TestTheRevisionThatGetsAnImage(t *testing.T) {
@@ -64,4 +66,34 @@ func TestNoFallbackCrossesAStalledRecovery(t *testing.T) {
 	f := world{pods: "bbb", proven: "bba", crashes: true, each: true}.facts()
 	f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRecover, FromRevision: "a2", ToRevision: "b2", NoRollback: true}
 	require.Equal(t, "b2", f.Target(2, Request{Fresh: true}).From)
+}
+
+func TestACrashedMigrationSpreadsOnlyIfTheOtherNodesCrashAlike(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		code              int32
+		own, others, want string
+	}{
+		"the same panic":           {2, "panic: bad block", "panic: bad block", "t"},
+		"panics without a message": {2, "", "", "t"},
+		"another panic":            {2, "panic: unknown backend", "panic: bad block", "a"},
+		"errors without a message": {1, "", "", "a"},
+	} {
+		f := world{pods: "aat", proven: "aaa", change: v1alpha1.RolloutAccepted, irreversible: true}.facts()
+		for o, message := range []string{c.others, c.others, c.own} {
+			unit := f.u.Each[o]
+			unit.Pod = podIn(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: c.code, Message: message}})
+			f.u.Each[o] = unit
+		}
+		require.Equal(t, c.want, f.Base(0), name)
+	}
+}
+
+func TestOnlyARunWithoutAUserRevertsAFailedTemplateThatHasTheImage(t *testing.T) {
+	t.Parallel()
+	for late, want := range map[bool]string{true: "a0", false: ""} {
+		f := world{pods: "aaa", each: true, change: v1alpha1.RolloutFailed}.facts()
+		plans := f.Deploy(Deployment{Image: "v1", Applied: true, Late: late, Nodes: roster.Ordinals{0}, Halted: roster.Ordinals{0}})
+		require.Equal(t, want, plans[0].Base)
+	}
 }

@@ -22,7 +22,7 @@ func (d *deployment) planTemplates(next action, bases map[string]string) []workl
 		spent = []int64{d.record.Height, cmp.Or(declared, d.record.Height)}
 	}
 	return facts.Deploy(rollout.Deployment{
-		Image: d.record.Image, Bases: bases, Applied: d.record.Applied, Requested: d.retry, SpentHeights: spent,
+		Image: d.record.Image, Bases: bases, Applied: d.record.Applied, Requested: d.retry, Late: d.late, SpentHeights: spent,
 		Nodes: d.scope, Halted: next.halted, Following: d.following,
 		Behind: slices.DeleteFunc(d.scope.Without(next.halted), func(o int) bool { return !d.awaitsHeight(o, next.units.Each[o]) }),
 	})
