@@ -54,7 +54,8 @@ func (s *Session) command() remedy.Command {
 	c := remedy.On(string(s.Common.Operation), s.Common.Names...).With(operation.ParamValidators, s.Common.Wanted).
 		With(operation.ParamAllowPause, s.MayPause()).With(operation.ParamNoRollback, given.NoRollback).
 		With(operation.ParamAbandonDelegations, given.AbandonDelegations).With(operation.ParamKeepOld, given.KeepOld)
-	if s.Held != nil && s.Network != nil { // a run that continues a roll has that roll's request only in the plan
+	// A run that continues a roll has that roll's request only in the plan. A new request inherits the plan, but not its consent.
+	if s.Common.Resume && s.Held != nil && s.Network != nil {
 		c = c.With(operation.ParamNoRollback, plan.WithoutRollback(s.Network.Status.LastOperation))
 	}
 	return c

@@ -55,12 +55,14 @@ func TestHintsAreCompletedForTheRun(t *testing.T) {
 	}
 }
 
-func TestARunThatContinuesARollAdvisesItsNoRollback(t *testing.T) {
+func TestOnlyARunThatContinuesARollAdvisesItsNoRollback(t *testing.T) {
 	t.Parallel()
 	s := &step.Session{Common: step.Common{Operation: operation.Roll, Resume: true}, Held: &lock.Held{}}
 	s.Network = &v1alpha1.ValidatorNetwork{}
 	s.Network.Status.LastOperation = &v1alpha1.Operation{Type: operation.Roll, Plan: plan.Request{NoRollback: true}.Record(operation.Roll)}
 	require.Equal(t, "kubectl rollcall roll --no-rollback", completed(t, s, remedy.Roll()))
+	s.Common.Resume = false
+	require.Equal(t, "kubectl rollcall roll", completed(t, s, remedy.Roll()), "the plan is that of an earlier request")
 }
 
 func TestARepairNeverHasTheConsentToAPause(t *testing.T) {
