@@ -53,5 +53,5 @@ var _ = addScenarios(map[string]history.History{
 	"edit-during-a-restore":        scenario(history.Setup{OnDelete: true}, on(history.RollCrashing, 0), on(history.RollUnpullable, 0).during(10, 0)),
 	"upgrade-out-of-reach": scenario(in(history.World{Stakes: history.Stakes{100, 100, 100, 100}}),
 		on(history.StageUpgrade, 0), action{Kind: history.ScaleSet, N: 1}.after(400*time.Millisecond)),
-	"stalled-advice": scenario(history.Setup{}, on(history.RollNoRollback, 0)),
+	"stalled-advice": scenario(history.Setup{}, on(history.RollNoRollback, 0), on(history.Rotate, 2)),
 })

@@ -82,7 +82,7 @@ func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 // losesNothing reports whether a validator still signs from its previous pod, or could not sign after any run.
 func (f *finder) losesNothing(v census.Validator, t *v1alpha1.Transition) bool {
 	beyondHelp := (v.Member == nil || v.Divergence != "") && t.Kind == v1alpha1.TransitionRollback
-	return string(v.Pod.UID) == t.Pod && plan.Available(f.c, v) || beyondHelp && !control.Disabled("rollback-of-diverged-data")
+	return string(v.Pod.UID) == t.Pod && plan.Available(f.c, v) || beyondHelp && !control.Disabled("futile-rollback")
 }
 
 // hasRevision reports whether a validator is known to have a pod of a revision.
