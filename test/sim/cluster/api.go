@@ -183,7 +183,7 @@ func (c *Cluster) write(r Resource, old, o Object, opts Options) (Object, error)
 		o.SetResourceVersion(old.GetResourceVersion())
 		o.SetUID(old.GetUID())
 	}
-	if err := admit(r, old, o, opts); err != nil {
+	if err := c.admit(r, old, o, opts); err != nil {
 		return nil, err
 	}
 	changed := old == nil || !reflect.DeepEqual(specOf(old), specOf(o))
@@ -202,11 +202,11 @@ func (c *Cluster) write(r Resource, old, o Object, opts Options) (Object, error)
 }
 
 // admit sets defaults and validates.
-func admit(r Resource, old, o Object, opts Options) error {
+func (c *Cluster) admit(r Resource, old, o Object, opts Options) error {
 	switch o := o.(type) {
 	case *unstructured.Unstructured:
 		before, _ := old.(*unstructured.Unstructured)
-		return admitCustom(r, before, o, opts)
+		return c.crds[r].admit(before, o, opts)
 	case *appsv1.StatefulSet:
 		appsdefaults.SetObjectDefaults_StatefulSet(o)
 		if u := o.Spec.UpdateStrategy; u.Type == appsv1.OnDeleteStatefulSetStrategyType && u.RollingUpdate != nil {

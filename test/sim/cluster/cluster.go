@@ -68,6 +68,7 @@ type Cluster struct {
 
 	name    string
 	clock   *clock.Clock
+	crds    CRDs
 	objects map[Resource][]Object // by name
 	version int
 	uids    int
@@ -78,7 +79,7 @@ type Cluster struct {
 
 // New returns an empty cluster whose pods run in the runtime. The name keeps its UIDs apart from those of other clusters.
 func New(name string, c *clock.Clock, r Runtime) *Cluster {
-	cl := &Cluster{name: name, clock: c, objects: map[Resource][]Object{}}
+	cl := &Cluster{name: name, clock: c, crds: defaultCRDs, objects: map[Resource][]Object{}}
 	cl.sets, cl.kubelet = newSetController(cl), newKubelet(cl, r)
 	return cl
 }

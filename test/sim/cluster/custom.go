@@ -25,24 +25,47 @@ type definition struct {
 	schema    *schema.Structural
 	rules     *cel.Validator
 	hasStatus bool // as a subresource
+	// lastValid is the last change that the rules have accepted. Every member cluster gets the
+	// same change in turn, and the rules are slow.
+	lastValid any
 }
 
-var definitions = map[Resource]definition{}
+// CRDs are the compiled CRDs of one version of Rollcall.
+type CRDs map[Resource]*definition
 
-// lastValid is the last change of each resource that its rules have accepted. Every member cluster gets the
-// same change in turn, and the rules are slow.
-var lastValid = map[Resource]any{}
+// defaultCRDs are those of a new cluster.
+var defaultCRDs CRDs
 
-// LoadCRDs compiles Rollcall's CRDs from a directory. It must be called once, before New.
-func LoadCRDs(dir string) error {
+// LoadCRDs sets the CRDs of new clusters. It must be called once, before New.
+func LoadCRDs(dir string) (err error) {
+	defaultCRDs, err = ReadCRDs(dir)
+	return err
+}
+
+// ReadCRDs compiles Rollcall's CRDs from a directory.
+func ReadCRDs(dir string) (CRDs, error) {
+	crds := CRDs{}
 	for _, r := range []Resource{Networks, Locks} {
 		d, err := loadCRD(filepath.Join(dir, "rollcall.dev_"+string(r)+".yaml"))
 		if err != nil {
-			return fmt.Errorf("load the CRD of %s: %w", r, err)
+			return nil, fmt.Errorf("load the CRD of %s: %w", r, err)
 		}
-		definitions[r] = d
+		crds[r] = &d
 	}
-	return nil
+	return crds, nil
+}
+
+// InstallCRDs replaces the CRDs. Stored objects lose their unknown fields, which an API server prunes when it reads them.
+func (c *Cluster) InstallCRDs(crds CRDs) {
+	c.crds = crds
+	for _, r := range slices.Sorted(maps.Keys(crds)) {
+		for _, o := range all[*unstructured.Unstructured](c, r) {
+			pruned := o.DeepCopy()
+			if pruning.Prune(pruned.Object, crds[r].schema, true); !equalJSON(pruned.Object, o.Object) {
+				c.Put(r, pruned)
+			}
+		}
+	}
 }
 
 func loadCRD(path string) (definition, error) {
@@ -63,12 +86,12 @@ func loadCRD(path string) (definition, error) {
 	if err != nil {
 		return definition{}, err
 	}
-	return definition{s, cel.NewValidator(s, true, celconfig.PerCallLimit), version.Subresources != nil && version.Subresources.Status != nil}, nil
+	hasStatus := version.Subresources != nil && version.Subresources.Status != nil
+	return definition{schema: s, rules: cel.NewValidator(s, true, celconfig.PerCallLimit), hasStatus: hasStatus}, nil
 }
 
-// admitCustom applies the status subresource, the defaults and the rules of a CRD. old is nil for a creation.
-func admitCustom(r Resource, old, o *unstructured.Unstructured, opts Options) error {
-	d := definitions[r]
+// admit applies the status subresource, the defaults and the rules of a CRD. old is nil for a creation.
+func (d *definition) admit(old, o *unstructured.Unstructured, opts Options) error {
 	var before any
 	if old != nil {
 		previous := maps.Clone(old.Object)
@@ -90,13 +113,13 @@ func admitCustom(r Resource, old, o *unstructured.Unstructured, opts Options) er
 	defaulting.Default(o.Object, d.schema)
 	previous, _ := before.(document)
 	change := []any{o.Object["spec"], o.Object["status"], previous["spec"], previous["status"]}
-	if equalJSON(change, lastValid[r]) {
+	if equalJSON(change, d.lastValid) {
 		return nil
 	}
 	if errs, _ := d.rules.Validate(context.Background(), nil, d.schema, o.Object, before, celconfig.RuntimeCELCostBudget); len(errs) > 0 {
 		return apierrors.NewInvalid(o.GroupVersionKind().GroupKind(), o.GetName(), errs)
 	}
-	lastValid[r] = change
+	d.lastValid = change
 	return nil
 }
 
