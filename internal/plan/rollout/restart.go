@@ -90,11 +90,11 @@ func (f *Facts) FailedBefore(nodes ...int) bool {
 }
 
 // Change returns the revisions that fail together with a node's: the pending templates of the other
-// StatefulSets usually have the same edit.
+// StatefulSets usually have the same edit. Another template in its own StatefulSet is a different edit.
 func (f *Facts) Change(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, o := range f.u.AskedNodes() {
-		if f.u.Each[o].Old && (f.u.Set == nil || !f.u.SameSet(o, node)) {
+		if o != node && f.u.Each[o].Old && (f.u.Set == nil || !f.u.SameSet(o, node)) {
 			revisions = append(revisions, f.u.Each[o].Template)
 		}
 	}

@@ -97,3 +97,12 @@ func TestOnlyARunWithoutAUserRevertsAFailedTemplateThatHasTheImage(t *testing.T)
 		require.Equal(t, want, plans[0].Base)
 	}
 }
+
+func TestALaterTemplateDoesNotFailWithItsNodesRevision(t *testing.T) {
+	t.Parallel()
+	for _, each := range []bool{false, true} {
+		f := world{pods: "ttb", each: each}.facts()
+		failed := f.u.Each[2].Revision
+		require.Equal(t, []string{failed}, f.Change(2, failed))
+	}
+}
