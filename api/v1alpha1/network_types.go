@@ -41,6 +41,7 @@ type ChainSpec struct {
 //
 // +kubebuilder:validation:XValidation:rule="(has(self.statefulSet) && self.statefulSet.contains('{name}')) == (has(self.names) && size(self.names) > 0) || has(self.names) && size(self.names) > 0 && has(self.nodes) && size(self.nodes) > 0",message="names must be set if and only if statefulSet contains {name}, unless nodes specifies the workloads"
 // +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet) && !has(n.selector) && !has(n.cluster))",message="cluster, statefulSet and selector in nodes require names or signsFor"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodes) || has(self.names) && size(self.names) > 0 || self.nodes.all(n, has(n.signsFor) || !has(n.deployment) && !has(n.pod))",message="deployment and pod in nodes require names or signsFor"
 // +kubebuilder:validation:XValidation:rule="!has(self.nodes) || !has(self.template)",message="nodes and template are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.template) || has(self.statefulSet) && self.statefulSet.contains('{name}')",message="template requires {name} in statefulSet"
 type WorkloadSpec struct {
@@ -72,6 +73,13 @@ type WorkloadSpec struct {
 	// +listMapKey=name
 	// +optional
 	Nodes []NodeSpec `json:"nodes,omitempty"`
+	// Followers lists the nodes without a validator: sentries, RPC nodes and seeds. Rollcall restarts,
+	// upgrades and resyncs them, and never stakes them.
+	// +kubebuilder:validation:MaxItems=256
+	// +listType=map
+	// +listMapKey=name
+	// +optional
+	Followers []FollowerSpec `json:"followers,omitempty"`
 	// Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
 	// is detected by the node container's command and arguments. Set it if a script file starts Cosmovisor.
 	// +optional
@@ -574,6 +582,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Roster []RosterEntry `json:"roster,omitempty"`
+	// Followers has the state of the entries of spec.workload.followers.
+	// +kubebuilder:validation:MaxItems=256
+	// +listType=atomic
+	// +optional
+	Followers []FollowerStatus `json:"followers,omitempty"`
 	// LastOperation is the operation in progress, or the most recent operation.
 	// +optional
 	LastOperation *Operation `json:"lastOperation,omitempty"`

@@ -5,7 +5,8 @@ package v1alpha1
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.statefulSet) || !has(self.selector)",message="statefulSet and selector are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.consensusEntry)",message="publicKey and consensusEntry are mutually exclusive"
-// +kubebuilder:validation:XValidation:rule="!has(self.signsFor) || has(self.statefulSet) || has(self.selector)",message="signsFor requires statefulSet or selector"
+// +kubebuilder:validation:XValidation:rule="!has(self.signsFor) || has(self.statefulSet) || has(self.selector) || has(self.deployment) || has(self.pod)",message="signsFor requires statefulSet or selector, or else deployment or pod"
+// +kubebuilder:validation:XValidation:rule="!has(self.deployment) && !has(self.pod) || has(self.deployment) != has(self.pod) && !has(self.statefulSet) && !has(self.replica) && !has(self.selector)",message="deployment and pod exclude each other, and statefulSet, replica and selector"
 // +kubebuilder:validation:XValidation:rule="!has(self.replica) || !has(self.selector)",message="replica and selector are mutually exclusive"
 type NodeSpec struct {
 	// Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
@@ -19,19 +20,28 @@ type NodeSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Cluster string `json:"cluster,omitempty"`
-	// StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless entries with
-	// signsFor describe the others.
+	// StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless further
+	// entries describe the others.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	StatefulSet string `json:"statefulSet,omitempty"`
-	// Replica is the ordinal of the node's pod in a StatefulSet that runs several nodes of one validator.
+	// Replica is the ordinal of the node's pod in a StatefulSet that runs several nodes.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Replica int32 `json:"replica,omitempty"`
+	// Deployment is the name of the validator's Deployment, which needs one replica and the strategy Recreate.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Deployment string `json:"deployment,omitempty"`
+	// Pod is the name of a pod that an operator recreates under the same name. Rollcall only restarts it.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	Pod string `json:"pod,omitempty"`
 	// Selector is a label selector that matches only the validator's pod, for example
-	// app.kubernetes.io/instance=alice. Use it for a Deployment or an operator's pod. Rollcall never
-	// changes or restarts such a workload.
+	// app.kubernetes.io/instance=alice. Rollcall never changes or restarts such a workload.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional

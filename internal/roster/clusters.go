@@ -31,7 +31,8 @@ func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
 			used = append(used, e.Cluster)
 		}
 	}
-	assigned := spec.Default != "" || slices.ContainsFunc(n.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" })
+	assigned := spec.Default != "" || slices.ContainsFunc(n.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
+		slices.ContainsFunc(n.Spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Cluster != "" })
 	if !assigned && len(used) <= 1 { // after a migration, a network may return to one cluster
 		return nil
 	}
@@ -121,9 +122,12 @@ func (o Order) ClusterOfSet(name string) string {
 	return ""
 }
 
-// Dispensable reports whether operations can do without the workload of a node, because its validator is
-// no member and has left the chain. So a lost cluster blocks nothing once its validators are replaced.
+// Dispensable reports whether operations can do without the workload of a node, because it is a follower, or
+// its validator is no member and has left the chain. So a lost cluster blocks nothing once its validators are replaced.
 func (o Order) Dispensable(ordinal int) bool {
+	if IsFollower(ordinal) {
+		return o.Spread()
+	}
 	ordinal = o.ValidatorOf(ordinal)
 	if !o.Spread() || slices.Contains(o.placement.engaged, o.Name(ordinal)) {
 		return false

@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// A validator with a remote signer may have further nodes: the entries of spec.workload.nodes with
-// signsFor. A further node has an ordinal, so that it restarts like a validator's first node. It is
+// A further node is a node of the network beside the validators' first nodes: an entry of spec.workload.nodes
+// with signsFor, or a follower. It has an ordinal, so that it restarts like a validator's first node. It is
 // never a member, and has no key, stake or roster entry of its own.
 
 // firstFurther is the ordinal of the first further node. No StatefulSet has such an ordinal in practice.
@@ -29,6 +29,9 @@ func furtherEntries(nodes []v1alpha1.NodeSpec) (further []v1alpha1.NodeSpec) {
 
 // furtherEntry returns the entry of a further node; the zero value if the spec no longer has it.
 func (o Order) furtherEntry(ordinal int) v1alpha1.NodeSpec {
+	if IsFollower(ordinal) {
+		return o.followerEntry(ordinal)
+	}
 	if i := ordinal - firstFurther; i < len(o.further) {
 		return o.further[i]
 	}
@@ -40,10 +43,10 @@ func (o Order) Further() (all Ordinals) {
 	for i := range o.further {
 		all = append(all, firstFurther+i)
 	}
-	return all
+	return append(all, o.Followers()...)
 }
 
-// ValidatorOf returns the validator for which a node signs; -1 if its entry names none.
+// ValidatorOf returns the validator for which a node signs; -1 for a follower, or if its entry names none.
 func (o Order) ValidatorOf(ordinal int) int {
 	if !IsFurther(ordinal) {
 		return ordinal
@@ -56,7 +59,7 @@ func (o Order) ValidatorOf(ordinal int) int {
 
 // ValidatorsOf returns the validators for which some nodes sign.
 func (o Order) ValidatorsOf(nodes Ordinals) Ordinals {
-	if len(o.further) == 0 {
+	if nodes = WithoutFollowers(nodes); len(o.further) == 0 {
 		return nodes
 	}
 	validators := make(Ordinals, len(nodes))
@@ -68,12 +71,12 @@ func (o Order) ValidatorsOf(nodes Ordinals) Ordinals {
 
 // NodesOf returns all nodes of some validators.
 func (o Order) NodesOf(validators Ordinals) Ordinals {
-	return append(slices.Clip(validators), slices.DeleteFunc(o.Further(), func(node int) bool { return !validators.Has(o.ValidatorOf(node)) })...)
+	return append(slices.Clip(validators), slices.DeleteFunc(o.Further(), func(node int) bool { return IsFollower(node) || !validators.Has(o.ValidatorOf(node)) })...)
 }
 
 // Siblings returns the other nodes that share a node's remote signer.
 func (o Order) Siblings(ordinal int) Ordinals {
-	if len(o.further) == 0 {
+	if len(o.further) == 0 || IsFollower(ordinal) {
 		return nil
 	}
 	return o.NodesOf(Ordinals{o.ValidatorOf(ordinal)}).Without(Ordinals{ordinal})
@@ -82,7 +85,7 @@ func (o Order) Siblings(ordinal int) Ordinals {
 // SharesSigner reports whether a node is one of several that sign for its validator.
 func (o Order) SharesSigner(ordinal int) bool { return len(o.Siblings(ordinal)) > 0 }
 
-// CheckFurther returns a fault.Config error if an entry with signsFor describes no further node.
+// CheckFurther returns a fault.Config error if an entry with signsFor, or a follower, describes no further node.
 func (o Order) CheckFurther() error {
 	for _, n := range o.further {
 		_, isValidator := o.validatorNamed(n.Name)
@@ -101,12 +104,17 @@ func (o Order) CheckFurther() error {
 		return fault.New(fault.Config, "entry %s of spec.workload.nodes cannot sign for %s", n.Name, n.SignsFor).Because("%s", why).
 			Hint("correct or remove the entry: %s", edit.Network(o.object))
 	}
-	return nil
+	return o.checkFollowers()
 }
 
 // RefuseFurther returns a fault.Config error if a name that must be a validator's is a further node's.
 func (o Order) RefuseFurther(name string) error {
-	if ordinal, _ := o.Ordinal(name); IsFurther(ordinal) {
+	ordinal, _ := o.Ordinal(name)
+	if IsFollower(ordinal) {
+		return fault.New(fault.Config, "%s is a follower, and is never staked", name).
+			Hint("name a validator; to stop managing the follower, remove it from spec.workload.followers: %s", edit.Network(o.object))
+	}
+	if IsFurther(ordinal) {
 		validator := o.Node(ordinal).SignsFor
 		return fault.New(fault.Config, "%s is a further node of %s, and has no stake of its own", name, validator).Hint("name the validator instead: %s", validator)
 	}

@@ -10,8 +10,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Node returns a validator's entry of spec.workload.nodes; the zero value if it has none.
+// Node returns a node's entry of spec.workload.nodes or spec.workload.followers; the zero value if it has none.
 func (o Order) Node(ordinal int) v1alpha1.NodeSpec {
+	if IsFollower(ordinal) {
+		return o.followerEntry(ordinal)
+	}
 	if len(o.nodes) == 0 {
 		return v1alpha1.NodeSpec{}
 	}
@@ -62,6 +65,9 @@ func (o Order) RefuseRestart(ordinal int) error {
 // RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret, or
 // serves several nodes.
 func (o Order) RefuseKeyChange(ordinal int) error {
+	if IsFollower(ordinal) {
+		return o.RefuseFurther(o.Name(ordinal))
+	}
 	if o.SharesSigner(ordinal) {
 		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
 			Because("it shares its remote signer with %s", fault.Several(o.Names(o.Siblings(ordinal)))).

@@ -33,8 +33,9 @@ type Order struct {
 	keys       v1alpha1.KeysSpec
 	nodes      []v1alpha1.NodeSpec
 	further    []v1alpha1.NodeSpec // the nodes with signsFor
-	pods       map[int]string      // that the selectors match; see WithPods
-	first      int                 // lowest ordinal of the shared StatefulSet
+	followers  []v1alpha1.FollowerSpec
+	pods       map[int]string // that the selectors match; see WithPods
+	first      int            // lowest ordinal of the shared StatefulSet
 	cosmovisor *bool
 	placement  *placement // nil unless the network is Spread
 }
@@ -43,6 +44,7 @@ type Order struct {
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, object: &n.ObjectMeta, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
 	o.cosmovisor, o.further, o.placement = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes), placementOf(n)
+	o.followers = n.Spec.Workload.Followers
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder
 	}
@@ -91,6 +93,9 @@ func (o Order) Name(ordinal int) string {
 func (o Order) Title(ordinal int) string {
 	o.set = cmp.Or(o.set, "validator") // the CRD's default
 	name := o.Name(ordinal)
+	if IsFollower(ordinal) {
+		return "follower " + name
+	}
 	if IsFurther(ordinal) {
 		return "node " + name
 	}
@@ -105,6 +110,9 @@ func (o Order) Ordinal(name string) (ordinal int, ok bool) {
 	ordinal, ok = o.validatorNamed(name)
 	if i := slices.IndexFunc(o.further, func(n v1alpha1.NodeSpec) bool { return n.Name == name }); !ok && i >= 0 {
 		return firstFurther + i, true
+	}
+	if follower, is := o.followerNamed(name); !ok && is {
+		return follower, true
 	}
 	return ordinal, ok
 }
