@@ -96,12 +96,13 @@ func validators(n *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinal
 func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var sets, pods, secrets, settings []string
 	for _, o := range ordinals {
-		// A validator whose consensus key is in no Secret may still have its operator key in one.
-		v := order.ValidatorOf(o)
-		if order.PublicKey(v) == nil || order.Node(v).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
-			secrets = append(secrets, census.SecretName(n, v))
+		if v := order.ValidatorOf(o); !roster.IsFollower(o) {
+			// A validator whose consensus key is in no Secret may still have its operator key in one.
+			if order.PublicKey(v) == nil || order.Node(v).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
+				secrets = append(secrets, census.SecretName(n, v))
+			}
+			secrets = append(secrets, census.OperatorSecretName(n, v))
 		}
-		secrets = append(secrets, census.OperatorSecretName(n, v))
 		if set := order.StatefulSet(o); set != "" {
 			sets, pods, settings = append(sets, set), append(pods, order.Pod(o)), []string{"chain-settings"}
 		}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -29,11 +30,21 @@ func (o Order) StatefulSets() (names []string) {
 		names = []string{o.set}
 	}
 	for _, ordinal := range o.Separate() {
-		if name := o.StatefulSet(ordinal); name != "" && !(IsFurther(ordinal) && slices.Contains(names, name)) {
+		if name := o.StatefulSet(ordinal); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// SharesSet reports whether the spec describes further replicas of a Separate node's StatefulSet.
+func (o Order) SharesSet(ordinal int) bool {
+	inSet := func(name string) bool {
+		other, ok := o.Ordinal(name)
+		return ok && o.StatefulSet(other) != "" && o.StatefulSet(other) == o.StatefulSet(ordinal)
+	}
+	return slices.ContainsFunc(o.nodes, func(n v1alpha1.NodeSpec) bool { return n.Replica > 0 && inSet(n.Name) }) ||
+		slices.ContainsFunc(o.followers, func(f v1alpha1.FollowerSpec) bool { return f.Replica > 0 && inSet(f.Name) })
 }
 
 // Separate returns the nodes that do not run in a StatefulSet of all validators.

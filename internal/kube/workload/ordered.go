@@ -55,7 +55,7 @@ func (u *Units) Lingers(ordinal int) bool {
 
 // StartHeldBack creates the pods of u.HeldBack, with the revisions that the controller would use.
 func StartHeldBack(ctx context.Context, clients *kube.Clients, u *Units, c Change) error {
-	for _, o := range u.Order.Separate() { // the nodes of one validator may share a StatefulSet
+	for _, o := range u.Order.Separate() { // these nodes may share a StatefulSet
 		if unit := u.Each[o]; unit.Asked && unit.Pod == nil && u.Shared(o) {
 			if err := (&statefulSet{clients.In(unit.Cluster), u.Order.StatefulSet(o)}).startHeldBack(ctx, c); err != nil {
 				return err

@@ -20,7 +20,7 @@ func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
 			r.ordinals[r.order.Pod(ordinal)] = ordinal
 		}
 	}
-	if r.order.Spread() {
+	if r.order.Spread() || len(n.Spec.Workload.Followers) > 0 {
 		for _, ordinal := range r.order.Separate() {
 			r.ordinals[r.order.Pod(ordinal)] = ordinal
 		}

@@ -53,10 +53,10 @@ func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
 	all := s.pods[ordinal]
 	staying := slices.DeleteFunc(slices.Clone(all), func(p *corev1.Pod) bool { return p.DeletionTimestamp != nil })
 	switch {
-	case len(staying) > 1:
+	case len(staying) > 1 && !roster.IsFollower(ordinal):
 		return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: two processes with the same consensus key would double-sign", s.order.Title(ordinal), staying[0].Name, staying[1].Name).
 			Hint("stop one of them, or narrow the selector in spec.workload.nodes: %s", remedy.Kubectl("get pods -l '%s'", s.selectors[ordinal]).In(s.order.Namespace()))
-	case len(staying) == 1:
+	case len(staying) > 0:
 		return staying[0], nil
 	case len(all) > 0:
 		return all[0], nil

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,7 +16,7 @@ import (
 )
 
 // This file lists the nodes that run outside of a StatefulSet of all validators. Such a node has a
-// StatefulSet of its own, shares one with other nodes of its validator, or is found by a selector.
+// StatefulSet of its own, shares one with other nodes, or is found by a selector.
 
 // addSeparate adds the units of such nodes. sets are the namespace's StatefulSets by name.
 func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, ordinals roster.Ordinals) error {
@@ -32,10 +33,12 @@ func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, o
 			u.Each[o] = Unit{Lacks: "StatefulSet " + name + " does not exist and must be installed"}
 		default:
 			s := sets[name]
-			if err := checkReplicas(u.Order, s, o, nodes[s.UID]); err != nil {
-				return err
-			}
 			u.Each[o], nodes[s.UID] = separateUnit(u.Order, s, o), append(nodes[s.UID], o)
+		}
+	}
+	for _, uid := range slices.Sorted(maps.Keys(nodes)) {
+		if err := checkReplicas(u.Order, sets[u.Order.StatefulSet(nodes[uid][0])], nodes[uid]); err != nil {
+			return err
 		}
 	}
 	selected, err := newSelection(u.Order, watched)
@@ -46,7 +49,7 @@ func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, o
 		selected.see(p)
 		if owner := metav1.GetControllerOf(p); owner != nil {
 			for _, o := range nodes[owner.UID] {
-				if len(nodes[owner.UID]) == 1 || p.Name == u.Order.Pod(o) {
+				if len(nodes[owner.UID]) == 1 && !roster.IsFollower(o) || p.Name == u.Order.Pod(o) {
 					u.has(o, p)
 				}
 			}
@@ -59,49 +62,59 @@ func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, o
 }
 
 func separateUnit(order roster.Order, s *appsv1.StatefulSet, ordinal int) Unit {
-	unit := unitOf(order, s, int(order.Node(ordinal).Replica))
+	unit := unitOf(order, s, max(0, int(order.Node(ordinal).Replica)-start(s)))
 	if !unit.Asked {
 		unit.Lacks = fmt.Sprintf("StatefulSet %s is scaled to %d", s.Name, Replicas(s))
 	}
 	return unit
 }
 
-// checkReplicas refuses a node's StatefulSet unless each of its pods is one described node of that
-// node's validator. earlier are the other nodes that were found in the StatefulSet so far.
-func checkReplicas(order roster.Order, s *appsv1.StatefulSet, ordinal int, earlier roster.Ordinals) error {
-	siblings := order.Siblings(ordinal)
-	for _, other := range earlier {
-		if !siblings.Has(other) || order.Pod(other) == order.Pod(ordinal) {
-			return fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", s.Name, order.Title(other), order.Title(ordinal)).
-				Hint("in spec.workload.nodes, give each validator its own StatefulSet, and each of its nodes there its own replica")
+// checkReplicas refuses a StatefulSet with a validator's node, unless each of its pods is one of the described
+// nodes: another pod could have the same consensus key.
+func checkReplicas(order roster.Order, s *appsv1.StatefulSet, nodes roster.Ordinals) error {
+	described := map[string]int{} // by pod
+	for _, o := range nodes {
+		if other, taken := described[order.Pod(o)]; taken {
+			return fault.New(fault.Config, "StatefulSet %s is described as both %s and %s", s.Name, order.Title(other), order.Title(o)).
+				Hint("in spec.workload.nodes, give each node its own StatefulSet or its own replica")
 		}
+		described[order.Pod(o)] = o
 	}
-	if len(siblings) == 0 && Replicas(s) > 1 {
+	first := nodes[0] // followers come last
+	switch alone := len(nodes) == 1; {
+	case roster.IsFollower(first), alone && Replicas(s) <= 1 && order.Node(first).Replica == 0:
+		return nil
+	case alone && Replicas(s) > 1 && !order.SharesSigner(first):
 		return fault.New(fault.Refused, "StatefulSet %s/%s has %d replicas: two processes with the same consensus key would double-sign", s.Namespace, s.Name, Replicas(s)).
-			Hint("run: %s; only if one remote signer serves all pods, describe each with signsFor in spec.workload.nodes instead",
+			Hint("run: %s; only if each pod has its own key, or one remote signer serves all pods, describe each in spec.workload.nodes instead",
 				edit.With("StatefulSet", s, "scale statefulset %s --replicas=1", s.Name))
 	}
-	for replica := range Replicas(s) {
+	for replica := start(s); replica < start(s)+Replicas(s); replica++ {
 		pod := roster.PodName(s.Name, replica)
-		if pod != order.Pod(ordinal) && !slices.ContainsFunc(siblings, func(o int) bool { return order.Pod(o) == pod }) {
-			return fault.New(fault.Config, "the network does not describe pod %s, so a roll or an upgrade would omit it", pod).
-				Hint("add {name: %s, statefulSet: %s, replica: %d, signsFor: %s, rpc: URL} to spec.workload.nodes, or scale the StatefulSet down", pod, s.Name, replica, order.Name(order.ValidatorOf(ordinal)))
+		if _, ok := described[pod]; ok {
+			continue
 		}
+		err := fault.New(fault.Config, "the network does not describe pod %s, so a roll or an upgrade would omit it", pod)
+		if order.SharesSigner(first) {
+			return err.Hint("add {name: %s, statefulSet: %s, replica: %d, signsFor: %s, rpc: URL} to spec.workload.nodes, or scale the StatefulSet down", pod, s.Name, replica, order.Name(order.ValidatorOf(first)))
+		}
+		return err.Hint("add %s to spec.workload.names and {name: %s, statefulSet: %s, replica: %d} to spec.workload.nodes, or scale the StatefulSet down", pod, pod, s.Name, replica)
 	}
 	return nil
 }
 
-// Shared reports whether a node's StatefulSet also runs other nodes, which have the same pod template.
+// Shared reports whether a node's StatefulSet is also for other pods, which have the same pod template.
+// The network need not describe those of a follower.
 func (u *Units) Shared(ordinal int) bool {
-	return u.Set != nil && !roster.IsFurther(ordinal) || slices.ContainsFunc(u.Order.Siblings(ordinal), func(o int) bool { return u.SameSet(o, ordinal) })
+	return u.Set != nil && !roster.IsFurther(ordinal) || u.Each[ordinal].Replicas > 1 || u.Order.SharesSet(ordinal)
 }
 
-// SameSet reports whether two nodes run in one StatefulSet.
+// SameSet reports whether two nodes have one pod template.
 func (u *Units) SameSet(a, b int) bool {
-	if !roster.IsFurther(a) && !roster.IsFurther(b) {
+	if a == b || !u.Order.Named() && !roster.IsFurther(a) && !roster.IsFurther(b) {
 		return a == b || u.Set != nil
 	}
-	return u.Order.StatefulSet(a) == u.Order.StatefulSet(b) && !u.Order.WatchOnly(a)
+	return u.Shared(a) && u.Order.StatefulSet(a) == u.Order.StatefulSet(b)
 }
 
 // AskedNodes is Asked with the further nodes, and without the nodes whose workloads are unknown.

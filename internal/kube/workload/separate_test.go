@@ -47,7 +47,7 @@ func TestEachReplicaMustBeOneNodeOfItsValidator(t *testing.T) {
 		"would double-sign":                  {{Name: "alice"}},
 		"does not describe pod alice-2":      {second},
 		"both node third and node other":     {second, third, node("other", 2, "alice")},
-		"both validator alice and node bobs": {second, third, node("bobs", 3, "bob")},
+		"both validator alice and node bobs": {second, third, node("bobs", 0, "bob")},
 		"no such validator":                  {second, node("third", 2, "second")},
 		"a validator has the name bob":       {second, node("bob", 2, "alice")},
 	} {

@@ -13,6 +13,7 @@ import (
 type SetSettings struct {
 	// Controller is the kind and the name of the operator's object that owns the StatefulSet; empty for none.
 	Controller string
+	Replicas   int
 	// Claims are the names of the volume claim templates.
 	Claims          []string
 	MinReadySeconds int32
@@ -22,7 +23,7 @@ type SetSettings struct {
 
 func settingsOf(s *appsv1.StatefulSet) SetSettings {
 	limit := s.Spec.RevisionHistoryLimit
-	settings := SetSettings{Controller: controllerOf(s), MinReadySeconds: s.Spec.MinReadySeconds, PrunesRevisions: limit != nil && *limit == 0}
+	settings := SetSettings{Controller: controllerOf(s), Replicas: Replicas(s), MinReadySeconds: s.Spec.MinReadySeconds, PrunesRevisions: limit != nil && *limit == 0}
 	for i := range s.Spec.VolumeClaimTemplates {
 		settings.Claims = append(settings.Claims, s.Spec.VolumeClaimTemplates[i].Name)
 	}
