@@ -4,7 +4,7 @@
 // Propose only reads: Kubernetes objects, and the nodes through the API server's proxy. Applying a
 // proposal changes no existing workload, Service or Secret, and sends no transaction. A node that
 // has no pod, or that the selector excludes, is not seen, so its key is not compared with the
-// others. Only Cosmos SDK chains are supported.
+// others. Only CometBFT chains are supported.
 package adopt
 
 import (
@@ -19,7 +19,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -103,7 +102,7 @@ type adoption struct {
 	*inventory                        // of the clients' own cluster
 	inventories map[string]*inventory // by cluster
 	nodes       []*node
-	adapter     *cosmos.Adapter
+	adapter     chain.Adapter
 	secrets     map[string]map[string][]byte // that were read, by CLUSTER/NAME
 
 	existing *v1alpha1.ValidatorNetwork // nil for a new network

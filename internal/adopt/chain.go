@@ -13,28 +13,31 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/chain/cometbft"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-const cosmosAdapter = "cosmos"
+const cosmosAdapter, cometAdapter = "cosmos", "cometbft"
 
 // queryChain reads each node's staking record, and starts the proposed network with what the chain
 // determines.
-func (a *adoption) queryChain(ctx context.Context) (err error) {
+func (a *adoption) queryChain(ctx context.Context) error {
 	if a.existing != nil {
 		a.network = a.existing.DeepCopy()
 	} else {
 		a.network = newNetwork(a.namespace, a.Network, a.chainID())
-		if a.network.Spec.Chain.Options, err = a.survey(ctx); err != nil {
+		if err := a.survey(ctx, &a.network.Spec.Chain); err != nil {
 			return err
 		}
 	}
-	if err := a.connect(a.network.Spec.Chain.Options); err != nil {
+	if err := a.connect(); err != nil {
 		return err
 	}
-	stakeless := cosmos.Stakeless(a.network.Spec.Chain.Options)
+	stakeless := adapters.Stakeless(a.network.Spec.Chain)
 	if stakeless && (a.Stake != "" || len(a.OperatorKeys) > 0) {
 		return fault.New(fault.Config, "the validator set of chain %s does not come from x/staking, so Rollcall sends no transaction", a.chainID()).
 			Hint("omit --stake and --operator-key")
@@ -66,11 +69,29 @@ func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
 	}
 }
 
-// connect creates the adapter. It queries the synced nodes, the most advanced first.
-func (a *adoption) connect(options map[string]string) (err error) {
+// connect creates the adapter of the proposed network.
+func (a *adoption) connect() error {
+	endpoints, route, err := a.syncedNodes()
+	if err == nil {
+		a.adapter, err = adapters.New(a.network.Spec.Chain, endpoints, route)
+	}
+	return err
+}
+
+// connectSDK returns an adapter for the queries that only the Cosmos SDK answers.
+func (a *adoption) connectSDK(options map[string]string) (*cosmos.Adapter, error) {
+	endpoints, route, err := a.syncedNodes()
+	if err != nil {
+		return nil, err
+	}
+	return cosmos.New(options, a.chainID(), endpoints, route)
+}
+
+// syncedNodes returns the nodes to query, the most advanced first, and the route to them.
+func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
 	synced := slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool { return v.status.CatchingUp || v.status.Height == 0 })
 	if len(synced) == 0 {
-		return fault.New(fault.Transient, "no node of chain %s is synced, so the current validators are unknown", a.chainID()).
+		return nil, nil, fault.New(fault.Transient, "no node of chain %s is synced, so the current validators are unknown", a.chainID()).
 			Hint("run the command again when a node has caught up")
 	}
 	slices.SortStableFunc(synced, func(v, w *node) int { return cmp.Compare(w.status.Height, v.status.Height) })
@@ -81,18 +102,34 @@ func (a *adoption) connect(options map[string]string) (err error) {
 			endpoints, route[v.pod.Name] = append(endpoints, v.endpoint()), a.clients.In(v.cluster)
 		}
 	}
-	a.adapter, err = cosmos.New(options, a.chainID(), endpoints, comet.Through(route))
+	return endpoints, comet.Through(route), nil
+}
+
+// survey sets the adapter and the chain options of a new network.
+func (a *adoption) survey(ctx context.Context, spec *v1alpha1.ChainSpec) error {
+	given := maps.Clone(a.ChainOptions)
+	maps.DeleteFunc(given, func(name, _ string) bool { return name != cosmos.SetOption })
+	sdk, err := a.connectSDK(given)
+	if err != nil {
+		return err
+	}
+	usesSDK, err := sdk.UsesSDK(ctx)
+	switch {
+	case err != nil:
+	case usesSDK:
+		spec.Options, err = a.surveySDK(ctx, sdk)
+	default:
+		spec.Adapter, spec.Options = cometAdapter, cometbft.ConsensusOptions()
+		maps.Copy(spec.Options, a.ChainOptions)
+		a.warn("the application is not built with the Cosmos SDK, so no jail deadline is known",
+			remedy.Text("before a roll, check how many blocks the application lets a validator miss"))
+	}
 	return err
 }
 
-// survey returns the chain options of a new network.
-func (a *adoption) survey(ctx context.Context) (map[string]string, error) {
-	given := maps.Clone(a.ChainOptions)
-	maps.DeleteFunc(given, func(name, _ string) bool { return name != cosmos.SetOption })
-	if err := a.connect(given); err != nil {
-		return nil, err
-	}
-	options, err := a.adapter.Survey(ctx)
+// surveySDK returns the chain options of a Cosmos SDK chain.
+func (a *adoption) surveySDK(ctx context.Context, sdk *cosmos.Adapter) (map[string]string, error) {
+	options, err := sdk.Survey(ctx)
 	if fault.Is(err, fault.Chain) {
 		return nil, fault.New(fault.Config, "chain %s does not answer the queries of the Cosmos SDK's x/staking module", a.chainID()).Because("%w", err).
 			Hint("if its validator set does not come from x/staking, add --chain-option validatorSet=consensus; for other adapters, see docs/reference/chains.md")
@@ -114,12 +151,16 @@ func (a *adoption) survey(ctx context.Context) (map[string]string, error) {
 // proposeTerms gives later validators the stake and commission of the adopted validator with the
 // smallest self-delegation.
 func (a *adoption) proposeTerms(ctx context.Context) error {
+	sdk, err := a.connectSDK(a.network.Spec.Chain.Options)
+	if err != nil {
+		return err
+	}
 	var least *cosmos.Terms
 	for _, v := range a.nodes {
 		if !v.staked() {
 			continue
 		}
-		t, err := a.adapter.TermsOf(ctx, v.record.Operator)
+		t, err := sdk.TermsOf(ctx, v.record.Operator)
 		if err != nil {
 			return fmt.Errorf("read the self-delegation of %s: %w", v.name, err)
 		}
@@ -133,7 +174,7 @@ func (a *adoption) proposeTerms(ctx context.Context) error {
 		maps.Copy(spec.Chain.Options, least.Commission)
 		maps.Copy(spec.Chain.Options, a.ChainOptions)
 	}
-	if err := a.connect(spec.Chain.Options); err != nil || !slices.ContainsFunc(a.nodes, (*node).staked) {
+	if err := a.connect(); err != nil || !slices.ContainsFunc(a.nodes, (*node).staked) {
 		return err
 	}
 	if spec.Stake.Amount == "" {
@@ -142,6 +183,6 @@ func (a *adoption) proposeTerms(ctx context.Context) error {
 	if strings.Trim(spec.Stake.Amount, "0123456789") == "" {
 		spec.Stake.Amount += spec.Chain.Options["denom"]
 	}
-	_, err := a.adapter.Power(spec.Stake.Amount)
+	_, err = a.adapter.Power(spec.Stake.Amount)
 	return err
 }

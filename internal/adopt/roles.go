@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -96,7 +97,7 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 	case n == nil:
 	case !slices.Contains(same, n):
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).Hint("add --network with another name")
-	case n.Spec.Chain.Adapter != cosmosAdapter:
+	case n.Spec.Chain.Adapter != cosmosAdapter && !adapters.ConsensusOnly(n.Spec.Chain):
 		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter, which %s does not use", n.Name).
 			Hint("add the validators manually: %s", edit.Network(a.existing))
 	case a.Stake != "" || len(a.ChainOptions) > 0:

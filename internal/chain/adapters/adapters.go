@@ -38,6 +38,9 @@ func New(c v1alpha1.ChainSpec, endpoints []chain.Endpoint, client ...comet.Optio
 	case "cosmos":
 		return cosmos.New(c.Options, c.ChainID, endpoints, client...)
 	case "cometbft":
+		if ConsensusOnly(c) {
+			return cometbft.NewConsensus(c.Options, c.ChainID, endpoints, client...)
+		}
 		return cometbft.New(c.Options, c.ChainID, endpoints, client...)
 	case "exec":
 		return exec.New(c.Options, c.ChainID, endpoints)
@@ -53,7 +56,7 @@ func OnCometBFT(adapter string) bool { return adapter == "cosmos" || adapter == 
 
 // Stakeless reports whether a chain's records are chain.Record.Stakeless. Its validators have no operators.
 func Stakeless(c v1alpha1.ChainSpec) bool {
-	return c.Adapter == "cosmos" && cosmos.Stakeless(c.Options)
+	return OnCometBFT(c.Adapter) && cosmos.Stakeless(c.Options)
 }
 
 // OperatorEntry is the entry of a validator's Secret that holds its operator key,

@@ -50,6 +50,8 @@ var (
 	// ErrInCache means that the node has seen exactly this transaction lately:
 	// it waits in the mempool, or is in a block, or was refused.
 	ErrInCache = errors.New("the node has already seen this transaction")
+	// ErrInternal means that a method has failed otherwise, as abci_query does if the application returns an error.
+	ErrInternal = errors.New("internal error")
 )
 
 // Client speaks to any number of nodes.
@@ -292,5 +294,5 @@ func refused(e fmt.Stringer, method string, r rpcError) error {
 		return fault.New(fault.Chain, "%s rejected the RPC method %s: %s (%d)", e, method, text, r.Code).
 			Hint("check that the endpoint is a CometBFT node that serves this method")
 	}
-	return fault.New(fault.Transient, "query %s for %s: internal error: %s (%d)", e, method, text, r.Code)
+	return fault.New(fault.Transient, "query %s for %s: %w: %s (%d)", e, method, ErrInternal, text, r.Code)
 }

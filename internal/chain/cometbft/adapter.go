@@ -32,16 +32,10 @@ var (
 // (1m) a wait ends, and createEmptyBlocks, "false" if the nodes make blocks only when
 // there is a transaction. An error is a fault.Config. Nothing is asked of the nodes.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint, client ...comet.Option) (*Adapter, error) {
-	o := chain.ReadOptions(options, map[string]string{"haltAfter": "1m", "createEmptyBlocks": "true"})
-	still, empty := o.Duration("haltAfter"), o.Bool("createEmptyBlocks")
-	if err := o.Err(); err != nil {
-		return nil, err
-	}
-	nodes, err := comet.NewNodes(chainID, endpoints, still, client...)
+	nodes, err := newNodes(options, fromApplication, chainID, endpoints, client)
 	if err != nil {
 		return nil, err
 	}
-	nodes.OnDemand = !empty
 	return &Adapter{Nodes: nodes}, nil
 }
 
@@ -65,11 +59,16 @@ func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
 // Identity implements chain.Adapter. There is nothing but the consensus key: its
 // address stands for the operator and the account, too.
 func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
+	id, err := consensusIdentity(k)
+	id.Operator, id.Account = id.Address, id.Address
+	return id, err
+}
+
+func consensusIdentity(k keys.Validator) (chain.Identity, error) {
 	if len(k.Consensus) != ed25519.PublicKeySize {
 		return chain.Identity{}, fault.New(fault.Config, "consensus key in %s has %d bytes instead of %d", k.Source, len(k.Consensus), ed25519.PublicKeySize)
 	}
-	address := keys.Address(k.Consensus)
-	return chain.Identity{Operator: address, Account: address, Address: address, PubKey: k.Consensus}, nil
+	return chain.Identity{Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
 }
 
 // Power implements chain.Adapter: the amount is the power.
@@ -127,7 +126,7 @@ func (a *Adapter) power(ctx context.Context, e chain.Endpoint, key ed25519.Publi
 
 func notKVStore(e chain.Endpoint, why string) error {
 	return fault.New(fault.Config, "the application at %s does not store validators as kvstore does: %s", e, why).
-		Hint("set spec.chain.adapter to the adapter for this chain")
+		Hint("set spec.chain.adapter to the adapter for this chain; to operate the validators without transactions, set the chain option %s to %s", setOption, fromConsensus)
 }
 
 // Preflight implements chain.Adapter.

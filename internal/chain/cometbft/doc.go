@@ -24,4 +24,6 @@
 // The adapter does not protect against another process that changes the same validator
 // concurrently; Rollcall's lock does. Nodes must index transactions (tx_index.indexer = "kv", the
 // default).
+//
+// Consensus is the adapter for any other CometBFT application. It only reads the consensus set.
 package cometbft

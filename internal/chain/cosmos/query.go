@@ -59,7 +59,7 @@ func ask[T any](ctx context.Context, a *Adapter, e chain.Endpoint, path string, 
 	v, err := parse(raw)
 	if err != nil {
 		return v, at, fault.New(fault.Chain, "%s %w (%s): %w", e, comet.ErrGarbage, path, err).
-			Hint("check that the endpoint is a node of a Cosmos SDK chain")
+			Hint(otherApplicationHint)
 	}
 	return v, at, nil
 }

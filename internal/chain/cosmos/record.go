@@ -170,7 +170,7 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 		return chain.Record{}, err
 	}
 	if a.stakeless {
-		return a.recordFromSet(ctx, id)
+		return a.RecordFromSet(ctx, id)
 	}
 	if id.Operator == "" {
 		return a.recordOfKey(ctx, id)

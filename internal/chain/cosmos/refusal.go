@@ -151,6 +151,8 @@ func (r *Refusal) fault() error {
 		return e.Hint("raise the chain option gasAdjustment")
 	case isUnknownPath(r) && strings.HasPrefix(r.What, "/cosmos.staking."):
 		return e.Hint("the chain has no x/staking module; " + stakelessHint)
+	case r.Codespace == "" && r.Stage == StageQuery:
+		return e.Hint(otherApplicationHint)
 	case r.isSDK(codeUnknownRequest) && r.Stage == StageQuery:
 		return e.Hint("check that the endpoint is a node of a Cosmos SDK chain")
 	}

@@ -29,26 +29,6 @@ func Stakeless(options map[string]string) bool {
 	return strings.TrimSpace(options[SetOption]) == fromConsensus
 }
 
-// recordFromSet is Record by the consensus set of the next block.
-func (a *Adapter) recordFromSet(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		node, err := a.Status(ctx, e)
-		if err != nil {
-			return err
-		}
-		set, err := a.Client.Set(ctx, e, node.Height+1)
-		if err != nil {
-			return err
-		}
-		r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
-		if m, found := set.Find(id.Address); found {
-			r.Status, r.Power, r.Address = chain.Bonded, m.Power, m.Address
-		}
-		return nil
-	})
-	return r, err
-}
-
 // checkStakeless compares only the prefixes, which the queries of x/slashing need.
 func (a *Adapter) checkStakeless(ctx context.Context, e chain.Endpoint) error {
 	problems, err := a.checkPrefixes(ctx, e, nil)

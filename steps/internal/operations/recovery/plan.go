@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -37,6 +38,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 	image = strings.TrimSpace(image)
 	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
 		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q", maxImage, image)
+	}
+	if err := adapters.RefuseUnknownApplication(s.Network.Spec.Chain, "recover with an image"); err != nil && image != "" {
+		return step.Result{}, err
 	}
 	rec := &recovery{restart.New(s, opts.Patience), s}
 	height, err := rec.proveHalt(ctx)

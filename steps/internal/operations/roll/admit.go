@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -80,6 +81,9 @@ func preview(ctx context.Context, s *step.Session, g *restart.Runner, c *census.
 	p.Warnings = s.Checks(c.Units).Warnings(ctx, restarts, restartcheck.Liveness, restartcheck.Digests)
 	if !p.Rolling.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.Migrates) {
 		p.Warnings = append(p.Warnings, "the pod template was requested with --no-rollback before, so this roll does not roll it back either")
+	}
+	if adapters.ConsensusOnly(s.Network.Spec.Chain) {
+		p.Warnings = append(p.Warnings, adapters.NoJailDeadline)
 	}
 	first := p.Changes[0].Ordinal
 	t := transitions[first]

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -81,6 +82,9 @@ func (f *Facts) pastHaltHeight(height int64) bool {
 
 // observeNodes gathers the facts from the network's own pods and nodes.
 func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
+	if err := adapters.RefuseUnknownApplication(s.Network.Spec.Chain, "upgrade"); err != nil {
+		return nil, err
+	}
 	upgrader, ok := Upgrader(s)
 	if !ok {
 		return nil, fault.New(fault.Config, "adapter %s does not report upgrade plans", s.Network.Spec.Chain.Adapter).

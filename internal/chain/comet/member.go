@@ -1,0 +1,27 @@
+package comet
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// RecordFromSet returns a Stakeless record, by the consensus set of the next block.
+func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
+	err = n.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+		node, err := n.Status(ctx, e)
+		if err != nil {
+			return err
+		}
+		set, err := n.Client.Set(ctx, e, node.Height+1)
+		if err != nil {
+			return err
+		}
+		r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
+		if m, found := set.Find(id.Address); found {
+			r.Status, r.Power, r.Address = chain.Bonded, m.Power, m.Address
+		}
+		return nil
+	})
+	return r, err
+}
