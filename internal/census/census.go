@@ -118,6 +118,8 @@ type Census struct {
 	Witnesses []Witness
 	// Mesh has the connections between the validators' nodes; nil until ReadMesh, unless a node has no peers.
 	Mesh mesh.Mesh
+	// HaltIgnored has the cause for each node that does not confirm its pod's halt height; nil until ReadHaltHeights.
+	HaltIgnored map[int]string
 
 	zones domains.Zones // nil until ReadZones
 }

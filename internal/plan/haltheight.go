@@ -3,10 +3,12 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -32,14 +34,27 @@ func NextHaltHeight(n *v1alpha1.ValidatorNetwork, height int64) (next int64) {
 	return next
 }
 
+// HaltVariable returns the chain binary's variable for a halt height if the network names it.
+func HaltVariable(n *v1alpha1.ValidatorNetwork) string {
+	return strings.TrimSpace(n.Spec.Chain.Options[chain.HaltVariableOption])
+}
+
+// ReplacesHaltVariable reports whether the network names another variable than the one that Rollcall has set.
+func ReplacesHaltVariable(n *v1alpha1.ValidatorNetwork, set string) bool {
+	return set != "" && HaltVariable(n) != "" && HaltVariable(n) != set
+}
+
 // HaltHeightChange is what a roll must do so that the nodes' halt height matches spec.upgrades.
 type HaltHeightChange struct {
 	Height int64 // 0 removes the setting
 	// Abandoned is a halt height of spec.upgrades that is too near to reach every node. The change
 	// removes it, because the nodes without it would execute that block with the previous binary.
 	Abandoned int64
-	// Templates and Pods are the validators whose pod template, or pod, has another value.
+	// Templates and Pods are the validators whose pod template, or pod, has another value. A pod
+	// whose node ignores the value counts too.
 	Templates, Pods roster.Ordinals
+	// Variables has the chain binary's own variable for the Templates without rollcall-node. The admission sets it.
+	Variables map[int]string
 }
 
 // Empty reports whether all nodes have the right halt height.
@@ -86,24 +101,26 @@ func restartBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census, pods int) int
 
 func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) HaltHeightChange {
 	h := HaltHeightChange{Height: height}
-	// The record of an upgrade is one block higher if its nodes halted late.
-	wrong := func(height int64) bool {
-		return height != h.Height && !slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return height > 0 && (u.Height == height || u.Height == height+1) })
-	}
+	wrong := func(set int64) bool { return set != height && !startedAt(n, set) }
 	for _, o := range Covered(n, c, wanted) {
 		unit := c.Units.Each[o]
-		if unit.Image != "" && wrong(unit.HaltHeight) {
+		if unit.Image != "" && (wrong(unit.HaltHeight) || unit.HaltHeight == height && ReplacesHaltVariable(n, unit.HaltVariable)) {
 			h.Templates = append(h.Templates, o)
 		}
 		// A stalled validator waits for a user, and the removal from the others cannot.
 		if t := network.Transition(n, o); height == 0 && t != nil && t.Stalled != "" {
 			continue
 		}
-		if unit.Pod != nil && wrong(workload.HaltHeight(workload.NodeContainer(unit.Pod))) {
+		if unit.Pod != nil && wrong(workload.HaltHeight(workload.NodeContainer(unit.Pod))) || height > 0 && c.HaltIgnored[o] != "" {
 			h.Pods = append(h.Pods, o)
 		}
 	}
 	return h
+}
+
+// startedAt reports whether an upgrade has started at a halt height. Its height is one block higher if its nodes halted late.
+func startedAt(n *v1alpha1.ValidatorNetwork, height int64) bool {
+	return height > 0 && slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Height == height || u.Height == height+1 })
 }
 
 // RefuseLate returns the refusal of an abandoned halt height.

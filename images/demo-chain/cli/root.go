@@ -25,6 +25,7 @@ import (
 	serverconfig "github.com/cosmos/cosmos-sdk/server/config"
 	servertypes "github.com/cosmos/cosmos-sdk/server/types"
 	"github.com/cosmos/cosmos-sdk/types/module"
+	"github.com/cosmos/cosmos-sdk/version"
 	authcmd "github.com/cosmos/cosmos-sdk/x/auth/client/cli"
 	"github.com/cosmos/cosmos-sdk/x/auth/tx"
 	authtypes "github.com/cosmos/cosmos-sdk/x/auth/types"
@@ -37,6 +38,7 @@ import (
 
 // Execute runs the command that the process' arguments name.
 func Execute() error {
+	version.AppName = app.Name // other chains set it with a linker flag
 	home := filepath.Join(os.Getenv("HOME"), "."+app.Name)
 	root, err := newRoot(home)
 	if err != nil {

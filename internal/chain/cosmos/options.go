@@ -33,6 +33,7 @@ var defaults = map[string]string{
 	"haltAfter":               "1m", // without a block for this long, a wait ends: the chain has halted
 	"createEmptyBlocks":       "true",
 	SetOption:                 fromStaking,
+	chain.HaltVariableOption:  "", // empty: derived from the name that a node reports
 }
 
 // Ordinal as the option operatorIndex stands for each validator's own.
@@ -102,6 +103,9 @@ func parseSettings(options map[string]string) (settings, error) {
 	s.readAddresses(o)
 	if s.stakeless = Stakeless(options); !s.stakeless && o.Text(SetOption) != fromStaking {
 		o.Bad(SetOption, fromStaking+" or "+fromConsensus)
+	}
+	if name := o.Text(chain.HaltVariableOption); name != "" && !validVariable(name) {
+		o.Bad(chain.HaltVariableOption, "an environment variable such as GAIAD_HALT_HEIGHT")
 	}
 	if !denomForm.MatchString(s.denom) {
 		o.Bad("denom", "a denomination such as stake")

@@ -25,7 +25,9 @@ type SetPlan struct {
 	Image string
 	// HaltHeight is the node's halt height; 0 removes it, and nil keeps it.
 	HaltHeight *int64
-	Strategy   Strategy
+	// HaltVariable is the chain binary's own variable for a positive HaltHeight; empty for rollcall-node.
+	HaltVariable string
+	Strategy     Strategy
 }
 
 // Strategy decides which revision a lost pod gets. An OnDelete that the StatefulSet's owner chose stays under each.

@@ -70,7 +70,7 @@ func (list podList) prefetch() podList {
 // chain node, and then only the names and images of those with other images.
 func abridged(p *corev1.Pod) corev1.PodSpec {
 	node := NodeContainer(p)
-	containers := []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command, Env: slices.Concat(haltVariable(node), cosmovisorMark(node)), Lifecycle: node.Lifecycle}}
+	containers := []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command, Env: slices.Concat(haltVariables(node), cosmovisorMark(node)), Lifecycle: node.Lifecycle}}
 	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
 		if c.Image != node.Image {
 			containers = append(containers, corev1.Container{Name: c.Name, Image: c.Image})

@@ -4,15 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
-	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // This file builds the patches of a pod template. They are untyped, so that they keep the fields of a newer API server.
@@ -28,8 +25,8 @@ func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 			if p.Image != "" && p.Image != node.Image && c.Image == node.Image {
 				container["image"] = p.Image
 			}
-			if p.HaltHeight != nil && *p.HaltHeight != HaltHeight(node) && c.Name == node.Name {
-				container["env"] = []any{haltPatch(*p.HaltHeight)}
+			if p.changesHaltHeight(node) && c.Name == node.Name {
+				container["env"] = haltPatch(node, p)
 			}
 			if len(container) > 1 {
 				changed = append(changed, container)
@@ -41,13 +38,6 @@ func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 		return nil
 	}
 	return map[string]any{"spec": pod}
-}
-
-func haltPatch(height int64) map[string]any {
-	if height == 0 {
-		return map[string]any{"name": nodeapi.HaltHeightVariable, "$patch": "delete"}
-	}
-	return map[string]any{"name": nodeapi.HaltHeightVariable, "value": strconv.FormatInt(height, 10)}
 }
 
 // baseTemplate returns the patch that replaces the template with a plan's base, image and halt height; nil without a base.
@@ -72,22 +62,11 @@ func (w *statefulSet) baseTemplate(ctx context.Context, p SetPlan) (template map
 			if p.Image != "" && container["image"] == node.Image {
 				container["image"] = p.Image
 			}
-			if p.HaltHeight != nil && *p.HaltHeight != HaltHeight(node) && container["name"] == node.Name {
+			if p.changesHaltHeight(node) && container["name"] == node.Name {
 				env, _ := container["env"].([]any)
-				container["env"] = withHaltHeight(env, *p.HaltHeight)
+				container["env"] = withHaltHeight(env, node, p)
 			}
 		}
 	}
 	return template, nil
-}
-
-func withHaltHeight(env []any, height int64) []any {
-	env = slices.DeleteFunc(env, func(item any) bool {
-		variable, _ := item.(map[string]any)
-		return variable["name"] == nodeapi.HaltHeightVariable
-	})
-	if height > 0 {
-		env = append(env, haltPatch(height))
-	}
-	return env
 }

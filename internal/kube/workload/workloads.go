@@ -124,6 +124,8 @@ type Unit struct {
 	SuggestsCosmovisor bool
 	// HaltHeight is the one that Rollcall has set in the pod template; 0 if there is none.
 	HaltHeight int64
+	// HaltVariable is the result of HaltVariable for the pod template.
+	HaltVariable string
 
 	SetSettings
 }
@@ -139,7 +141,7 @@ func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
 	node := templateNode(s)
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
-		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node),
+		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
 		Images: Images(&s.Spec.Template.Spec), SetSettings: settingsOf(s), SuggestsCosmovisor: suggestsCosmovisor(o, node),
 	}
 	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || passedPin(s))

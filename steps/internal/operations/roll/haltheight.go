@@ -8,12 +8,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
 // refuseTooSlow ends a roll whose restarts have turned out too slow to bring a halt height to every
@@ -39,6 +41,31 @@ func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 	}
 	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s", height, plan.Count(len(templates), "more validator"), census.Blocks(int(each), c.Interval)).
 		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s", edit.Network(r.s.Network))
+}
+
+// refuseUnconfirmed ends a roll whose restarted node does not confirm its halt height. A roll that brings the
+// setting to further nodes also ends for the restarts of an earlier run, which may have been killed before this check.
+func (r *roller) refuseUnconfirmed(ctx context.Context, c *census.Census) error {
+	height := plan.NextHaltHeight(r.s.Network, c.Height)
+	if height == 0 || c.Halted() {
+		return nil
+	}
+	u, left := c.Units, r.Left(c)
+	lacks := func(o int) bool { return workload.HaltHeight(workload.NodeContainer(u.Each[o].Pod)) != height }
+	spreads := r.Fresh && slices.ContainsFunc(left, func(o int) bool { return u.Each[o].HaltHeight == height && lacks(o) })
+	nodes := slices.DeleteFunc(u.AskedNodes().Without(left), func(o int) bool {
+		return lacks(o) || r.confirmed[u.Each[o].Pod.UID] || !workload.Ready(u.Each[o].Pod) || !spreads && r.times[o] == 0
+	})
+	ignored, failed := r.s.ConfirmHaltHeights(ctx, u, nodes)
+	if err := upgrade.RefuseIgnored(r.s.Network, u, height, ignored); err != nil {
+		return err
+	}
+	for _, o := range nodes {
+		if r.confirmed[u.Each[o].Pod.UID] = failed[o] == nil; failed[o] != nil && r.times[o] > 0 {
+			return fault.New(fault.Transient, "%s has not confirmed halt height %d yet", c.Title(o), height).Because("%w", failed[o])
+		}
+	}
+	return nil
 }
 
 // haltHeightPods returns the validators that a run restarts for a change of the halt height. A removal

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
@@ -34,7 +36,7 @@ type Limits struct {
 
 // Run restarts the validators of a plan.
 func Run(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Rolling, limits Limits) (step.Result, error) {
-	r := roller{s: s, limits: limits, gate: g, Rolling: p, times: map[int]int{}, redialed: map[int]int{}}
+	r := roller{s: s, limits: limits, gate: g, Rolling: p, times: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{}}
 	return r.run(ctx)
 }
 
@@ -61,6 +63,8 @@ type roller struct {
 	tried    bool            // a restarted member has signed
 	pulled   bool            // the new images were pulled in advance
 	halted   bool            // the last batch was chosen on a halted chain
+
+	confirmed map[types.UID]bool // the pods whose node has confirmed its halt height
 }
 
 func (r *roller) run(ctx context.Context) (step.Result, error) {
@@ -205,6 +209,9 @@ func (r *roller) refuseToContinue(ctx context.Context, c *census.Census) error {
 	err := r.refuseJailed(c)
 	if err == nil && r.hasTime(c) {
 		err = r.gate.RecheckTrials(ctx, c)
+	}
+	if err == nil {
+		err = r.refuseUnconfirmed(ctx, c)
 	}
 	if err != nil {
 		return err

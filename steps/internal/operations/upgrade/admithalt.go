@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -31,8 +32,9 @@ func (r haltRefusal) Unwrap() error { return r.error }
 // AdmitHaltHeight returns the change that the nodes' halt height needs, and refuses the next halt height
 // of spec.upgrades unless every node will stop there. A removal is returned even with a refusal.
 func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (plan.HaltHeightChange, error) {
+	s.ReadHaltHeights(ctx, c)
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
-	err := h.RefuseLate(s.Network, c)
+	err := cmp.Or(h.RefuseLate(s.Network, c), refuseUncorrected(s.Network, c, h))
 	if err == nil && h.Height > 0 && !s.MayPause() {
 		err = plan.RefuseIndispensable(c, h.Pods, withConsent(s.Network, h.Height))
 	}
@@ -46,11 +48,7 @@ func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (pl
 	}
 	// The logs are large, and the height may be weeks away.
 	if err == nil && h.Height > 0 && (!h.Empty() || Away(h.Height, c.Height, c.Interval) <= Near) {
-		for _, o := range plan.Covered(s.Network, c, s.Wanted) {
-			if err = checkNode(ctx, s, c, o, h); err != nil {
-				break
-			}
-		}
+		h.Variables, err = checkNodes(ctx, s, c, h)
 	}
 	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 		err = haltRefusal{err}
@@ -69,18 +67,30 @@ func withConsent(n *v1alpha1.ValidatorNetwork, height int64) remedy.Command {
 	return remedy.Run(operation.Upgrade, values)
 }
 
+// checkNodes refuses a halt height that a node cannot get, and returns the change's Variables.
+func checkNodes(ctx context.Context, s *step.Session, c *census.Census, h plan.HaltHeightChange) (map[int]string, error) {
+	for _, o := range plan.Covered(s.Network, c, s.Wanted) {
+		if err := checkNode(ctx, s, c, o, h); err != nil {
+			return nil, err
+		}
+	}
+	if err := checkReports(ctx, s, c.Units, h.Pods); err != nil {
+		return nil, err
+	}
+	return chooseVariables(ctx, s, c.Units, h.Templates)
+}
+
 func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, h plan.HaltHeightChange) error {
 	unit, v, title := c.Units.Each[ordinal], c.Get(ordinal), c.Title(ordinal)
 	if unit.Pod == nil {
 		return nil
 	}
-	manually := remedy.New("without an entry in spec.upgrades, set halt-height in the nodes' settings and run %s; at the halt, remove the setting and run: %s",
-		remedy.Roll(), remedy.RecoverWith("IMAGE"))
-	log, _ := workload.LogHead(ctx, s.Clients, unit.Pod) // a log may be rotated; RefuseSplit checks the effect of the setting
-	isSet := workload.HaltHeight(workload.NodeContainer(unit.Pod)) == h.Height
+	var log string
+	if nodepod.Runs(workload.NodeContainer(unit.Pod)) {
+		log, _ = workload.LogHead(ctx, s.Clients, unit.Pod) // a log may be rotated; RefuseSplit checks the effect of the setting
+	}
+	isSet := workload.HaltHeight(workload.NodeContainer(unit.Pod)) == h.Height && c.HaltIgnored[ordinal] == ""
 	switch prepared := nodeapi.ReadLog(log).Prepared; {
-	case !nodepod.Runs(workload.NodeContainer(unit.Pod)):
-		return fault.New(fault.Refused, "%s does not run rollcall-node, so Rollcall cannot set its halt height", title).Hint("%s", manually)
 	case c.Halted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted", title, h.Height).
 			Hint("remove the entry from spec.upgrades with %s, then run: %s", edit.Network(s.Network), remedy.Recover())
@@ -94,7 +104,14 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 			Hint("schedule the upgrade by a governance proposal")
 	case !h.Pods.Has(ordinal):
 		return nil
-	case unit.Controller != "":
+	}
+	return checkTemplate(ctx, s, c, ordinal)
+}
+
+// checkTemplate refuses a pod template to which Rollcall cannot add only the halt height.
+func checkTemplate(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
+	unit, title := c.Units.Each[ordinal], c.Title(ordinal)
+	if unit.Controller != "" {
 		return workload.RefuseEdit(c.Units.Order.StatefulSet(ordinal), unit.Controller)
 	}
 	pending, err := workload.PendingChange(ctx, s.Clients, unit)
@@ -174,7 +191,7 @@ func (f *Facts) passes(ctx context.Context, planner haltPlanner, ordinal int, u 
 		return true, nil
 	case pod == nil || f.halted(ctx, ordinal, u):
 		return false, nil
-	case workload.HaltHeight(workload.NodeContainer(pod)) != haltHeight:
+	case f.haltHeight(ctx, ordinal) != haltHeight:
 		return true, nil
 	case f.Nodes[ordinal].Height < u.Height:
 		return false, nil

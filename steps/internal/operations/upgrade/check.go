@@ -98,6 +98,7 @@ func judge(ctx context.Context, s *step.Session, c *census.Census, planned chain
 	if c == nil {
 		return reason, message, nil
 	}
+	s.ReadHaltHeights(ctx, c) // drift is found from the same census
 	// The roll for a halt height may also precede a plan of the chain.
 	switch plan.NextHaltHeight(s.Network, c.Height) {
 	case 0:

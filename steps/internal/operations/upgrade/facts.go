@@ -97,7 +97,7 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	f := &Facts{Units: units, s: s, upgrader: upgrader, stops: map[int]stop{}}
 	running := slices.Sorted(maps.Keys(units.Pods()))
 	f.Nodes, _ = s.Nodes(ctx, running)
-	f.chooseWitness(running)
+	f.chooseWitness(ctx, running)
 	for _, o := range running {
 		// The nodes that still respond may be the ones that never reached the height.
 		if _, responds := f.Nodes[o]; !responds && !control.Disabled("stale-witness") {
@@ -160,7 +160,7 @@ func (f *Facts) preferExits(ctx context.Context, running []int) {
 		if _, responds := f.Nodes[o]; !responds {
 			st := f.stop(ctx, o)
 			exited = exited || st.kind == haltedFor && st.Height == height
-		} else if f.Nodes[o].Height == height && workload.HaltHeight(workload.NodeContainer(f.Units.Each[o].Pod)) == height {
+		} else if f.Nodes[o].Height == height && f.haltHeight(ctx, o) == height {
 			return
 		}
 	}
@@ -171,12 +171,14 @@ func (f *Facts) preferExits(ctx context.Context, running []int) {
 
 // chooseWitness sets the head. Among the nodes that have it, one with a halt height is preferred:
 // the others execute that block, and then report no plan.
-func (f *Facts) chooseWitness(running []int) {
+func (f *Facts) chooseWitness(ctx context.Context, running []int) {
 	halts := false
 	for _, o := range running {
 		n, responds := f.Nodes[o]
-		set := workload.HaltHeight(workload.NodeContainer(f.Units.Each[o].Pod)) > 0
-		if responds && !n.CatchingUp && (n.Height > f.Head || n.Height == f.Head && set && !halts) {
+		if !responds || n.CatchingUp || n.Height < f.Head || n.Height == f.Head && halts {
+			continue
+		}
+		if set := f.haltHeight(ctx, o) > 0; set || n.Height > f.Head {
 			f.Head, f.Witness, halts = n.Height, census.Endpoint(f.s.Network, o), set
 		}
 	}

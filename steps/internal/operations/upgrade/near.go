@@ -44,6 +44,8 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 		return u, nil
 	case err == nil && haltHeightOf(s, u.Name) > 0 && plan.PendingHaltHeight(s.Network, c, s.Wanted).Abandoned == haltHeightOf(s, u.Name): // it will not take place
 		return u, nil
+	case err == nil && haltHeightOf(s, u.Name) > 0 && restartsIgnoring(s, c):
+		return u, nil
 	case err == nil && sources[0].Witness > 0 && hasBrokenNode(c):
 		return u, nil
 	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || Away(u.Height, c.Height, c.Interval) > Near:
@@ -55,6 +57,14 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 		}
 	}
 	return u, refuseDue(c, u)
+}
+
+// restartsIgnoring reports whether a run only restarts nodes that ignore their halt height, as that upgrade needs.
+func restartsIgnoring(s *step.Session, c *census.Census) bool {
+	return !c.Halted() && len(s.Common.Names) > 0 && !slices.ContainsFunc(s.Common.Names, func(name string) bool {
+		o, _ := s.Order.Ordinal(name) // Session.Choose has checked the name
+		return c.HaltIgnored[o] == ""
+	})
 }
 
 // refuseDue is the refusal for an upgrade that is near, unless a restart is what it needs.

@@ -19,6 +19,7 @@ import (
 // SetHaltHeight makes the halt height in the pod templates match spec.upgrades before a roll of all
 // validators. It returns a current census, and the change that the pods still need.
 func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Patience, c *census.Census) (*census.Census, plan.HaltHeightChange, error) {
+	s.ReadHaltHeights(ctx, c)
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
 	if h.Empty() || s.Held == nil || len(s.Common.Names) > 0 {
 		return c, plan.HaltHeightChange{}, nil
@@ -26,7 +27,7 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	var err error
 	if h.Height > 0 {
 		// The roll has other work then, and may be the remedy for the refusal.
-		if _, err = AdmitHaltHeight(ctx, s, c); fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		if h, err = AdmitHaltHeight(ctx, s, c); fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 			s.Log.Warn("this roll does not set the halt height", "reason", step.Line(err))
 			return c, plan.HaltHeightChange{}, nil
 		}
@@ -40,6 +41,9 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	if err == nil {
 		c, err = planning.Census(ctx, s)
 	}
+	if err == nil {
+		s.ReadHaltHeights(ctx, c)
+	}
 	return c, h, err
 }
 
@@ -49,7 +53,7 @@ func writeHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner, u 
 	var plans []workload.SetPlan
 	facts, seen := g.Facts(u), map[string]bool{}
 	for _, o := range slices.Concat(h.Pods, h.Templates) {
-		unit, p := u.Each[o], workload.SetPlan{Node: o, HaltHeight: &h.Height}
+		unit, p := u.Each[o], workload.SetPlan{Node: o, HaltHeight: &h.Height, HaltVariable: h.Variables[o]}
 		if seen[unit.Template] {
 			continue
 		}
