@@ -1,7 +1,7 @@
 package history
 
-// Upgrades without a vote. N is the number of blocks until the halt height. Only the rollcall-node
-// of a Setup with Resyncs sets a halt height.
+// Upgrades without a vote. N is the number of blocks until the halt height. The rollcall-node
+// of a Setup without Resyncs is too old to set a halt height.
 const (
 	UpgradeAtHeight   Kind = "upgrade FORK --halt-height, in N blocks"
 	DeclareHaltHeight Kind = "add FORK to spec.upgrades with a haltHeight in N blocks"

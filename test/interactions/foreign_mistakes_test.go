@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -23,10 +24,15 @@ import (
 
 func TestForeignMistakesInSpec(t *testing.T) {
 	runMistakes(t, scriptedOptions{name: "spec"},
-		mistake{"halt-height", haltHeightWithoutWrapper},
 		mistake{"wrong-probe", wrongProbe},
 		mistake{"pruned-configmap", prunedBeforeUpgrade},
 		mistake{"invalid-setting", invalidGasPrice},
+	)
+}
+
+func TestForeignMistakesHaltHeight(t *testing.T) {
+	runMistakes(t, scriptedOptions{name: "halt-variable"},
+		mistake{"halt-height", haltHeightWithoutWrapper},
 	)
 }
 
@@ -62,9 +68,41 @@ func TestForeignMistakesDataRoll(t *testing.T) {
 	)
 }
 
+// The first attempt names a variable that the binary does not read. The second derives the name.
 func haltHeightWithoutWrapper(t *testing.T, s *scriptedSite) {
-	_, image := s.nextUpgrade(t)
-	s.requireRefused(t, []string{"upgrade", image, "--halt-height", fmt.Sprint(distantUpgrade)}, "rollcall-node")
+	image := loadImage(t, "scripted-fork", binary(t, "demo-chain"), withBusybox(t), "--env=RELEASE=2")
+	distant := []string{"upgrade", image, "--halt-height", fmt.Sprint(distantUpgrade)}
+	hasSetting := func() bool {
+		return strings.Contains(s.kubectl(t, "get", "pods", "-l", validatorSelector, "-o", "jsonpath={..env}")+fmt.Sprint(s.statefulSet(t).Spec.Template.Spec.Containers[0].Env), "_HALT_")
+	}
+	s.patchResource(t, `{"spec": {"chain": {"options": {"haltHeightVariable": "POD"}}}}`)
+	s.requireRefused(t, distant, "sets POD itself")
+
+	s.patchResource(t, `{"spec": {"chain": {"options": {"haltHeightVariable": "OTHERD_HALT_HEIGHT"}}}}`)
+	s.allowOneRestart(t)
+	assertMentions(t, s.operate(t, fault.Refused, distant...), "did not confirm", "OTHERD_HALT_HEIGHT", "haltHeightVariable")
+	s.until(t, "the warning", func() bool { return s.condition(t, v1alpha1.ConditionUpgradeUnprepared) == metav1.ConditionTrue })
+	s.patchResource(t, `{"spec": {"upgrades": null, "chain": {"options": {"haltHeightVariable": null}}}}`)
+	s.until(t, "the removal of the setting", func() bool {
+		return !hasSetting() && s.resource(t).Status.LastOperation.Phase == v1alpha1.OperationSucceeded
+	})
+	s.onPoll = nil
+	s.awaitHealthy(t)
+
+	height := s.height(t) + 170
+	s.audit.plannedHalts = append(s.audit.plannedHalts, height)
+	upgrade := []string{"upgrade", image, "--halt-height", fmt.Sprint(height), "--without-argo"}
+	s.run(t, fault.OK, append(upgrade, "--dry-run")...)
+	p := s.submit(t, upgrade...)
+	s.during(t, p, "the last blocks of the previous binary", func() bool { return s.audit.height >= height-10 })
+	for i := range s.validators {
+		require.Contains(t, s.pod(t, i).Spec.Containers[0].Env, corev1.EnvVar{Name: "DEMO_CHAIN_HALT_HEIGHT", Value: fmt.Sprint(height)})
+	}
+	s.requireExit(t, p, fault.OK)
+	require.Greater(t, s.height(t), height, "success was reported before the halt height")
+	s.requireImage(t, image)
+	require.False(t, hasSetting())
+	s.awaitHealthy(t)
 }
 
 // The probe passes, but leaves a migration only 80 seconds.

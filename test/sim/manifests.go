@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
 )
@@ -136,15 +134,13 @@ type template struct {
 	edits    int
 }
 
-// containers returns the containers of a StatefulSet. Like kubectl, it keeps the variable that Rollcall has set.
+// containers returns the containers of a StatefulSet. Like kubectl, it keeps the variables that Rollcall has set.
 func (w *world) containers(set string, t template) []corev1.Container {
 	node := corev1.Container{Name: "node", Image: t.image, Env: []corev1.EnvVar{
 		{Name: behaviorVariable, Value: cmp.Or(t.behavior, "sign")}, {Name: editsVariable, Value: strconv.Itoa(t.edits)},
 	}}
 	if stored := w.setOwner(set).cluster.StatefulSet(set); stored != nil {
-		if height := variable(&stored.Spec.Template.Spec, nodeapi.HaltHeightVariable); height != "" {
-			node.Env = slices.Insert(node.Env, 0, corev1.EnvVar{Name: nodeapi.HaltHeightVariable, Value: height})
-		}
+		node.Env = append(haltVariables(&stored.Spec.Template.Spec), node.Env...)
 	}
 	if !w.Unguarded {
 		node.Command = []string{"rollcall-node"}

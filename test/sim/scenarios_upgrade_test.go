@@ -122,11 +122,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		return scenario(s, slices.Concat(first, then)...)
 	}
 	watched := history.Setup{Watcher: true}
-	for name, c := range map[string]struct {
-		history      history.History // by default the scenario of that name
-		codes        []fault.Code    // of the commands
-		shows, lacks string          // patterns for the trace
-	}{
+	requireUpgradeOutcomes(t, map[string]upgradeOutcome{
 		"ordered-upgrade":  {codes: []fault.Code{fault.OK}},
 		"ordered-recovery": {codes: []fault.Code{fault.OK}},
 		"ordered pods that migrate for half an hour": {history: scenario(halfHour(ordered), on(history.Upgrade, 0)), codes: []fault.Code{fault.OK}},
@@ -136,7 +132,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		"abandon-halt-height":         {codes: []fault.Code{fault.Refused}, shows: `(?s)halt height \d+\n.*HaltHeightAbandoned`, lacks: "created: chain:v1-fork"},
 		"halt-height-after-a-cordon":  {codes: []fault.Code{fault.Refused}, shows: "event Upgraded"},
 		"halt-height-admission":       {shows: "UpgradeUnprepared.*has a pending change", lacks: "is created"},
-		"halt-height-without-a-guard": {shows: "UpgradeUnprepared.*does not run rollcall-node", lacks: "is created"},
+		"halt-height-without-a-guard": {shows: "event Upgraded", lacks: "UpgradeUnprepared"},
 		"halt-height-staged":          {shows: "UpgradeUnprepared.*belongs only in spec.upgrades", lacks: "is created"},
 		"halt-height-withdrawn":       {shows: "TemplateReverted", lacks: "created: .*edit 1"},
 		"a halt height that only two validators have": {
@@ -227,7 +223,18 @@ func TestUpgradeOutcomes(t *testing.T) {
 			history: scenario(history.Setup{}, on(history.Upgrade, 0), on(history.CancelUpgrade, 0).during(1, 5*time.Second), on(reportEntries, 0)),
 			codes:   []fault.Code{fault.Config}, shows: "spec.upgrades has 0 entries",
 		},
-	} {
+	})
+}
+
+type upgradeOutcome struct {
+	history      history.History // by default the scenario of that name
+	codes        []fault.Code    // of the commands
+	shows, lacks string          // patterns for the trace
+}
+
+func requireUpgradeOutcomes(t *testing.T, cases map[string]upgradeOutcome) {
+	t.Helper()
+	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			if c.history.Actions == nil {
 				c.history = scenarios[name]

@@ -50,10 +50,11 @@ func (w *world) currentImage() string {
 
 // haltHeightOf returns the halt height that is in effect in a pod; 0 for none.
 func (w *world) haltHeightOf(p *corev1.PodSpec) int64 {
+	name := nodeapi.HaltHeightVariable
 	if w.Unguarded || !w.Resyncs {
-		return 0
+		name = daemonHaltVariable
 	}
-	height, _ := strconv.ParseInt(variable(p, nodeapi.HaltHeightVariable), 10, 64) // 0 without the variable
+	height, _ := strconv.ParseInt(variable(p, name), 10, 64) // 0 without the variable
 	return height
 }
 

@@ -61,6 +61,7 @@ type validator struct {
 	// mute is true if its nodes never vote, whatever their template.
 	mute bool
 
+	daemon  daemon
 	standby standby
 	// format is the edit of the template whose binary has last migrated the data.
 	format     int
@@ -146,7 +147,7 @@ func editOf(p *corev1.PodSpec) int {
 
 func describe(p *corev1.PodSpec) string {
 	text := fmt.Sprintf("%s, %s, edit %d", cluster.Main(p).Image, behavior(p), editOf(p))
-	if height := variable(p, nodeapi.HaltHeightVariable); height != "" {
+	if height := variable(p, nodeapi.HaltHeightVariable) + variable(p, daemonHaltVariable); height != "" {
 		text += ", halt height " + height
 	}
 	return text
@@ -194,6 +195,7 @@ func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secr
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
 		HaltsLate: w.LateHalt, ForgetsProposals: w.InternalWAL && v.container != nil,
 	}}
+	v.daemon.configure(&c.node)
 	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID
 	v.container = c
 	switch code, refusal := w.refuseKey(v, key.address); {

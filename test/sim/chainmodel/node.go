@@ -35,6 +35,10 @@ type Node struct {
 	HaltHeight int64
 	// HaltsLate nodes execute that block, and refuse the next one.
 	HaltsLate bool
+	// HaltVariable follows from the name that the binary reports; empty if it reports none.
+	HaltVariable string
+	// HidesConfig nodes run neither a gRPC nor a REST server.
+	HidesConfig bool
 	// Key is the consensus address that the node signs with.
 	Key string
 	// Remote nodes get their signatures from the one signer of their key, which signs each block once.

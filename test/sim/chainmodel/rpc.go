@@ -20,6 +20,7 @@ const (
 	methodPlan    Method = "plan"
 	methodApplied Method = "applied"
 	methodInspect Method = "abci_info"
+	methodConfig  Method = "config"
 	methodCheck   Method = "simulate"
 	methodResult  Method = "tx"
 	// MethodPeers lists the peers, and MethodMayMiss reads the missed blocks of a validator.
@@ -50,6 +51,7 @@ type Answer struct {
 	Plan       chain.Upgrade
 	Proposals  []chain.Proposal
 	Inspection chain.Inspection
+	Config     *Config
 	// AppHash is the one in the header of the block of a Set.
 	AppHash string
 	// Applied are the upgrades that the node has executed.
@@ -106,6 +108,8 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		for _, v := range app.rank() {
 			a.Candidates = append(a.Candidates, chain.Member{Address: v.Key, Power: v.Power})
 		}
+	case methodConfig:
+		a.Config = n.config()
 	case methodInspect:
 		a.Inspection = c.inspection(n)
 	case methodPlan, MethodProposals:
