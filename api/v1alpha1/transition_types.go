@@ -34,6 +34,13 @@ type Transition struct {
 	// Height. It is absent when unknown.
 	// +optional
 	JailHeight int64 `json:"jailHeight,omitempty"`
+	// Dependents are the validators that reach the chain only through the follower that is restarted.
+	// They must sign again, and JailHeight is the earliest of theirs.
+	// +kubebuilder:validation:MaxItems=1000
+	// +kubebuilder:validation:items:MaxLength=63
+	// +listType=atomic
+	// +optional
+	Dependents []string `json:"dependents,omitempty"`
 	// Pod is the UID of the pod that the change replaces.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional

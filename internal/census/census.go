@@ -108,7 +108,7 @@ type Census struct {
 	Commits    []chain.Commit // the last canonical ones, oldest first
 	Power      quorum.Power
 	Validators []Validator // by ordinal
-	// Further has the validators' further nodes, each with its validator's identity and standing.
+	// Further has the validators' further nodes, each with its validator's identity and standing, and the followers.
 	Further []Validator
 	// Others are the addresses of members that aren't this deployment's.
 	Others []chain.Member

@@ -174,7 +174,7 @@ const RecordedLead = 10
 func (t *Taker) sameChain(c *Census) error {
 	var height int64
 	for _, v := range c.Nodes() {
-		if v.Node == nil {
+		if v.Node == nil || v.Follower() && v.Node.CatchingUp {
 			continue
 		}
 		if !v.Node.CatchingUp {
@@ -203,7 +203,7 @@ func (t *Taker) sameChain(c *Census) error {
 // be the nodes that have lost their peers.
 func mostRespond(c *Census) bool {
 	var responding, failing int
-	for _, v := range c.Nodes() {
+	for _, v := range c.OfValidators() {
 		if v.Node != nil {
 			responding++
 		} else if v.Pod != nil && v.NodeErr != nil || c.Unknown(v) {

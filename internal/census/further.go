@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Several nodes may sign for one validator through a remote signer. A signature is then evidence
 // about the validator only. A node is judged by its pod, its height and the key that it reports.
 
-// Nodes returns the validators, followed by their further nodes. Voting power must not be summed over it.
+// Nodes returns the validators, their further nodes and the followers. Voting power must not be summed over it.
 func (c *Census) Nodes() []Validator { return append(slices.Clip(c.Validators), c.Further...) }
 
 // NodesOf returns all nodes that sign for a node's validator.
@@ -50,10 +51,12 @@ func (c *Census) Redundant(v Validator) bool {
 	return down && c.Signs(v) && c.Serves(c.Serving(v))
 }
 
-// addFurther adds the further nodes of the census' validators.
+// addFurther adds the further nodes of the census' validators, and the followers.
 func (c *Census) addFurther() {
 	for _, o := range c.Units.Order.Further() {
-		if v := c.Get(c.Units.Order.ValidatorOf(o)); v != nil {
+		if roster.IsFollower(o) {
+			c.Further = append(c.Further, Validator{Ordinal: o, Pod: c.Units.Each[o].Pod})
+		} else if v := c.Get(c.Units.Order.ValidatorOf(o)); v != nil {
 			v.SharesSigner = true
 			c.Further = append(c.Further, Validator{Ordinal: o, Pod: c.Units.Each[o].Pod, SharesSigner: true})
 		}
@@ -65,6 +68,9 @@ func (c *Census) addFurther() {
 func (c *Census) shareStanding() {
 	for i := range c.Further {
 		node := &c.Further[i]
+		if node.Follower() {
+			continue
+		}
 		v := c.Get(c.Units.Order.ValidatorOf(node.Ordinal))
 		node.Identity, node.Member, node.Record, node.Signed, node.Excluded = v.Identity, v.Member, v.Record, v.Signed, v.Excluded
 	}

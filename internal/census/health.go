@@ -78,8 +78,15 @@ func (c *Census) Signs(v Validator) bool {
 	return v.Member != nil && !c.Halted() && c.Alive(v.Identity.Address)
 }
 
-// Health is the verdict on one validator.
+// Health is the verdict on one validator or follower.
 func (c *Census) Health(v Validator) Verdict {
+	if v.Follower() {
+		return c.followerHealth(v)
+	}
+	return c.validatorHealth(v)
+}
+
+func (c *Census) validatorHealth(v Validator) Verdict {
 	if reason, message := standing(v); reason != "" {
 		return Verdict{Inactive, reason, message}
 	}
@@ -140,7 +147,7 @@ func (c *Census) silence(v Validator) (Reason, string) {
 		return ReasonNodeUnreachable, "the pod is ready, but its RPC endpoint does not respond"
 	case v.Node == nil || synced:
 		return ReasonSilent, "the pod is ready"
-	case !v.Node.Runs(v.Identity.Address):
+	case !v.Follower() && !v.Node.Runs(v.Identity.Address):
 		return ReasonWrongKey, "the node " + why
 	case c.isolated(&v):
 		return ReasonNoPeers, "the pod is ready, but the node has no peers" + c.whyIsolated(v)

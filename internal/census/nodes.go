@@ -43,18 +43,18 @@ func (t *Taker) endpoint(ordinal int) chain.Endpoint {
 // Nodes asks the nodes of the ordinals about themselves.
 func (t *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
 	return askEach(ordinals, func(o int) (chain.Node, error) {
-		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
 		defer cancel()
 		return t.Adapter.Node(ctx, t.endpoint(o))
 	})
 }
 
-// interview asks nodes about themselves, and returns how many answered. A node of
+// interview asks nodes about themselves, and returns how many answered. A validator's node of
 // another chain is an error.
 func (t *Taker) interview(ctx context.Context, c *Census, ordinals []int) (answered int, err error) {
 	nodes, errs := t.Nodes(ctx, ordinals)
 	for _, o := range ordinals {
-		if fault.Is(errs[o], fault.Config) {
+		if fault.Is(errs[o], fault.Config) && !roster.IsFollower(o) {
 			return 0, errs[o]
 		}
 		v := c.Get(o)
@@ -68,7 +68,7 @@ func (t *Taker) interview(ctx context.Context, c *Census, ordinals []int) (answe
 
 func unreachable(c *Census) error {
 	errs := map[int]error{}
-	for _, v := range c.Nodes() {
+	for _, v := range c.OfValidators() {
 		if v.NodeErr != nil {
 			errs[v.Ordinal] = v.NodeErr
 		}
@@ -119,7 +119,7 @@ func (c *Census) Synced(v *Validator) (bool, string) {
 		return false, fmt.Sprintf("does not respond to RPC requests: %v", v.NodeErr)
 	case v.Node == nil:
 		return false, "was not queried"
-	case !v.Node.Runs(v.Identity.Address):
+	case !v.Follower() && !v.Node.Runs(v.Identity.Address):
 		return false, fmt.Sprintf("runs with consensus key %s instead of %s", v.Node.Address, v.Identity.Address)
 	case c.isolated(v): // such a node also reports that it is catching up
 		return false, "has no peers"
@@ -147,7 +147,7 @@ func decidesAlone(set chain.Set, m chain.Member) bool {
 }
 
 // Observers returns the ordinals of synced nodes other than the subjects, the
-// most advanced first.
+// most advanced first. Followers come last, because strangers may load them.
 func (c *Census) Observers(subjects ...int) []int {
 	var vs []*Validator
 	nodes := c.Nodes()
@@ -157,7 +157,12 @@ func (c *Census) Observers(subjects ...int) []int {
 			vs = append(vs, v)
 		}
 	}
-	slices.SortStableFunc(vs, func(a, b *Validator) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
+	slices.SortStableFunc(vs, func(a, b *Validator) int {
+		if a.Follower() != b.Follower() {
+			return cmp.Compare(a.Ordinal, b.Ordinal)
+		}
+		return cmp.Compare(b.Node.Height, a.Node.Height)
+	})
 	var out []int
 	for _, v := range vs {
 		out = append(out, v.Ordinal)

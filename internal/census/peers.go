@@ -21,7 +21,7 @@ func (t *Taker) Mesh(ctx context.Context, c *Census, ordinals []int) mesh.Mesh {
 				return mesh.Node{Links: *v.Node.Links}, nil
 			}
 		}
-		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
 		defer cancel()
 		if linked, ok := t.Adapter.(chain.Linked); ok {
 			links, err := linked.Links(ctx, t.endpoint(o))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Source is a node that is at the chain's head, so that its blocks and state count as the chain's.
@@ -25,15 +26,16 @@ func (t *Taker) source(c *Census, v *Validator) Source {
 	return Source{Title: "the node of " + c.Title(v.Ordinal), Endpoint: t.endpoint(v.Ordinal), Height: v.Node.Height}
 }
 
-// Sources returns the synced nodes other than the subjects': the network's own nodes, which have
-// no rate limit, and then the witnesses. In each group the most advanced node is first.
+// Sources returns the synced nodes other than the subjects': the validators' nodes, which have
+// no rate limit, and then the followers and witnesses. In each group the most advanced node is first.
 func (t *Taker) Sources(c *Census, subjects ...int) (all []Source) {
-	for _, o := range t.localFirst(c.Observers(subjects...)) {
+	observers := c.Observers(subjects...)
+	own := len(roster.WithoutFollowers(observers))
+	for _, o := range slices.Concat(t.localFirst(observers[:own]), observers[own:]) {
 		all = append(all, t.source(c, c.Get(o)))
 	}
-	own := len(all)
 	for _, w := range c.Witnesses {
-		if w.Node != nil && c.Height-w.Node.Height <= maxLag {
+		if w.Node != nil && c.Height-w.Node.Height <= maxLag && !w.follower {
 			all = append(all, w.source())
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -34,6 +35,8 @@ type Witness struct {
 	Endpoint chain.Endpoint // empty if the address is unusable
 	Node     *chain.Node
 	Err      error // why it cannot be used
+
+	follower bool // it is also an entry of spec.workload.followers
 }
 
 // Title names the witness in a sentence, without its credentials.
@@ -47,7 +50,8 @@ func (w Witness) Title() string {
 func (w *Witness) reject(err error) { w.Node, w.Err = nil, err }
 
 // WitnessesOf returns a network's witnesses, and the endpoints of those with a usable address. A
-// missing credential makes only that witness unavailable.
+// missing credential makes only that witness unavailable. The endpoints omit followers, which an adapter must
+// treat as nodes of the network.
 func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.Endpoint) {
 	for i, address := range n.Spec.Chain.Witnesses {
 		filled, err := chain.FillCredentials(address)
@@ -55,8 +59,11 @@ func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.En
 			_, err = comet.URL(chain.Endpoint(filled))
 		}
 		w := Witness{Number: i + 1, Err: err}
+		w.follower = slices.ContainsFunc(roster.FollowersOf(n), func(o int) bool { return Endpoint(n, o) == chain.Endpoint(filled) })
 		if err == nil {
 			w.Endpoint = chain.Endpoint(filled)
+		}
+		if err == nil && !w.follower {
 			usable = append(usable, w.Endpoint)
 		}
 		all = append(all, w)
@@ -64,7 +71,7 @@ func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.En
 	return all, usable
 }
 
-// AskWitnesses queries every witness for its latest block. A witness of another chain is an error;
+// AskWitnesses queries every witness for its latest block. A witness of another chain is an error, unless it is a follower;
 // any other failure is recorded in that witness.
 func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 	if len(t.Witnesses) == 0 {
@@ -85,7 +92,7 @@ func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 		}
 		wg.Go(func() {
 			switch n, err := t.Adapter.Node(ctx, w.Endpoint); {
-			case fault.Is(err, fault.Config):
+			case fault.Is(err, fault.Config) && !w.follower:
 				foreign[i] = misconfigured(*w, err)
 			case err != nil:
 				w.Err = err

@@ -80,6 +80,9 @@ func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
 	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) && !control.Disabled("unreported-relay") {
 		return c.Mesh.Identified()
 	}
+	if slices.ContainsFunc(stopped, roster.IsFollower) {
+		return withoutSilentSentries(c)
+	}
 	return c.Mesh
 }
 

@@ -85,7 +85,7 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 	if unknown := now.Unknown(); len(unknown) > 0 {
 		return fmt.Sprintf("cluster %s cannot be read, and its budgets may be open", now.Each[unknown[0]].Cluster)
 	}
-	if pending := network.InTransition(n); len(pending) > 0 {
+	if pending := network.InBlockingTransition(n); len(pending) > 0 {
 		return fmt.Sprintf("%s has a pending %s", c.Title(pending[0]), strings.ToLower(string(network.Transition(n, pending[0]).Kind)))
 	}
 	for _, e := range n.Status.Roster {

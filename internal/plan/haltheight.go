@@ -83,6 +83,12 @@ func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted ro
 	// A roll starts only while there is time to restart every node, so that the way back is open if
 	// it fails. Once it is too late for both directions, the shorter one is the better chance.
 	left, lacking, having := height-c.Height, len(set.Pods), len(removal.Pods.Without(set.Pods))
+	if roster.IsFollower(set.Pods[0]) { // only followers lack it, which is no reason to abandon the upgrade
+		if left < restartBlocks(n, c, 1) {
+			return HaltHeightChange{Height: height}
+		}
+		return set
+	}
 	if left >= restartBlocks(n, c, lacking+having) || having >= lacking && left < restartBlocks(n, c, having) {
 		return set
 	}
@@ -102,7 +108,7 @@ func restartBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census, pods int) int
 func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) HaltHeightChange {
 	h := HaltHeightChange{Height: height}
 	wrong := func(set int64) bool { return set != height && !startedAt(n, set) }
-	for _, o := range Covered(n, c, wanted) {
+	for _, o := range HaltingNodes(n, c, wanted, height) {
 		unit := c.Units.Each[o]
 		if unit.Image != "" && (wrong(unit.HaltHeight) || unit.HaltHeight == height && ReplacesHaltVariable(n, unit.HaltVariable)) {
 			h.Templates = append(h.Templates, o)

@@ -44,10 +44,10 @@ func (p *Pause) write(w io.Writer) {
 }
 
 // Indispensable returns the signing validators among ordinals without which the others have no
-// quorum, even if all of them sign.
+// quorum, even if all of them sign. With a mesh, it also returns the followers that alone connect the quorum.
 func Indispensable(c *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
 	for _, v := range c.Nodes() {
-		if ordinals.Has(v.Ordinal) && !powerless(c, v) && indispensable(c.Power, v) && c.Alive(v.Identity.Address) {
+		if ordinals.Has(v.Ordinal) && (!powerless(c, v) && indispensable(c.Power, v) && c.Alive(v.Identity.Address) || pausesChain(c, v)) {
 			found = append(found, v)
 		}
 	}
@@ -64,7 +64,12 @@ type pauseError struct {
 	title   string
 }
 
-func (e *pauseError) Error() string { return e.title + " has a third of the voting power or more" }
+func (e *pauseError) Error() string {
+	if roster.IsFollower(e.ordinal) {
+		return "the validators reach a quorum only through " + e.title
+	}
+	return e.title + " has a third of the voting power or more"
+}
 
 // refusePause leaves the hint to its caller, because only some operations accept a pause.
 func refusePause(c *census.Census, v census.Validator) *fault.Error {

@@ -313,7 +313,11 @@ func (p *Plan) change(c *census.Census, v census.Validator, tx string, power int
 	if roster.IsFurther(v.Ordinal) {
 		power = 0 // it is listed with the validator
 	}
-	p.Changes = append(p.Changes, Change{v.Ordinal, c.Units.Order.Name(v.Ordinal), v.Identity.Address, power, string(v.Record.Status), tx})
+	state := string(v.Record.Status)
+	if v.Follower() {
+		state = "Follower"
+	}
+	p.Changes = append(p.Changes, Change{v.Ordinal, c.Units.Order.Name(v.Ordinal), v.Identity.Address, power, state, tx})
 }
 
 // slow is from which block time on people want to know how long an operation takes.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -131,7 +132,7 @@ func RefuseScaledDown(n *v1alpha1.ValidatorNetwork, u *workload.Units, total int
 func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, height int64, r Recovering) *Plan {
 	p := &Plan{Operation: operation.Recover, Wanted: len(u.Order.ValidatorsOf(ordinals)), Replicas: len(u.Asked()), Height: height, Recovering: &r}
 	for _, o := range ordinals {
-		e, what := network.Entry(n, o), "restart"
+		e, what := cmp.Or(network.Entry(n, o), &v1alpha1.RosterEntry{}), "restart" // a follower has no entry
 		switch unit := u.Each[o]; {
 		case !unit.Asked:
 			what, p.Added = "start", append(p.Added, u.Order.Name(o))

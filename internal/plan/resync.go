@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Resyncing is the replacement of one validator's chain data.
@@ -39,6 +41,8 @@ type Resyncing struct {
 func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator, mayMiss int64) error {
 	title := c.Title(v.Ordinal)
 	switch {
+	case v.Follower():
+		return cmp.Or(RefuseMisfit(n, c, *v), RefuseLongOutage(c, *v))
 	case v.Elsewhere():
 		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("run %s in that network", remedy.Resync("NAME").Elsewhere())
 	case v.Record.Status == chain.Tombstoned:
@@ -59,7 +63,7 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
 }
 
-// DataMayWork reports whether a member of the consensus set may sign with its present chain data. Silence
+// DataMayWork reports whether a member of the consensus set, or a follower, may work with its present chain data. Silence
 // alone is no evidence against the data: a lost Kubernetes node or a partition silences a validator, too.
 func DataMayWork(c *census.Census, v census.Validator) bool {
 	if c.Signs(v) {
@@ -67,6 +71,9 @@ func DataMayWork(c *census.Census, v census.Validator) bool {
 	}
 	exit := workload.LastExit(v.Pod)
 	crashes := exit != nil && exit.ExitCode != 0 && !workload.Ready(v.Pod)
+	if v.Follower() {
+		return v.Divergence == "" && !crashes
+	}
 	silentAmongPeers := v.Node != nil && v.Node.Peers > 0
 	return v.Member != nil && !c.Halted() && v.Divergence == "" && !crashes && !silentAmongPeers && !control.Disabled("resync-of-unknown-data")
 }
@@ -98,7 +105,11 @@ func (r *Resyncing) write(w io.Writer, p *Plan) {
 	if r.KeepOld {
 		old = "kept in old-data on the volume"
 	}
-	fmt.Fprintf(w, "Plan: replace a validator's chain data from %s, at height %d (a block every %s)\n", r.Source, p.Height, p.Interval)
+	owner := "validator"
+	if slices.ContainsFunc(p.Changes, func(c Change) bool { return roster.IsFollower(c.Ordinal) }) {
+		owner = "follower"
+	}
+	fmt.Fprintf(w, "Plan: replace a %s's chain data from %s, at height %d (a block every %s)\n", owner, r.Source, p.Height, p.Interval)
 	fmt.Fprintf(w, "Data: the previous chain data is %s; the signing state stays\n", old)
 	if r.DeleteFirst && !r.KeepOld {
 		fmt.Fprintln(w, "Risk: if the volume cannot hold both, the previous data is deleted before the new data works")

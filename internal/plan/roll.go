@@ -103,7 +103,7 @@ func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordin
 func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named roster.Ordinals, before *Rolling) Rolling {
 	r := Rolling{Ordinals: named}
 	var old roster.Ordinals
-	for _, o := range Covered(n, c, wanted) {
+	for _, o := range Covered(n, c, wanted).And(RunningFollowers(c.Units)) {
 		if c.Units.Each[o].Old {
 			old = append(old, o)
 		}
@@ -116,7 +116,7 @@ func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named ros
 	case before != nil && !before.Fresh && len(before.Left(c)) > 0:
 		return *before
 	default:
-		r.Ordinals = c.Units.NodesOf(wanted).Without(StoppedSources(n, c.Units))
+		r.Ordinals = c.Units.NodesOf(wanted).Without(StoppedSources(n, c.Units)).And(RunningFollowers(c.Units))
 	}
 	if r.Fresh {
 		r.Template = c.Units.Templates(r.Ordinals)
@@ -133,8 +133,16 @@ func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named ros
 // must be waited for. Members that do not sign go first, one at a time, since they take no power
 // away; then those outside of the set; then the others, the weakest first, and of equal ones
 // those that joined first: later ones often know the network through them. No validator that
-// signs is restarted while another member of this deployment is not Available.
+// signs is restarted while another member of this deployment is not Available. Followers go last, so that
+// their failure holds up no validator.
 func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
+	if batch, waitFor, refusal = nextValidators(n, c, left, atOnce); len(batch) > 0 || waitFor != "" || refusal != nil {
+		return batch, waitFor, refusal
+	}
+	return nextFollower(n, c, left)
+}
+
+func nextValidators(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
 	var silent, outside, signing, unavailable []census.Validator
 	for _, v := range oneNodeEach(c, left) {
 		switch {
@@ -238,9 +246,10 @@ func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) 
 // pods are not ready, or have an abandoned halt height. They go together, since no block can prove one
 // of them alone. Any other node may be one that the chain needs to continue.
 func RestartsWhileHalted(c *census.Census, left roster.Ordinals) (batch []census.Validator, refusal error) {
-	stopped := haltedInVain(c)
+	// A sentry whose consensus has failed stays ready, and may be what the chain lacks.
+	stopped, onlyFollowers := haltedInVain(c), len(roster.WithoutFollowers(left)) == 0
 	for _, v := range c.Nodes() {
-		if left.Has(v.Ordinal) && v.Pod != nil && (!workload.Ready(v.Pod) || stopped.Has(v.Ordinal)) {
+		if left.Has(v.Ordinal) && v.Pod != nil && (!workload.Ready(v.Pod) || stopped.Has(v.Ordinal) || onlyFollowers) {
 			batch = append(batch, v)
 		}
 	}
@@ -269,6 +278,9 @@ func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Va
 
 func wouldHalt(c *census.Census, v census.Validator) string {
 	effect := "would halt the chain"
+	if v.Follower() {
+		return "restarting " + c.Title(v.Ordinal) + " " + effect
+	}
 	if v.SharesSigner {
 		effect = "could halt the chain, because no signature shows that another node of its signer votes"
 	}
@@ -323,14 +335,21 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 		if len(batch) == 0 {
 			break
 		}
-		var down int64
-		for _, v := range batch {
-			left = left.Without(roster.Ordinals{v.Ordinal})
-			if !powerless(c, v) && c.Alive(v.Identity.Address) {
-				down += v.Power()
-			}
-		}
-		p.batch(c, batch, c.Power, quorum.Power{Total: c.Power.Total, Live: c.Power.Live - down}, c.Power)
+		left = left.Without(ordinalsOf(batch))
+		p.batch(c, batch, c.Power, quorum.Power{Total: c.Power.Total, Live: c.Power.Live - silenced(c, batch)}, c.Power)
 	}
 	return p, nil
+}
+
+// silenced returns the voting power that does not sign while a batch restarts.
+func silenced(c *census.Census, batch []census.Validator) (power int64) {
+	for _, v := range batch {
+		if !powerless(c, v) && c.Alive(v.Identity.Address) {
+			power += v.Power()
+		}
+		for _, o := range Dependents(c, v) {
+			power += c.Get(o).Power()
+		}
+	}
+	return power
 }

@@ -84,7 +84,7 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 			up.Ours += v.Power()
 		}
 		lacks := image != "" && unit.Image != image
-		if lacks {
+		if lacks && (up.Image == "" || !v.Follower()) {
 			up.Image, up.From = image, unit.Image
 		}
 		switch {

@@ -30,6 +30,16 @@ func (o Order) Followers() (all Ordinals) {
 	return all
 }
 
+// FollowersOf is OrderOf(n).Followers() without the cost of an order.
+func FollowersOf(n *v1alpha1.ValidatorNetwork) Ordinals {
+	return Order{followers: n.Spec.Workload.Followers}.Followers()
+}
+
+// FollowerName is OrderOf(n).Name(ordinal) for a follower, without the cost of an order.
+func FollowerName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
+	return Order{followers: n.Spec.Workload.Followers}.Name(ordinal)
+}
+
 func (o Order) followerNamed(name string) (ordinal int, ok bool) {
 	i := slices.IndexFunc(o.followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == name })
 	return firstFollower + i, i >= 0

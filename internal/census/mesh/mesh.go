@@ -1,6 +1,6 @@
 // Package mesh determines which validators can reach each other, from the peers that their nodes report.
 //
-// Nodes outside the network, such as sentries and external validators, are not queried. Together
+// Nodes outside the network, such as unmanaged sentries and external validators, are not queried. Together
 // they are called the outside.
 package mesh
 

@@ -64,7 +64,7 @@ const (
 var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
-	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused,
+	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused, FollowerDown,
 }
 
 // Options of a comparison.
@@ -130,6 +130,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Repair, f.Blocked = accepted, remedy.None
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
+	f.followers()
 	f.restarts()
 	f.template()
 	f.upgradeDue()
@@ -276,7 +277,7 @@ func (f *finder) stopped(r *Repair) bool {
 func (f *finder) template() {
 	lack, pods := map[string]int{}, 0 // by StatefulSet
 	var waiting roster.Ordinals
-	for _, o := range plan.Covered(f.n, f.c, f.wanted) {
+	for _, o := range f.rolled() {
 		// A pod from before an upgrade is reported with that upgrade.
 		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && rollout.PodPredates(f.n, unit) == nil {
 			lack[f.order.StatefulSet(o)]++

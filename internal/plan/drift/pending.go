@@ -75,10 +75,10 @@ func (f *finder) transitions() (next *Repair) {
 			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
 				f.stops = append(f.stops, remedy.Text(order.Name(o)+" "+found))
 			}
-			f.stalled = true
+			f.stalled = f.stalled || !roster.IsFollower(o)
 		case f.defersTransition(o, t):
 			f.add(TransitionPending, order.Name(o), found, retryNote)
-			f.stalled = true
+			f.stalled = f.stalled || !roster.IsFollower(o)
 		case t.Kind == v1alpha1.TransitionRestart && f.upgradeAwaitsUser():
 			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))
 		default:
@@ -101,7 +101,7 @@ func (f *finder) halted() bool { return f.c != nil && f.c.Halted() }
 // from a template that waits. It returns whether a run can correct an update strategy.
 func (f *finder) strategies() (correctable bool) {
 	units := f.c.Units
-	if units.Unobserved() || len(network.InTransition(f.n)) > 0 {
+	if units.Unobserved() || len(network.InBlockingTransition(f.n)) > 0 {
 		return false
 	}
 	facts := rollout.Of(f.n, units)

@@ -15,7 +15,7 @@ import (
 // one. They also end each OnDelete of Rollcall that has served its purpose.
 func (f *Facts) Pauses(desired roster.Ordinals) (plans []workload.SetPlan) {
 	for _, o := range f.u.AskedNodes() {
-		if unit := f.u.Each[o]; !unit.Paused && (desired.Has(o) || network.Entry(f.n, o) != nil) || unit.OverrideEnded() {
+		if unit := f.u.Each[o]; !unit.Paused && (desired.Has(o) || roster.IsFollower(o) || network.Entry(f.n, o) != nil) || unit.OverrideEnded() {
 			plans = append(plans, workload.SetPlan{Node: o, Strategy: workload.Pause})
 		}
 	}

@@ -68,6 +68,8 @@ func keepClusters(n, existing *v1alpha1.ValidatorNetwork) error {
 		nodes := &n.Spec.Workload.Nodes
 		if i := slices.IndexFunc(*nodes, func(e v1alpha1.NodeSpec) bool { return e.Name == name }); i >= 0 {
 			(*nodes)[i].Cluster = cluster
+		} else if i := slices.Index(before.Followers(), ordinal); i >= 0 {
+			n.Spec.Workload.Followers[i].Cluster = cluster
 		} else {
 			*nodes = append(*nodes, v1alpha1.NodeSpec{Name: name, Cluster: cluster})
 		}

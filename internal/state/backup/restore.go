@@ -35,6 +35,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	n.Labels, n.Annotations = d.Network.Labels, d.Network.Annotations
 	wanted := network.Target(n, network.Facts{})
 	dropPodTransitions(n.Status.Roster)
+	n.Status.Followers = nil
 	n.Status.ProvenRevisions = nil // they describe the pods of that time
 	if existing == nil {
 		n.Spec.Validators = wanted

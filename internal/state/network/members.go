@@ -104,7 +104,7 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 // the list during the step would make it write one validator's facts into another's entry. The
 // same holds for the further nodes in spec.workload.nodes.
 func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
-	order := listOrder{listed: slices.Clone(n.Spec.Workload.Names), nodes: slices.Clone(n.Spec.Workload.Nodes)}
+	order := listOrder{listed: slices.Clone(n.Spec.Workload.Names), nodes: slices.Clone(n.Spec.Workload.Nodes), followers: slices.Clone(n.Spec.Workload.Followers)}
 	for _, e := range n.Status.Roster {
 		if len(order.listed) > 0 && int(e.Ordinal) >= len(order.listed) {
 			order.unlisted = append(order.unlisted, e.Name)
@@ -128,6 +128,7 @@ func (s *Store) InKeptOrder(n *v1alpha1.ValidatorNetwork) *v1alpha1.ValidatorNet
 type listOrder struct {
 	listed, unlisted []string
 	nodes            []v1alpha1.NodeSpec
+	followers        []v1alpha1.FollowerSpec
 }
 
 // differs reports whether an edit may have changed the ordinals.
@@ -135,10 +136,11 @@ func (o listOrder) differs(w v1alpha1.WorkloadSpec) bool {
 	if (len(o.listed) == 0) != (len(w.Names) == 0) {
 		return false
 	}
-	return !slices.Equal(o.listed, w.Names) || !slices.Equal(o.nodes, w.Nodes)
+	return !slices.Equal(o.listed, w.Names) || !slices.Equal(o.nodes, w.Nodes) || !slices.Equal(o.followers, w.Followers)
 }
 
 func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
+	n.Spec.Workload.Followers = slices.Clone(o.followers)
 	if n.Spec.Workload.Nodes = slices.Clone(o.nodes); len(o.listed) == 0 {
 		return
 	}
@@ -160,7 +162,7 @@ func (s *Store) updateInKeptOrder(ctx context.Context, token int64, e extent, mu
 		kept := s.InKeptOrder(n)
 		changed := mutate(kept)
 		if kept != n {
-			listOrder{listed: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes}.apply(kept)
+			listOrder{listed: n.Spec.Workload.Names, nodes: n.Spec.Workload.Nodes, followers: n.Spec.Workload.Followers}.apply(kept)
 			*n = *kept
 		}
 		return changed

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -45,6 +46,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 			st.Validators++
 		}
 	}
+	recordFollowers(n, c)
 	observeRevisions(n, c)
 	pruneRollouts(n, c.Units)
 	count(n)
@@ -61,6 +63,7 @@ func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		v := c.Get(int(e.Ordinal))
 		e.Signing = v != nil && v.Identity.Address == e.Address && c.Signs(*v)
 	}
+	recordFollowers(n, c)
 	count(n)
 	judge(n, c, Facts{})
 }
@@ -107,7 +110,7 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 	after := n.DeepCopy()
 	Record(after, c)
 	was, is := &n.Status, &after.Status
-	if was.Validators != is.Validators || was.Bonded != is.Bonded || was.Signing != is.Signing || was.Jailed != is.Jailed {
+	if was.Validators != is.Validators || was.Bonded != is.Bonded || was.Signing != is.Signing || was.Jailed != is.Jailed || !equality.Semantic.DeepEqual(was.Followers, is.Followers) {
 		return true
 	}
 	// An older CRD prunes the field, and each reconciliation would write it again.
@@ -146,7 +149,7 @@ func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	const most = 5
 	var all []string
 	order := roster.OrderOf(n)
-	for _, o := range InTransition(n) {
+	for _, o := range InBlockingTransition(n) {
 		all = append(all, strings.ToLower(string(Transition(n, o).Kind))+" of "+order.Name(o))
 	}
 	if len(all) > most {

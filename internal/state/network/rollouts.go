@@ -58,6 +58,12 @@ func ProveRollout(n *v1alpha1.ValidatorNetwork, revision string) {
 	}
 }
 
+// ProveOnFollower records that a follower works with a new revision. That shows nothing about the validators' part of the change.
+func ProveOnFollower(n *v1alpha1.ValidatorNetwork, revision string) {
+	editRollouts(n, []string{revision}, func(r *v1alpha1.Rollout) { r.State = v1alpha1.RolloutProven })
+	ProveRollout(n, revision)
+}
+
 // editRollouts changes the records of exactly these revisions. It splits a record that has others too, and
 // adds one for the revisions that have none.
 func editRollouts(n *v1alpha1.ValidatorNetwork, revisions []string, edit func(*v1alpha1.Rollout)) {

@@ -12,6 +12,9 @@ import (
 
 // Transition returns a copy of a node's pending transition; nil if there is none.
 func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
+	if roster.IsFollower(ordinal) {
+		return cmp.Or(Follower(n, ordinal), &v1alpha1.FollowerStatus{}).Transition.DeepCopy()
+	}
 	e := Entry(n, ordinal)
 	switch {
 	case e == nil:
@@ -28,7 +31,7 @@ func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition 
 }
 
 // InTransition returns the nodes with a pending transition. That of a further node ends with its
-// entry in spec.workload.nodes.
+// entry in the spec.
 func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, e := range n.Status.Roster {
 		if e.Transition != nil {
@@ -38,6 +41,11 @@ func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 			if o, described := furtherNode(n, e, node.Name); described {
 				ordinals = append(ordinals, o)
 			}
+		}
+	}
+	for _, o := range roster.FollowersOf(n) {
+		if f := Follower(n, o); f != nil && f.Transition != nil {
+			ordinals = append(ordinals, o)
 		}
 	}
 	slices.Sort(ordinals)
@@ -56,6 +64,12 @@ func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transi
 		t.Stalled = clip(t.Stalled)
 	}
 	keepEvidence(n, ordinal, t)
+	if roster.IsFollower(ordinal) {
+		if listFollowers(n); Follower(n, ordinal) != nil {
+			Follower(n, ordinal).Transition = t
+		}
+		return
+	}
 	e := Ensure(n, ordinal)
 	e.FurtherNodes = slices.DeleteFunc(e.FurtherNodes, func(node v1alpha1.FurtherNodeStatus) bool {
 		o, described := furtherNode(n, *e, node.Name)

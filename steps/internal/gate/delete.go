@@ -146,7 +146,7 @@ func (b *Baselines) firstToGo(u *workload.Units, unknown []Order) int {
 	}
 	rank := func(d Order) []int64 {
 		t, e := b.g.Pending(d.Ordinal), network.Entry(n, d.Ordinal)
-		if t == nil || t.Before == nil || e.Power == 0 || workload.NodeLost(d.Pod) { // a retired node may have no keys to start with
+		if t == nil || t.Before == nil || e == nil || e.Power == 0 || workload.NodeLost(d.Pod) { // a retired node may have no keys to start with
 			return []int64{1}
 		}
 		return []int64{-t.Before.DataHeight, e.Power}

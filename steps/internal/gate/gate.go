@@ -43,7 +43,7 @@ type Gate struct {
 	Last *census.Census
 	// Baselines compares restarted nodes with what they were.
 	Baselines *Baselines
-	// Signing are the nodes that signed at the latest decision.
+	// Signing are the nodes that signed or followed the chain at the latest decision.
 	Signing roster.Ordinals
 
 	permits map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod

@@ -76,6 +76,7 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 			Hint("finish the scale-up first: %s", remedy.Scale(len(s.Wanted)))
 	}
 	return t, s.Overlap(
+		func() error { return plan.RefuseMisfit(s.Network, c, v) },
 		func() error { return s.Checks(c.Units).Refuse(ctx, RestartOf(v.Ordinal, t)) },
 		func() error { return plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, intent.Planned) },
 		func() error { return refuseOlderRevision(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
@@ -128,6 +129,9 @@ func restoreHint(c *census.Census, whileRunning remedy.Advice) remedy.Advice {
 // IntendRecordedKey is IntendKey for a chain on which no census may be possible. The validator's
 // roster entry, which must exist, stands in for the census.
 func IntendRecordedKey(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition) error {
+	if roster.IsFollower(ordinal) {
+		return nil
+	}
 	e := network.Entry(s.Network, ordinal)
 	v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
 	if plan.InSet(*e) {

@@ -25,6 +25,13 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 	if c.Redundant(v) {
 		return nil // the validator signs without this node
 	}
+	if v.Follower() {
+		return g.checkSentry(ctx, c, v, t)
+	}
+	return g.checkValidator(ctx, c, v, t)
+}
+
+func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	signs, starting := c.SignedLately(v.Identity.Address), IsStarting(v.Pod, g.RestartTime())
 	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("late-deadline")
 	if !signs && !starting && !recovering {
@@ -49,7 +56,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))
 	}
-	if err := g.refuseDependentsRisk(ctx, c, v, need); err != nil {
+	if _, err := g.dependentsBudget(ctx, c, v, need); err != nil {
 		return err
 	}
 	t.JailHeight = c.Height + blocks
@@ -62,20 +69,25 @@ func (g *Gate) PreviewJailRisk(ctx context.Context, c *census.Census, v census.V
 	return g.CheckJailRisk(ctx, c, v, t)
 }
 
-// refuseDependentsRisk refuses an outage of a node that a validator behind it cannot afford.
-func (g *Gate) refuseDependentsRisk(ctx context.Context, c *census.Census, v census.Validator, outage time.Duration) error {
+// dependentsBudget returns how many blocks the validators behind a node may miss; negative if no limit is known. It
+// refuses an outage that one of them cannot afford.
+func (g *Gate) dependentsBudget(ctx context.Context, c *census.Census, v census.Validator, outage time.Duration) (least int64, _ error) {
+	least = -1
 	for _, o := range plan.Dependents(c, v) {
 		blocks, err := JailBudget(ctx, g.s, c, c.Get(o))
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if blocks >= 0 && c.Lasts(blocks) < outage {
-			return fault.New(fault.Refused, "a restart of %s could get %s jailed", c.Title(v.Ordinal), c.Title(o)).
+			return 0, fault.New(fault.Refused, "a restart of %s could get %s jailed", c.Title(v.Ordinal), c.Title(o)).
 				Because("%s has no other connection to the quorum, and may miss only %s", c.Title(o), census.Blocks(int(blocks), c.Lasts(1))).
-				Hint("%s after that validator has signed more blocks, or list more validators in its p2p.persistent_peers", remedy.CommandAgain)
+				Hint("%s after that validator has signed more blocks, or list more peers in its p2p.persistent_peers", remedy.CommandAgain)
+		}
+		if blocks >= 0 && (least < 0 || blocks < least) {
+			least = blocks
 		}
 	}
-	return nil
+	return least, nil
 }
 
 // Returning reports whether a validator's pod has just been recreated or restarted, and shows no fault.

@@ -46,7 +46,7 @@ func (g *Gate) readConnections(ctx context.Context, c *census.Census) {
 	g.s.ReadMesh(ctx, c)
 	g.Signing = nil
 	for _, v := range c.Nodes() {
-		if v.Member != nil && v.Pod != nil && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0 {
+		if v.Member != nil && v.Pod != nil && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0 || v.Follower() && c.Serves(v) {
 			g.Signing = append(g.Signing, v.Ordinal)
 		}
 	}
@@ -166,6 +166,9 @@ func (g *Gate) refuseDeletion(ctx context.Context, c *census.Census, ordinal int
 		if v != nil && v.Divergence != "" || g.Pending(ordinal).Kind == v1alpha1.TransitionRollback && NeverSigned(c, ordinal) {
 			return nil
 		}
+	}
+	if t := g.Pending(ordinal); roster.IsFollower(ordinal) && t != nil && t.Kind == v1alpha1.TransitionResync {
+		return plan.RefuseLongOutage(c, *c.Get(ordinal))
 	}
 	return plan.RefuseRestart(g.s.Network, c, ordinal)
 }

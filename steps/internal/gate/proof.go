@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,23 +28,41 @@ type Proof struct {
 	// Blocks is the number of consecutive signatures that prove a validator.
 	Blocks  int
 	session *step.Session
-	trouble *readiness.Watcher
+	// The followers have a watcher of their own, so that their failure does not end the proof of validators.
+	trouble, followers *readiness.Watcher
+
 	ready   map[string]int64        // by pod UID: the height at which it was first seen ready
 	crashed map[types.UID]time.Time // when a pod was first seen to have crashed
 }
 
 // NewProof returns a proof that has seen nothing yet.
 func NewProof(s *step.Session, p readiness.Patience) *Proof {
-	return &Proof{Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), ready: map[string]int64{}, crashed: map[types.UID]time.Time{}}
+	return &Proof{
+		Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), followers: readiness.NewWatcher(s, p),
+		ready: map[string]int64{}, crashed: map[types.UID]time.Time{},
+	}
 }
 
 // Watch checks the validators' pods, and returns an error for one that cannot start by itself.
 func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
-	return p.trouble.Check(ctx, u, ordinals)
+	validators := roster.WithoutFollowers(ordinals)
+	if followers := ordinals.Without(validators); len(followers) > 0 {
+		if err := p.followers.Check(ctx, u, followers); len(validators) == 0 {
+			return err
+		}
+	}
+	return p.trouble.Check(ctx, u, validators)
+}
+
+func (p *Proof) watcherOf(ordinal int) *readiness.Watcher {
+	if roster.IsFollower(ordinal) {
+		return p.followers
+	}
+	return p.trouble
 }
 
 // Trouble is why a watched validator's pod does not run; empty if nothing is known.
-func (p *Proof) Trouble(ordinal int) string { return p.trouble.Text(ordinal) }
+func (p *Proof) Trouble(ordinal int) string { return p.watcherOf(ordinal).Text(ordinal) }
 
 // Missing returns what the proof of a validator still lacks; empty when it is complete. replaced
 // is the UID of the previous pod, and only signatures above height count. A jailed validator is
@@ -65,6 +84,9 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	if ok, why := c.Synced(v); !ok && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
 		return p.withCause(ordinal, "to be synced: its node "+why)
 	}
+	if v.Follower() {
+		return p.missingOfFollower(c, v, max(height, p.ready[string(pod.UID)]))
+	}
 	if v.Member == nil {
 		return p.missingOutsideSet(v, height)
 	}
@@ -76,7 +98,7 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 
 // withCause adds the failure of a validator's pod, if one is known.
 func (p *Proof) withCause(ordinal int, missing string) string {
-	if cause := p.trouble.Report(ordinal); cause != "" {
+	if cause := p.watcherOf(ordinal).Report(ordinal); cause != "" {
 		return missing + ": " + cause
 	}
 	return missing
@@ -106,10 +128,11 @@ func Remaining(t *v1alpha1.Transition, height int64) string {
 	if t.JailHeight <= height {
 		return ""
 	}
+	who := cmp.Or(strings.Join(t.Dependents, " or "), "it")
 	if t.JailHeight == height+1 {
-		return " (1 block remains until the chain jails it)"
+		return " (1 block remains until the chain jails " + who + ")"
 	}
-	return fmt.Sprintf(" (%d blocks remain until the chain jails it)", t.JailHeight-height)
+	return fmt.Sprintf(" (%d blocks remain until the chain jails %s)", t.JailHeight-height, who)
 }
 
 // ExitSettings is the exit code of rollcall-node after the node failed with changed settings.

@@ -194,7 +194,7 @@ func reopen(t *v1alpha1.Transition) {
 // wasRemoved reports whether the validator of a transition has left the network.
 func wasRemoved(s *step.Session, c *census.Census, ordinal int, unit workload.Unit, t *v1alpha1.Transition) bool {
 	gone := !unit.Asked && unit.Pod == nil
-	stoppedForJob := t.Resync != nil && t.Resync.Home != "" && s.WantedNodes().Has(ordinal)
+	stoppedForJob := t.Resync != nil && t.Resync.Home != "" && (s.WantedNodes().Has(ordinal) || roster.IsFollower(ordinal))
 	return gone && !stoppedForJob && c != nil && plan.Unblocked(c, ordinal, t)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -18,12 +19,13 @@ type situation struct {
 	desired  bool // the validator is to be a member after the run
 	named    bool // the run names the validator
 	anyNamed bool // the run names validators
-	remedy   bool // a validator that the run names has a transition of its own
+	remedy   bool // the run names a follower, or a validator with a transition of its own
 	resumed  bool // the run only finishes earlier work
 	running  bool // a census shows that the chain is not halted
 	stopped  bool // the transition has stalled, and only a scale-up gives the validator a pod again
 	resynced bool // an earlier attempt of the run has replaced the chain data
 	rekeyed  bool // the transition has changed the key, and lacks only its proof
+	follower bool // the node is a follower
 	urgent   bool // the run removes a halt height, at which healthy nodes would stop
 }
 
@@ -33,8 +35,9 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		Transition: network.Transition(s.Network, ordinal),
 		desired:    s.WantedNodes().Has(ordinal),
 		named:      slices.Contains(s.Common.Names, s.Order.Name(ordinal)),
+		follower:   roster.IsFollower(ordinal),
 		anyNamed:   len(s.Common.Names) > 0,
-		remedy:     slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
+		remedy:     slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
 		resumed:    s.Common.Resume,
 		running:    producesBlocks(c),
 		stopped:    c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
@@ -119,7 +122,10 @@ func (r rule) blocks(s situation) bool {
 	if r.neverBlocked || s.urgent && s.stalled() {
 		return false
 	}
-	return s.resumed || s.desired && r.blockedBy(s)
+	if s.follower && !s.resumed {
+		return s.named && r.blockedBy(s)
+	}
+	return s.resumed && (!s.follower || !s.stalled()) || s.desired && r.blockedBy(s)
 }
 
 func none(situation) bool { return false }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -18,7 +19,11 @@ const maxChecked = 16
 func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drift.Restarts {
 	var lost, rolled []restartcheck.Restart
 	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests} // a cordon passes, and the others never refuse
-	for _, o := range s.WantedNodes() {
+	nodes := s.WantedNodes()
+	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Old }) { // a refused follower holds up no validator
+		nodes = plan.RunningFollowers(u)
+	}
+	for _, o := range nodes {
 		if unit := u.Each[o]; unit.Old && !unit.Unobserved && len(lost) < maxChecked {
 			lost = append(lost, restartcheck.Restart{Ordinal: o, Revision: unit.Next, Skip: skip})
 			rolled = append(rolled, restartcheck.Restart{Ordinal: o, Revision: unit.Template, Fallback: unit.Revision, Skip: skip})

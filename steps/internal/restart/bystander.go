@@ -103,10 +103,10 @@ func (g *Runner) bystanders(ctx context.Context, failed roster.Ordinals) (found 
 	untested := c != nil && !slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool {
 		return v.Member != nil && u.Each[v.Ordinal].Revision == trial.ToRevision && !gate.NeverSigned(c, v.Ordinal)
 	})
-	for _, o := range g.s.WantedNodes() {
+	for _, o := range g.s.WantedNodes().And(g.s.Order.Followers()) {
 		unit := u.Each[o]
 		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
-		outside := untested && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
+		outside := untested && !roster.IsFollower(o) && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
 		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || gate.NeverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
 			found = append(found, o)
 		}

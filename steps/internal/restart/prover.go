@@ -68,7 +68,11 @@ type prover struct {
 func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
 	p := &prover{Runner: g, Proof: gate.NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
-	err = g.Await(ctx, "restarted validators to sign again", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
+	what := "restarted validators to sign again"
+	if len(roster.WithoutFollowers(ordinals)) == 0 {
+		what = "restarted followers to follow the chain"
+	}
+	err = g.Await(ctx, what, limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
 		waiting, err := p.poll(ctx, pulse, then)
 		if p.failure != nil {
 			return true, waiting, nil //nolint:nilerr // a failure is final, and the wait would retry it
@@ -248,12 +252,8 @@ func (g *Runner) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Tran
 		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s", title, v.Node.Address, t.ToKey)
 	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
-	case missing != "" && v.Member != nil && g.JailIsNear(c, v, t):
-		late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", title, missing)
-		if v.Pod == nil || gate.IsStarting(v.Pod, g.RestartTime()) {
-			return outOfTimeError{late}
-		}
-		return late
+	case missing != "" && g.JailIsNear(c, v, t):
+		return g.outOfBlocks(c, v, t, missing)
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func (g *Runner) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mes
 func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal int) error {
 	unit, e, t := u.Each[ordinal], network.Entry(g.s.Network, ordinal), g.Pending(ordinal)
 	switch {
-	case e == nil || g.s.Order.WatchOnly(ordinal) || !unit.Asked:
+	case e == nil && !roster.IsFollower(ordinal) || g.s.Order.WatchOnly(ordinal) || !unit.Asked:
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
 	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || gate.Untouched(unit, t)):
 		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
@@ -314,10 +314,14 @@ func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause er
 	}), cause)
 }
 
-// othersFellSilent reports whether a validator that signed before the restart is missing from the last commit.
+// othersFellSilent reports whether a validator that signed before the restart is missing from the last commit,
+// or a follower has lost its peers.
 func (g *Runner) othersFellSilent() bool {
 	return g.Last != nil && slices.ContainsFunc(g.Signing, func(o int) bool {
 		v := g.Last.Get(o)
+		if v != nil && v.Follower() {
+			return v.Node != nil && v.Node.Peers == 0
+		}
 		return v != nil && v.Member != nil && (g.Last.Streak(v.Identity.Address) == 0 || g.Last.Redundant(*v))
 	})
 }

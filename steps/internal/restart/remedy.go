@@ -112,9 +112,9 @@ func (g *Runner) unjailHint(ordinals roster.Ordinals) remedy.Advice {
 	return remedy.None
 }
 
-// symptom summarizes the failure of a proof.
-func (g *Runner) symptom(cause error) string {
-	if errors.Is(cause, errTrialFailed) || !g.Baselines.Remedy(cause).Empty() {
+// Symptom summarizes the failure of a proof.
+func (g *Runner) Symptom(nodes roster.Ordinals, cause error) string {
+	if roster.IsFollower(nodes[0]) || errors.Is(cause, errTrialFailed) || !g.Baselines.Remedy(cause).Empty() {
 		return "failed"
 	}
 	return "did not sign"

@@ -167,7 +167,7 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 		if halted {
 			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(), remedy.Recover())
 		}
-		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s", g.Names(stuck), g.symptom(cause), g.standing(stuck[0])).Wrap(cause).Hint("%s", advice))
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s", g.Names(stuck), g.Symptom(stuck, cause), g.standing(stuck[0])).Wrap(cause).Hint("%s", advice))
 	}
 	return cause
 }
@@ -186,6 +186,8 @@ func (g *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, clean b
 			case t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision:
 			case !clean:
 				network.FailRollout(n, t.ToRevision)
+			case roster.IsFollower(o):
+				network.ProveOnFollower(n, t.ToRevision)
 			case network.Entry(n, o).Power > 0 && !g.outsideSet(o): // the roster may predate a jailing
 				network.ProveRollout(n, t.ToRevision)
 			}

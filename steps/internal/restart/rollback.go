@@ -86,7 +86,7 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	if errors.As(cause, new(outOfTimeError)) {
 		hint = remedy.New("if the restart only needs longer, raise spec.safety.restartSeconds; otherwise %s", hint)
 	}
-	return fault.New(fault.TimedOut, "%s %s with the new pod template and %w%s: %w", all, g.symptom(cause), ErrRolledBack, g.standing(ordinals[0]), cause).
+	return fault.New(fault.TimedOut, "%s %s with the new pod template and %w%s: %w", all, g.Symptom(ordinals, cause), ErrRolledBack, g.standing(ordinals[0]), cause).
 		Hint("%s%s", cmp.Or(g.Baselines.Remedy(cause), hint), g.unjailHint(ordinals))
 }
 

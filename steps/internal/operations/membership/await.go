@@ -244,7 +244,7 @@ func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Wat
 func terminating(u *workload.Units) map[int]string {
 	there := map[int]string{}
 	for o, unit := range u.Each {
-		if unit.Pod != nil && !unit.Asked {
+		if unit.Pod != nil && !unit.Asked && !roster.IsFollower(o) {
 			there[o] = fmt.Sprintf("pod %s to terminate", unit.Pod.Name)
 		}
 	}

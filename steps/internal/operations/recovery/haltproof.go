@@ -104,7 +104,7 @@ func (p *haltProof) withoutCensus(ctx context.Context) (missing string, err erro
 		n, responds := nodes[o]
 		p.see(n.Height)
 		down := responds && (n.Peers == 0 || n.CatchingUp) || !responds && p.stopped[pod.UID] && !workload.Ready(pod)
-		if e := network.Entry(p.s.Network, o); !down && (e == nil || plan.InSet(*e)) {
+		if e := network.Entry(p.s.Network, o); !down && !roster.IsFollower(o) && (e == nil || plan.InSet(*e)) {
 			p.unknown = append(p.unknown, o)
 		}
 	}

@@ -106,7 +106,8 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 	if err := s.Checks(u).Refuse(ctx, restarts...); err != nil {
 		return nil, err
 	}
-	warnings = s.Checks(u).Warnings(ctx, restarts)
+	_, warnings = recoveredFollowers(ctx, s, u, image)
+	warnings = append(warnings, s.Checks(u).Warnings(ctx, restarts)...)
 	if s.HasRunAccount() {
 		err = workload.MayStartHeldBack(ctx, s.Clients, u)
 	}

@@ -5,12 +5,15 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
@@ -50,7 +53,11 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	if err != nil {
 		return step.Result{}, err
 	}
-	message := fmt.Sprintf("the chain has resumed; %s restarted and signing again", plan.Count(len(batch), "validator"))
+	validators := len(roster.WithoutFollowers(slices.Collect(maps.Keys(batch))))
+	message := fmt.Sprintf("the chain has resumed; %s restarted and signing again", plan.Count(validators, "validator"))
+	if validators < len(batch) {
+		message += ", with " + plan.Count(len(batch)-validators, "follower")
+	}
 	s.Event(ctx, network.Normal, "Recovered", message)
 	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(len(batch))}}, nil
 }
@@ -61,7 +68,8 @@ func Verify(ctx context.Context, s *step.Session, image string) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range recovered(ctx, s, u) {
+	followers, _ := recoveredFollowers(ctx, s, u, image)
+	for _, o := range recovered(ctx, s, u).And(followers) {
 		switch unit := u.Each[o]; {
 		case !unit.Asked:
 			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: %s", remedy.Scale(len(s.Wanted)))

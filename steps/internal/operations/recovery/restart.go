@@ -33,7 +33,8 @@ func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, he
 		return nil, err
 	}
 	batch := map[int]*v1alpha1.Transition{}
-	for _, o := range ordinals {
+	followers, _ := recoveredFollowers(ctx, s, u, image)
+	for _, o := range ordinals.And(followers) {
 		t := gate.Supersede(s.Network, u, o, v1alpha1.TransitionRecover, height)
 		t.Image = image
 		if err := gate.IntendRecordedKey(ctx, s, u, o, t); err != nil {
@@ -181,7 +182,7 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 		return err
 	}
 	// A later scale-up needs the image too.
-	d.Nodes = batch.And(slices.DeleteFunc(slices.Sorted(maps.Keys(u.Each)), func(o int) bool { return u.Each[o].Asked }))
+	d.Nodes = batch.And(slices.DeleteFunc(slices.Sorted(maps.Keys(u.Each)), func(o int) bool { return u.Each[o].Asked || roster.IsFollower(o) }))
 	// The upgrade of any other halt height was cancelled too late for a roll.
 	d.SpentHeights = slices.DeleteFunc(r.Facts(u).HaltHeights(), func(h int64) bool { return h == plan.NextHaltHeight(r.s.Network, t.Height) })
 	plans := r.Facts(u).Deploy(d)
@@ -268,8 +269,8 @@ func mayVote(c *census.Census, ordinal int, unit workload.Unit, height int64) bo
 	return v.Node.Height > height || workload.Ready(unit.Pod) && c.Height < height+2
 }
 
-// proveOrStall waits for the restarted validators' signatures, and stalls those that give none.
-func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) error {
+// proveGroup waits for the restarted validators' signatures, and stalls those that give none.
+func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error {
 	height := r.Pending(batch[0]).Height
 	proven, left, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.abortProof()})
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
@@ -284,14 +285,14 @@ func (r *recovery) proveOrStall(ctx context.Context, batch roster.Ordinals) erro
 	case len(left) == 0, !r.Baselines.Remedy(cause).Empty():
 		return r.stallOnLoss(ctx, left, cause)
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
-	case slices.ContainsFunc(proven, r.inSet) || height > 0 && !errors.Is(cause, restart.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
+	case slices.ContainsFunc(proven, r.inSet) || (height > 0 || roster.IsFollower(left[0])) && !errors.Is(cause, restart.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
 		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
 			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""
 		}); err != nil {
 			return err
 		}
-		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s did not sign", r.Names(left)).Wrap(cause).
+		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s %s", r.Names(left), r.Symptom(left, cause)).Wrap(cause).
 			Hint("fix the pod and run %s, or replace its data: %s", remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
 	}
 	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).Hint("find the cause with: %s", remedy.Doctor())

@@ -60,6 +60,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		r.Run = s.Common.RunUID
 	}
 	r.AllowPause = s.MayPause()
+	r, leftOut := withoutUnfitFollowers(ctx, s, c, r, halt)
 	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 			Hint("fix the pod template, then run: %s", remedy.Roll()))
@@ -79,6 +80,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if err != nil {
 		return step.Result{}, err
 	}
+	p.Warnings = append(p.Warnings, leftOut...)
 	p.Predict(c.Placement())
 	s.NoteHeight(c.Height, c.Taken)
 	return planning.Accept(ctx, s, p)

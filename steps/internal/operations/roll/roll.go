@@ -116,6 +116,9 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		restarted += times
 	}
 	res := Result(restarted, r.gate)
+	if slices.ContainsFunc(r.Ordinals, roster.IsFollower) {
+		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s", plan.Count(restarted, "node"), r.gate.Gap.Round(100*time.Millisecond))
+	}
 	if len(r.jailed) > 0 {
 		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Several(r.jailed))
 	}
@@ -318,7 +321,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 		}
 		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
 		if err == nil && r.hasTime(c) {
-			err = restart.SetTrial(ctx, r.s, c.Units, v.Ordinal, t, !r.tried)
+			err = restart.SetTrial(ctx, r.s, c.Units, v.Ordinal, t, r.isTrial(c, v))
 		}
 		if err != nil {
 			return nil, err

@@ -51,8 +51,10 @@ func (r *roller) refuseJailed(c *census.Census) error {
 // quiet names a desired validator that is in the set and does not sign, or a restarted node that no
 // longer serves its signer; empty when there is none.
 func (r *roller) quiet(c *census.Census) string {
+	onlyFollowers := len(r.Ordinals) > 0 && roster.IsFollower(r.Ordinals[0])
 	for _, v := range c.Nodes() {
-		if r.s.Wanted.Has(v.Ordinal) && v.Member != nil && !c.Alive(v.Identity.Address) || r.times[v.Ordinal] > 0 && v.Pod != nil && c.Redundant(v) {
+		owed := r.s.Wanted.Has(v.Ordinal) && (!onlyFollowers || r.signed.Has(v.Ordinal))
+		if owed && v.Member != nil && !c.Alive(v.Identity.Address) || r.times[v.Ordinal] > 0 && v.Pod != nil && c.Redundant(v) {
 			return c.Title(v.Ordinal)
 		}
 	}

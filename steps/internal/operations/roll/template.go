@@ -38,6 +38,14 @@ func (r *roller) refuseTemplate(ctx context.Context) error {
 		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "an unknown field manager")).Hint("to deploy the changed template, run: %s", remedy.Roll())
 }
 
+// isTrial reports whether a node is the first of the roll to try its template. Followers have other templates than validators.
+func (r *roller) isTrial(c *census.Census, v census.Validator) bool {
+	if !v.Follower() {
+		return !r.tried
+	}
+	return !slices.ContainsFunc(r.Ordinals, func(o int) bool { return r.times[o] > 0 && c.Units.SameSet(o, v.Ordinal) })
+}
+
 // trialFirst leaves out the working nodes of arriving validators until a member has signed with the template.
 // No rollback would reach their own StatefulSets, and their handover cannot be undone.
 func (r *roller) trialFirst(c *census.Census, left roster.Ordinals) roster.Ordinals {

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -60,22 +61,22 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 	if err != nil {
 		return err
 	}
-	facts := rollout.Of(s.Network, u)
-	running := slices.ContainsFunc(u.AskedNodes(), func(o int) bool { return facts.Withheld(o, image) != "" })
+	facts, nodes := rollout.Of(s.Network, u), roster.WithoutFollowers(u.AskedNodes())
+	running := slices.ContainsFunc(nodes, func(o int) bool { return facts.Withheld(o, image) != "" })
 	if f, blocks := hazards.Blocking(replaced && !running); blocks {
 		return fault.New(fault.Refused, "%s", f.Message).Hint("%s", f.Fix)
 	}
-	if !replaced {
-		return nil
+	if err := refuseStranding(ctx, s, u, image); err != nil || !replaced {
+		return err
 	}
-	bases, err := Bases(ctx, s, u, u.AskedNodes(), image, beforeHalt)
+	bases, err := Bases(ctx, s, u, nodes, image, beforeHalt)
 	if err != nil && !fault.Is(err, fault.Config) { // the upgrade deploys the template if a revision is unreadable
 		return err
 	}
 	if err := preflight(ctx, s, u); err != nil {
 		return err
 	}
-	return s.Checks(u).Refuse(ctx, Restarts(s, u, u.AskedNodes(), image, bases)...)
+	return s.Checks(u).Refuse(ctx, Restarts(s, u, nodes, image, bases)...)
 }
 
 // Warnings returns the hazards of a network for the plan of an upgrade or a recovery.

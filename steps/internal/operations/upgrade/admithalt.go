@@ -69,7 +69,7 @@ func withConsent(n *v1alpha1.ValidatorNetwork, height int64) remedy.Command {
 
 // checkNodes refuses a halt height that a node cannot get, and returns the change's Variables.
 func checkNodes(ctx context.Context, s *step.Session, c *census.Census, h plan.HaltHeightChange) (map[int]string, error) {
-	for _, o := range plan.Covered(s.Network, c, s.Wanted) {
+	for _, o := range plan.HaltingNodes(s.Network, c, s.Wanted, h.Height) {
 		if err := checkNode(ctx, s, c, o, h); err != nil {
 			return nil, err
 		}

@@ -106,7 +106,7 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if f.Units.Unobserved() {
 		return false, "the StatefulSet controller", nil
 	}
-	w.then.HeldBack = f.Units
+	w.then.HeldBack, w.scope = f.Units, f.included(w.reachable, w.record.Image)
 	returned, _ := deferred(w.record, f.Units)
 	w.next, w.unknown = action{units: f.Units, returned: len(returned) > 0}, f.Units.Unknown()
 	w.stopped = pulse.HaltSuspected() || f.Head == 0 || f.Outside
@@ -165,6 +165,7 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, wait
 		w.warnOfObstacles(ctx, f)
 		return false, w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
 	}
+	behind = slices.DeleteFunc(behind, func(o int) bool { return roster.IsFollower(o) && f.Nodes[o].Height != w.record.Height-1 })
 	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
 		return false, fault.Several(w.describe(f, behind)), nil
 	}
@@ -329,10 +330,10 @@ func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 
 // beforeStart returns what is waited for while no node has halted with a pod to replace.
 func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordinals) string {
-	if len(behind) > 0 {
+	if len(roster.WithoutFollowers(behind)) > 0 {
 		return fault.Several(w.describe(f, behind))
 	}
-	for _, o := range w.scope {
+	for _, o := range roster.WithoutFollowers(w.scope) {
 		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.MaySwitch() && f.halted(ctx, o, w.upgrade()) {
 			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
 				Hint("run: %s", remedy.UpgradeTo("IMAGE"))

@@ -151,7 +151,7 @@ func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, a
 		return ReasonNoEntry, remedy.New("the chain plans %s, but spec.upgrades has no entry for it%s; run: %s", what, hiddenCosmovisor(s, u), remedy.UpgradeTo("IMAGE")), nil
 	}
 	up := &plan.Upgrading{Upgrade: planned, Requested: entry.Image}
-	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, Scope(ctx, s, u), planned, false, entry.Image); err == nil {
+	if p, err := plan.MakeUpgrade(&census.Census{Units: u}, (&Facts{s: s, Units: u}).included(Scope(ctx, s, u), entry.Image), planned, false, entry.Image); err == nil {
 		up = p.Rolling.Upgrade
 	} else if !u.Unobserved() {
 		return ReasonNoChange, remedy.New("%s: %s", what, step.Advice(err)), nil

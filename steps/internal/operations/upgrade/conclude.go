@@ -148,8 +148,11 @@ func (d *deployment) closePassed(ctx context.Context) error {
 }
 
 // owed reports whether the upgrade fails without a validator. One whose key has moved to another
-// network signs there.
+// network signs there, and a follower counts once the upgrade has replaced its pod.
 func (d *deployment) owed(ordinal int) bool {
+	if roster.IsFollower(ordinal) {
+		return d.pending(ordinal)
+	}
 	e := network.Entry(d.s.Network, ordinal)
 	if e != nil && chain.Status(e.State) == chain.Bonded && d.replaced[ordinal] > 0 {
 		return true // even if its removal has begun

@@ -19,7 +19,7 @@ import (
 func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) (reason string, message remedy.Advice) {
 	message = remedy.Text("the chain plans " + Describe(planned.Name, planned.Height))
 	switch {
-	case network.UpgradeEntry(s.Network, planned.Name) != nil || !u.RunCosmovisor(s.Wanted):
+	case network.UpgradeEntry(s.Network, planned.Name) != nil || !u.RunCosmovisor(s.Wanted.And(plan.RunningFollowers(u))):
 		return "", remedy.None
 	case slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Old }):
 		return ReasonNoEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s", message, remedy.Roll())

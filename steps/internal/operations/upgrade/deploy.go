@@ -48,6 +48,7 @@ func deploy(ctx context.Context, s *step.Session, g *restart.Runner, handovers H
 		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units).And(units.Unknown()),
 		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, reported: map[string]bool{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
 	}
+	d.reachable = d.scope
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && !requested
 	}
@@ -83,7 +84,8 @@ type deployment struct {
 	stragglers step.Limit // how long to wait for nodes that are behind, once the others sign
 	proof      *gate.Proof
 	starts     *gate.Starts
-	scope      roster.Ordinals
+	reachable  roster.Ordinals // the result of Scope
+	scope      roster.Ordinals // those of them that the current image is for
 	reported   map[string]bool // the templates whose reversion has an event
 
 	record  v1alpha1.UpgradeStatus
@@ -216,7 +218,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 func takesTransition(s *step.Session, n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) bool {
 	t := network.Transition(n, ordinal)
 	outlives := t != nil && (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync)
-	return !outlives && (u.Set != nil || s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil)
+	return !outlives && (u.Set != nil || roster.IsFollower(ordinal) || s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil)
 }
 
 // replacements bounds how often one validator's pod is replaced by one run.

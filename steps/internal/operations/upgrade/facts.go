@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -37,6 +38,7 @@ type Facts struct {
 	s        *step.Session
 	upgrader chain.Upgrader
 	stops    map[int]stop
+	failures map[int]error // of the nodes that are not in Nodes
 }
 
 // Observe gathers the facts. The view of a node that has halted for an upgrade takes precedence
@@ -96,7 +98,8 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	}
 	f := &Facts{Units: units, s: s, upgrader: upgrader, stops: map[int]stop{}}
 	running := slices.Sorted(maps.Keys(units.Pods()))
-	f.Nodes, _ = s.Nodes(ctx, running)
+	f.Nodes, f.failures = s.Nodes(ctx, running)
+	running = roster.WithoutFollowers(running) // a follower may have another binary, or no halt height
 	f.chooseWitness(ctx, running)
 	for _, o := range running {
 		// The nodes that still respond may be the ones that never reached the height.

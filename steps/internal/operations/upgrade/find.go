@@ -182,7 +182,7 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	if err := refuseLaterImage(s.Network, next.Name, image); err != nil {
 		return nil, err
 	}
-	scope := Scope(ctx, s, f.Units)
+	scope := f.included(Scope(ctx, s, f.Units), image)
 	if unknown := f.Units.Unknown(); len(scope) == 0 && len(unknown) > 0 {
 		return nil, f.Units.Each[unknown[0]].Unknown
 	}
@@ -209,13 +209,14 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	}
 	p.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, s, c, scope)
 	if !s.Common.Resume {
-		p.Rolling.Upgrade.Warnings = planWarnings(ctx, s, f.Units, p.Rolling.Upgrade, next.Away() == 0)
+		p.Rolling.Upgrade.Warnings = planWarnings(ctx, f, c, p.Rolling.Upgrade, next.Away() == 0)
 	}
 	return p, nil
 }
 
 // planWarnings returns what a user should know before the height.
-func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *plan.Upgrading, halted bool) (all []string) {
+func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgrading, halted bool) (all []string) {
+	s, u := f.s, f.Units
 	if unknown := u.Unknown(); len(unknown) > 0 {
 		all = append(all, describeDeferred(u, unknown)+"; the upgrade continues in the other clusters")
 	}
@@ -224,7 +225,9 @@ func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *p
 		if halted {
 			phase = AtHalt
 		}
-		bases, err := Bases(ctx, s, u, u.AskedNodes(), up.Requested, phase)
+		nodes := f.included(u.AskedNodes(), up.Requested)
+		all = append(all, f.leftBehindWarnings(ctx, c, up)...)
+		bases, err := Bases(ctx, s, u, nodes, up.Requested, phase)
 		if err != nil {
 			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
 		}
@@ -233,7 +236,7 @@ func planWarnings(ctx context.Context, s *step.Session, u *workload.Units, up *p
 		if up.Itself { // no pod is deleted
 			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References}
 		}
-		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, u.AskedNodes(), up.Requested, bases), skip...)...)
+		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, nodes, up.Requested, bases), skip...)...)
 	}
 	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
 	if err != nil { // the admission fails on this error before the height
@@ -264,7 +267,7 @@ func staged(s *step.Session, next Next, u *workload.Units) string {
 	if entry == nil || entry.Image == "" || s.Common.Resume {
 		return ""
 	}
-	for _, o := range u.AskedNodes() {
+	for _, o := range roster.WithoutFollowers(u.AskedNodes()) {
 		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && rollout.Predates(s.Network, "", unit.Image) == nil {
 			return unit.Image
 		}

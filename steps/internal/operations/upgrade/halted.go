@@ -42,7 +42,7 @@ func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordi
 	switch {
 	case err != nil:
 		return waiting
-	case len(crashing) == 0 && slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting}, d.Cause):
+	case len(roster.WithoutFollowers(crashing)) == 0 && slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting}, d.Cause):
 		w.diagnosis = waiting + ": " + d.Message // other operators may still be upgrading
 		return w.diagnosis
 	}

@@ -23,7 +23,7 @@ import (
 // preflight checks what would make an upgrade fail at its height: the permission to delete every
 // pod, and Secrets with which a restarted validator would not sign.
 func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
-	for _, o := range Scope(ctx, s, u) {
+	for _, o := range roster.WithoutFollowers(Scope(ctx, s, u)) {
 		if pod := u.Each[o].Pod; pod != nil && s.HasRunAccount() {
 			if err := s.Workload.MayRestart(ctx, pod); err != nil {
 				return err
@@ -95,7 +95,7 @@ func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 	d.warning, d.warnedAt = "", time.Now()
 	ctx, cancel := context.WithTimeout(ctx, warnEvery/4) // the nodes may halt meanwhile
 	defer cancel()
-	for _, o := range d.scope {
+	for _, o := range roster.WithoutFollowers(d.scope) {
 		if !d.needs(o, f.Units.Each[o]) {
 			continue
 		}

@@ -114,7 +114,8 @@ func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts
 		w.rest, w.restAt = time.Now(), c.Height
 	}
 	overdue := !hopeful && w.waitedEnough(c)
-	w.next.done = len(all) == 0 || overdue || w.late && len(all) == len(behind)
+	// A follower that has not halted by now is far behind or down. Reconcile upgrades it later.
+	w.next.done = overdue || len(all) == len(behind) && (w.late || len(roster.WithoutFollowers(behind)) == 0)
 	return w.next.done, fault.Several(all)
 }
 
@@ -146,6 +147,9 @@ func (w *waiter) needsAnotherRun(c *census.Census, ordinal int) bool {
 // mayBeMigrating reports whether an unproven validator is worth the full wait. A migration may take
 // long, but a crash or a missing signer needs a user.
 func (w *waiter) mayBeMigrating(ctx context.Context, f *Facts, ordinal int) bool {
+	if n, responds := f.Nodes[ordinal]; roster.IsFollower(ordinal) && responds && n.Peers == 0 {
+		return w.gate.Reconnecting()
+	}
 	otherTransition := network.Transition(w.s.Network, ordinal) != nil && !w.pending(ordinal)
 	return w.proof.Trouble(ordinal) == "" && (w.owed(ordinal) || gate.Arriving(w.s, ordinal)) && !otherTransition &&
 		!w.waitsForNoSigner(ctx, ordinal, f.Units.Each[ordinal].Pod)

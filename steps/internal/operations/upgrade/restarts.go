@@ -24,7 +24,7 @@ func Restarts(s *step.Session, u *workload.Units, ordinals roster.Ordinals, imag
 			Ordinal: o, Revision: cmp.Or(bases[unit.Template], unit.Template), Edits: image != "" && unit.Image != image,
 			Skip: []restartcheck.Name{restartcheck.Scheduling, restartcheck.Rollback, restartcheck.Digests},
 		}
-		if !wanted.Has(o) { // the keys of a retired validator may have been destroyed
+		if !wanted.Has(o) && !roster.IsFollower(o) { // the keys of a retired validator may have been destroyed
 			r.Skip = append(r.Skip, restartcheck.References)
 		}
 		all = append(all, r)

@@ -19,12 +19,15 @@ import (
 )
 
 // Scope returns the validators whose workloads an upgrade changes: all that exist, with or
-// without a stake. A spare node in a StatefulSet of its own is left out if Rollcall may not
+// without a stake. A follower, or a spare node in a StatefulSet of its own, is left out if Rollcall may not
 // delete its pod.
 func Scope(ctx context.Context, s *step.Session, u *workload.Units) (scope roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		unit := u.Each[o]
 		spare := u.Set == nil && !s.WantedNodes().Has(o) && network.Entry(s.Network, o) == nil
+		if roster.IsFollower(o) {
+			spare = s.HasRunAccount()
+		}
 		if unit.Image == "" || spare && unit.Pod != nil && s.Workload.MayRestart(ctx, unit.Pod) != nil {
 			continue
 		}
@@ -104,7 +107,7 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 	if !record.Applied && !stalled {
 		return "no upgraded validator has signed a block yet", true
 	}
-	for _, o := range f.Units.AskedNodes() {
+	for _, o := range f.included(f.Units.AskedNodes(), record.Image) {
 		if what, actionable = f.remainingOf(ctx, c, o, what); actionable {
 			return what, true
 		}

@@ -1,0 +1,81 @@
+package census
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// followerTimeout is short, so that an overloaded RPC node does not age the facts about the validators.
+const followerTimeout = 2 * time.Second
+
+func timeoutOf(ordinal int) time.Duration {
+	if roster.IsFollower(ordinal) {
+		return followerTimeout
+	}
+	return nodeTimeout
+}
+
+// The reasons of a follower's state, besides those of its pod and its node.
+const (
+	ReasonFollowing  Reason = "Following"
+	ReasonOtherChain Reason = "OtherChain"
+	ReasonHasStake   Reason = "HasStake"
+)
+
+// Follower reports whether a node is a follower. It then has no identity, member or record.
+func (v Validator) Follower() bool { return roster.IsFollower(v.Ordinal) }
+
+// Followers returns the nodes of spec.workload.followers.
+func (c *Census) Followers() []Validator {
+	return slices.DeleteFunc(slices.Clone(c.Further), func(v Validator) bool { return !v.Follower() })
+}
+
+// OfValidators is Nodes without the followers.
+func (c *Census) OfValidators() []Validator {
+	return slices.Concat(c.Validators, slices.DeleteFunc(slices.Clone(c.Further), Validator.Follower))
+}
+
+// Misfit returns why a node that the spec lists as a follower is none; no reason otherwise.
+func (c *Census) Misfit(v Validator) (Reason, string) {
+	switch {
+	case !v.Follower():
+	case fault.Is(v.NodeErr, fault.Config):
+		return ReasonOtherChain, "its RPC endpoint does not serve this chain: " + v.NodeErr.Error()
+	case v.Node != nil && v.Node.Address != "":
+		if _, member := c.Set.Find(v.Node.Address); member {
+			return ReasonHasStake, "its node runs with key " + v.Node.Address + ", which is in the consensus set"
+		}
+	}
+	return "", ""
+}
+
+// followerHealth is Down for a follower that lacks the chain's latest blocks.
+func (c *Census) followerHealth(v Validator) Verdict {
+	unit := c.Units.Each[v.Ordinal]
+	synced, _ := c.Synced(&v)
+	state := Down
+	if synced {
+		state = Degraded
+	}
+	if reason, message := c.Misfit(v); reason != "" {
+		return Verdict{state, reason, message}
+	}
+	switch reason, message := PodProblem(v.Pod, c.Taken); {
+	case unit.Unknown != nil:
+		return Verdict{Down, ReasonClusterUnknown, "the pod is unknown, because " + unit.Lacks}
+	case v.Pod == nil:
+		return Verdict{Down, ReasonPodMissing, cmp.Or(unit.Lacks, "the follower has no pod")}
+	case v.Divergence != "":
+		return Verdict{Down, ReasonDiverged, v.Divergence}
+	case reason != "":
+		return Verdict{state, reason, message}
+	case synced:
+		return Verdict{Healthy, ReasonFollowing, ""}
+	}
+	reason, message := c.silence(v)
+	return Verdict{Down, reason, message}
+}

@@ -1,0 +1,44 @@
+package network
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file keeps status.followers.
+
+// Follower returns the status of a follower; nil if it has none.
+func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
+	name := roster.FollowerName(n, ordinal)
+	if i := slices.IndexFunc(n.Status.Followers, func(f v1alpha1.FollowerStatus) bool { return f.Name == name }); i >= 0 {
+		return &n.Status.Followers[i]
+	}
+	return nil
+}
+
+// listFollowers gives the status exactly the followers of the spec. A transition ends with its entry.
+func listFollowers(n *v1alpha1.ValidatorNetwork) {
+	var all []v1alpha1.FollowerStatus
+	for _, o := range roster.FollowersOf(n) {
+		all = append(all, *cmp.Or(Follower(n, o), &v1alpha1.FollowerStatus{Name: roster.FollowerName(n, o)}))
+	}
+	n.Status.Followers = all
+}
+
+func recordFollowers(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+	listFollowers(n)
+	for _, v := range c.Followers() {
+		if f := Follower(n, v.Ordinal); f != nil {
+			f.Following = c.Health(v).State != census.Down
+		}
+	}
+}
+
+// InBlockingTransition is InTransition without the followers that wait for a user: they hold up no validator.
+func InBlockingTransition(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
+	return slices.DeleteFunc(InTransition(n), func(o int) bool { return roster.IsFollower(o) && Transition(n, o).Stalled != "" })
+}

@@ -1,0 +1,65 @@
+package roll
+
+import (
+	"context"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// withoutUnfitFollowers returns a roll of all nodes without the followers that would hold up the others, and a warning
+// for each. A roll of nothing else keeps them, and so reports their refusal or failure.
+func withoutUnfitFollowers(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []string) {
+	left := r.Left(c)
+	followers := left.Without(roster.WithoutFollowers(left))
+	if len(followers) == 0 {
+		return r, nil
+	}
+	if s.ReadMesh(ctx, c); len(s.Common.Names) > 0 {
+		return r, nil
+	}
+	var unfit roster.Ordinals
+	for _, o := range followers.Without(halt.Pods) {
+		why := remedy.Text("it does not get the halt height")
+		if len(halt.Pods) == 0 {
+			why = whyUnfit(ctx, s, c, r, o)
+		}
+		if !why.Empty() {
+			unfit, warnings = append(unfit, o), append(warnings, remedy.New("%s is left out: %s", c.Title(o), why).String())
+		}
+	}
+	if len(unfit) == len(left) {
+		return r, nil
+	}
+	if r.Ordinals = r.Ordinals.Without(unfit); r.Fresh {
+		r.Template = c.Units.Templates(r.Ordinals)
+	}
+	return r, warnings
+}
+
+func whyUnfit(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, ordinal int) remedy.Advice {
+	v, byName := c.Get(ordinal), remedy.Roll(s.Order.Name(ordinal))
+	if v == nil {
+		return remedy.Text("the spec no longer lists it")
+	}
+	_, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback})
+	if err == nil && !r.AllowPause {
+		err = plan.RefuseIndispensable(c, roster.Ordinals{ordinal}, byName.With(operation.ParamAllowPause, true))
+	}
+	switch h := c.Health(*v); {
+	case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
+		return step.Advice(err)
+	case h.State == census.Down && !c.Halted():
+		return remedy.New("%s; to restart it, run: %s", h.Message, byName)
+	case r.Fresh && rollout.Of(s.Network, c.Units).FailedBefore(ordinal):
+		return remedy.New("its pod template has failed; to try it again, run: %s", byName)
+	}
+	return remedy.None
+}

@@ -1,0 +1,129 @@
+package upgrade
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file finds the nodes that an upgrade leaves behind: unfit followers, and nodes that the network does not describe.
+
+// leftOut returns why a follower is no part of an upgrade with an image; empty for any other node.
+func (f *Facts) leftOut(ordinal int, image string) string {
+	if err := f.failures[ordinal]; roster.IsFollower(ordinal) && fault.Is(err, fault.Config) {
+		return err.Error()
+	}
+	return plan.LeftBehind(f.s.Network, f.Units, ordinal, image)
+}
+
+// included returns those of some nodes that are part of an upgrade with an image.
+func (f *Facts) included(nodes roster.Ordinals, image string) roster.Ordinals {
+	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return f.leftOut(o, image) != "" })
+}
+
+// obstacles returns why followers would not run the new binary after the height.
+func (f *Facts) obstacles(ctx context.Context, image string) map[int]remedy.Advice {
+	s, found := f.s, map[int]remedy.Advice{}
+	for _, o := range s.Order.Followers() {
+		unit := f.Units.Each[o]
+		if why := f.leftOut(o, image); why != "" {
+			found[o] = remedy.Text(why)
+			continue
+		}
+		if unit.Pod == nil || image == "" && !unit.Old { // no pod is deleted
+			continue
+		}
+		bases := map[string]string{unit.Template: rollout.Of(s.Network, f.Units).Withheld(o, image)}
+		err := s.Checks(f.Units).Refuse(ctx, Restarts(s, f.Units, roster.Ordinals{o}, image, bases)...)
+		if err == nil && s.HasRunAccount() {
+			err = s.Workload.MayRestart(ctx, unit.Pod)
+		}
+		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+			found[o] = step.Advice(err)
+		}
+	}
+	return found
+}
+
+// refuseStranding refuses an upgrade that cannot reach followers on which validators depend. A follower that
+// Rollcall does not edit has a tool of its own for upgrades, so the plan only warns of it.
+func refuseStranding(ctx context.Context, s *step.Session, u *workload.Units, image string) error {
+	obstacles := (&Facts{s: s, Units: u}).obstacles(ctx, image)
+	maps.DeleteFunc(obstacles, func(o int, _ remedy.Advice) bool { return u.Each[o].Image == "" || u.Each[o].Controller != "" })
+	if len(obstacles) == 0 {
+		return nil
+	}
+	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	if err != nil {
+		return err
+	}
+	s.ReadMesh(ctx, c)
+	followers := slices.Sorted(maps.Keys(obstacles))
+	stranded := plan.Stranded(c, followers, nil)
+	if len(stranded) == 0 {
+		return nil
+	}
+	var causes []remedy.Advice
+	for _, o := range followers {
+		causes = append(causes, remedy.New("%s: %s", s.Order.Name(o), obstacles[o]))
+	}
+	return fault.New(fault.Refused, "%s would be cut off, because the upgrade cannot reach the sentries", strings.Join(s.Order.Names(stranded), ", ")).
+		Because("%s", remedy.Join("; ", causes...)).
+		Hint("fix that, and %s; if the nodes need different images, put each into its pod template, and run: %s", remedy.CommandAgain, remedy.Upgrade())
+}
+
+// leftBehindWarnings names the nodes that keep the previous binary, and the validators that depend on them.
+func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *plan.Upgrading) (all []string) {
+	s, obstacles := f.s, f.obstacles(ctx, up.Requested)
+	for _, o := range s.Order.Followers() {
+		if why, left := obstacles[o]; left {
+			all = append(all, remedy.New("%s is left behind: %s", s.Order.Title(o), why).String())
+		} else if note := unusual(c, o, up); note != "" {
+			all = append(all, s.Order.Title(o)+" is upgraded, although "+note)
+		}
+	}
+	if pods, err := workload.UnmanagedPods(ctx, s.Clients, f.Units); err != nil {
+		all = append(all, "the nodes that this network does not manage are unknown: "+step.Line(err))
+	} else if len(pods) > 0 {
+		all = append(all, remedy.New("these pods run the chain's image and are left behind, because this network does not manage them: %s; to add them as followers, run: %s",
+			strings.Join(pods, ", "), remedy.Adopt()).String())
+	}
+	s.ReadMesh(ctx, c)
+	// Peers with public addresses on a chain with other operators are theirs to upgrade.
+	ours := func(p chain.Peer) bool { return len(c.External()) == 0 || !isPublic(p.IP) }
+	if stranded := plan.Stranded(c, slices.Sorted(maps.Keys(obstacles)), ours); len(stranded) > 0 {
+		all = append(all, strings.Join(s.Order.Names(stranded), ", ")+" cannot sign after the height until peers that this upgrade leaves behind have the new binary")
+	}
+	return all
+}
+
+// unusual returns how a follower that gets the new binary differs from what a user may expect.
+func unusual(c *census.Census, follower int, up *plan.Upgrading) string {
+	if v := c.Get(follower); v != nil && c.Health(*v).State != census.Healthy && c.Height < up.Height {
+		return c.Health(*v).Message
+	}
+	if image := c.Units.Each[follower].Image; up.Image != "" && image != up.From && image != up.Image {
+		return "it has image " + image + ", unlike the validators"
+	}
+	return ""
+}
+
+// sharedAddresses is the range of RFC 6598, from which many clusters take their pods' addresses.
+var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
+
+func isPublic(ip string) bool {
+	address, err := netip.ParseAddr(ip)
+	return err == nil && address.IsGlobalUnicast() && !address.IsPrivate() && !sharedAddresses.Contains(address)
+}

@@ -1,0 +1,28 @@
+package restart
+
+import (
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+)
+
+// outOfBlocks returns the failure of an unproven node whose jail deadline is near; nil if no validator misses blocks for it.
+func (g *Runner) outOfBlocks(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+	silent := slices.DeleteFunc(slices.Clone(t.Dependents), func(name string) bool {
+		o, known := c.Units.Order.Ordinal(name)
+		return !known || c.Get(o) == nil || c.Streak(c.Get(o).Identity.Address) > 0
+	})
+	late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", c.Title(v.Ordinal), missing)
+	if len(silent) > 0 {
+		late = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.Several(silent), c.Title(v.Ordinal), missing)
+	} else if v.Member == nil {
+		return nil
+	}
+	if v.Pod == nil || gate.IsStarting(v.Pod, g.RestartTime()) {
+		return outOfTimeError{late}
+	}
+	return late
+}
