@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,9 @@ func matrixRoll(t *testing.T, s *matrixSite) {
 }
 
 func matrixHaltHeight(t *testing.T, s *matrixSite) {
+	if s.row.plain { // the daemon is built without the linker flag that gives it a name
+		s.patchResource(t, fmt.Sprintf(`{"spec": {"chain": {"options": {"haltHeightVariable": "%s_HALT_HEIGHT"}}}}`, strings.ToUpper(s.release.command)))
+	}
 	height := s.height(t) + max(90, 2*s.rollBlocks) // Rollcall abandons a height that its roll cannot reach
 	if s.refusal == "" {
 		s.audit.plannedHalts = append(s.audit.plannedHalts, height)

@@ -24,7 +24,7 @@ type matrixRow struct {
 var matrixRows = []matrixRow{
 	{daemon: "pocketd", profile: "pocket"},
 	{daemon: "pocketd", profile: "pocket", plain: true, refusals: map[string]string{
-		"halt-height": "Rollcall cannot set its halt height", "state-sync": "Rollcall cannot start a state sync",
+		"state-sync": "Rollcall cannot start a state sync",
 	}},
 	{daemon: "celestia-appd", profile: "celestia"},
 	{daemon: "atomoned", profile: "atomone", refusals: map[string]string{
