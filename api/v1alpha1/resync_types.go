@@ -29,6 +29,14 @@ type ResyncRequest struct {
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	Home string `json:"home,omitempty"`
+	// RunAsUser is the user ID of that Job, if it is not taken from the pod template.
+	// +kubebuilder:validation:Minimum=0
+	// +optional
+	RunAsUser *int64 `json:"runAsUser,omitempty"`
+	// KubernetesNode has the hostPath with the data. It is set unless the pod template names it.
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	KubernetesNode string `json:"kubernetesNode,omitempty"`
 	// Replaced is true once the new data is in place.
 	// +optional
 	Replaced bool `json:"replaced,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/proxy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -22,6 +23,9 @@ func restoreVolume(args []string) int {
 	request, err := nodeapi.ParseResync(os.Getenv(nodeapi.ResyncVariable))
 	if len(args) != 1 {
 		err = fault.New(fault.Config, "%s takes the node's home directory, and its request in %s", restorejob.Command, nodeapi.ResyncVariable)
+	}
+	if err == nil {
+		err = proxy.Spare()
 	}
 	if err == nil {
 		err = resync.Restore(ctx, args[0], request, step.NewLogger(os.Stderr))

@@ -47,6 +47,10 @@ type Resync struct {
 	// RPC are URLs of synced nodes that confirm the archive's last block; optional. Only that Job
 	// reads them.
 	RPC []string `json:"rpc,omitempty"`
+	// DataOnly is true if that Job mounts the data directory, but not the home directory.
+	DataOnly bool `json:"dataOnly,omitempty"`
+	// CheckOwner makes that Job refuse data that belongs to another user.
+	CheckOwner bool `json:"checkOwner,omitempty"`
 	// Conclude, if set, makes that Job end a request that an earlier Job has carried out.
 	Conclude Conclusion `json:"conclude,omitempty"`
 }

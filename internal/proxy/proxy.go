@@ -33,6 +33,8 @@ func Spare() error {
 	inside := []string{".svc", ".cluster.local", server}
 	if b, err := os.ReadFile(namespaceFile); err == nil {
 		inside = append(inside, "."+strings.TrimSpace(string(b)))
+	} else if namespace := env("ROLLCALL_NAMESPACE"); namespace != "" { // a pod without a token
+		inside = append(inside, "."+namespace)
 	}
 	return spare(cmp.Or(env("NO_PROXY"), env("no_proxy")), inside)
 }

@@ -53,6 +53,8 @@ type Extracted struct {
 	HasState bool
 	// Backends are those of its databases.
 	Backends Backends
+	// Beside names one of its chain directories beside the data directory, such as wasm; empty if it has none.
+	Beside string
 	// Skipped names the first files and directories that are not chain data.
 	Skipped []string
 }
@@ -145,7 +147,14 @@ func (x *extraction) destination(h *tar.Header) (to string, err error) {
 		x.early[name] = occupies(h.Size)
 	}
 	x.Backends.Note(to)
+	x.noteBeside(to)
 	return to, err
+}
+
+func (x *extraction) noteBeside(to string) {
+	if top, _, _ := strings.Cut(to, "/"); IsChainDirectory(top) {
+		x.Beside = top
+	}
 }
 
 func (x *extraction) place(name string) string {
@@ -176,6 +185,7 @@ func (x *extraction) placeEarly() error {
 	}
 	for name, size := range x.early {
 		to := x.layout.place(name)
+		x.noteBeside(to)
 		if to == "" {
 			x.Size -= size
 			x.skip(name)

@@ -10,10 +10,13 @@ import (
 // anchors are the entries of a data directory that show where that directory is in an archive.
 var anchors = []string{"application.db", "blockstore.db", "state.db", "tx_index.db", "evidence.db", "cs.wal"}
 
+// WorkDir is the entry of a data directory in which a resync keeps its files, if that directory is a mount.
+const WorkDir = "rollcall-resync"
+
 // IsChainData reports whether an entry of a node's data directory belongs to the chain. The other
 // entries belong to the node: its signing state, its keys, and the records of rollcall-node.
 func IsChainData(name string) bool {
-	own := strings.Contains(name, ".json") || strings.HasPrefix(name, "priv_validator") || strings.HasPrefix(name, "keyring") || name == "lost+found"
+	own := strings.Contains(name, ".json") || strings.HasPrefix(name, "priv_validator") || strings.HasPrefix(name, "keyring") || name == "lost+found" || name == WorkDir
 	return !own || name == "upgrade-info.json"
 }
 

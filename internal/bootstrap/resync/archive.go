@@ -1,6 +1,7 @@
 package resync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 	case errors.Is(err, join.ErrTooLarge):
 		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or use a pruned snapshot or state sync")
 	case err == nil:
-		err = errors.Join(v.stageUpgradeInfo(own), flush(v.home))
+		err = errors.Join(v.stageUpgradeInfo(own), flush(v.root()))
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(v.path(stagingDir)))
@@ -60,7 +61,7 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 
 // download leaves a complete and verified archive in stagingDir.
 func (v *Volume) download(ctx context.Context, r nodeapi.Resync, of Chain) error {
-	free, err := v.free(v.home)
+	free, err := v.free(v.root())
 	var reclaimable int64
 	if err == nil && r.ID != "" {
 		reclaimable, err = v.reclaimable()
@@ -104,7 +105,7 @@ func (v *Volume) deleteForArchive(id string) error {
 
 // stage extracts and verifies the archive.
 func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaimable int64) (join.Extracted, error) {
-	free, err := v.free(v.home)
+	free, err := v.free(v.root())
 	if err != nil {
 		return join.Extracted{}, err
 	}
@@ -126,7 +127,7 @@ func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaima
 	}}
 	x, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reserve), Most: max(0, free+reclaimable-reserve)})
 	if err == nil {
-		err = of.refuseBackends(x.Backends)
+		err = cmp.Or(of.refuseBackends(x.Backends), v.refuseBeside(x))
 	}
 	if err != nil || !x.HasState {
 		return x, err

@@ -16,6 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+const defaultState = "data/priv_validator_state.json"
+
 // ownFiles are the paths in config.toml of the files that belong to the node.
 type ownFiles struct {
 	State   string `toml:"priv_validator_state_file"`
@@ -29,7 +31,7 @@ func readOwnFiles(home string) (own ownFiles) {
 	if raw, err := os.ReadFile(filepath.Join(home, "config", "config.toml")); err == nil {
 		_ = toml.Unmarshal(raw, &own)
 	}
-	own.State = cmp.Or(own.State, "data/priv_validator_state.json")
+	own.State = cmp.Or(own.State, defaultState)
 	for _, path := range []*string{&own.State, &own.Key, &own.NodeKey} {
 		if filepath.IsAbs(*path) {
 			*path, _ = filepath.Rel(home, *path)
@@ -41,8 +43,7 @@ func readOwnFiles(home string) (own ownFiles) {
 	return own
 }
 
-// protected returns the entries of the data directory that config.toml names for the node's own
-// files.
+// protected returns the entries of the data directory that hold the node's own files.
 func (v *Volume) protected() (names []string, err error) {
 	own := readOwnFiles(v.home)
 	for _, path := range []string{own.State, own.Key, own.NodeKey} {
@@ -56,7 +57,7 @@ func (v *Volume) protected() (names []string, err error) {
 		}
 		names = append(names, name)
 	}
-	return names, nil
+	return append(names, signerEntries(v.path("data"))...), nil
 }
 
 // chainData lists the chain's entries in the data directory below root, relative to root.
@@ -91,11 +92,12 @@ func (v *Volume) stagedBesideData() (names []string, err error) {
 	return names, nil
 }
 
-// skipUnknown removes the extracted directories that would replace one which may be the user's.
+// skipUnknown removes the extracted directories that would replace one which may be the user's, or that
+// would leave the mount of the data directory.
 func (v *Volume) skipUnknown() (skipped []string, err error) {
 	names, err := v.stagedBesideData()
 	for _, name := range names {
-		if _, absent := os.Lstat(v.path(name)); absent == nil && !join.IsChainDirectory(name) {
+		if _, absent := os.Lstat(v.path(name)); v.work != "" || absent == nil && !join.IsChainDirectory(name) {
 			skipped, err = append(skipped, name), errors.Join(err, os.RemoveAll(v.path(stagingDir, name)))
 		}
 	}
@@ -141,6 +143,8 @@ func (v *Volume) install() error {
 	if err != nil {
 		return err
 	}
+	foreign := signerEntries(v.path(stagingDir, "data"))
+	paths = slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(foreign, filepath.Base(path)) })
 	more, err := v.stagedBesideData()
 	if err != nil {
 		return err

@@ -10,22 +10,34 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// refuseMount refuses a directory in the node's home that is not on its parent's mount. Device numbers
+// isMount reports whether a directory in the node's home is not on its parent's mount. Device numbers
 // do not show a subPath of the same volume. Linux compares the mounts of a rename before it searches for the
-// file, so this test writes nothing, and works on a full volume.
-func (v *Volume) refuseMount(dir string) error {
+// file, so this test writes nothing, and works on a full or read-only volume.
+func (v *Volume) isMount(dir string) bool {
 	const absent = ".rollcall-mount-test"
-	parent := filepath.Dir(dir)
-	if !errors.Is(os.Rename(v.path(dir, absent), v.path(parent, absent)), syscall.EXDEV) {
+	return errors.Is(os.Rename(v.path(dir, absent), v.path(filepath.Dir(dir), absent)), syscall.EXDEV)
+}
+
+// refuseBeside refuses an archive with chain data that would not be on the mount of the data directory.
+func (v *Volume) refuseBeside(x join.Extracted) error {
+	if v.work == "" || x.Beside == "" {
 		return nil
 	}
-	return fault.New(fault.Config, "the chain data cannot be replaced, because %s and %s are on different mounts", v.path(parent), v.path(dir)).
+	return fault.New(fault.Config, "the snapshot has the directory %q beside data, but %s is a mount of its own", fault.Clip(x.Beside, 100), v.path("data")).
+		Hint("use an archive of only the data directory, or keep all of %s on one volume", v.home)
+}
+
+func (v *Volume) refuseMount(dir string) error {
+	if !v.isMount(dir) {
+		return nil
+	}
+	return fault.New(fault.Config, "the chain data cannot be replaced, because %s and %s are on different mounts", v.path(filepath.Dir(dir)), v.path(dir)).
 		Hint("stop the node, move that directory's content into the volume of the node's home, and remove the separate mount")
 }
 
 // checkMounts refuses a replacement that would rename files between mounts, or remove a mount point.
 func (v *Volume) checkMounts(r replacement) error {
-	if r.Staged || r.KeepAs != "" { // a deletion alone stays within the data directory
+	if v.work == "" && (r.Staged || r.KeepAs != "") { // a deletion alone stays within the data directory
 		if err := v.refuseMount("data"); err != nil {
 			return err
 		}

@@ -1,7 +1,9 @@
 package resync
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,26 +20,83 @@ func linkToOtherMount(t *testing.T, path string) {
 	require.NoError(t, os.Symlink(dir, path))
 }
 
-func TestDataOnItsOwnMountIsRefusedBeforeAnyChange(t *testing.T) {
-	t.Parallel()
+// mountedData returns a home whose data directory is a mount.
+func mountedData(t *testing.T) string {
+	t.Helper()
 	home := t.TempDir()
 	linkToOtherMount(t, home+"/data")
-	write(t, home, "data/a.db/1", "old")
+	write(t, home, "data/application.db/mark", "old")
+	write(t, home, statePath, signed)
+	return home
+}
+
+func TestDataOnItsOwnMountIsReplacedWithinThatMount(t *testing.T) {
+	t.Parallel()
+	for conclusion, want := range map[nodeapi.Conclusion]string{nodeapi.Revert: "old", nodeapi.Discard: "new"} {
+		home, source := mountedData(t), fakeHome(t, "a-1", 90, "new")
+		require.NoError(t, os.Rename(source+"/wasm", source+"/logs"))
+		write(t, home, "data/signer/last", signed) // only settings that the Job cannot see name this file
+		write(t, source, "data/signer/last", "{}")
+		write(t, source, "data/theirs", signed)
+		write(t, source, innerDir+"/"+journalFile, "garbage")
+		r := nodeapi.Resync{ID: "x", ChainID: "a-1", DataOnly: true, CheckOwner: true}
+		r.Snapshot, _ = publish(t, source, 0)
+		require.NoError(t, Restore(t.Context(), home, r, quiet))
+		require.FileExists(t, home+"/data/rollcall-resync/old-data/x/data/application.db/mark")
+		require.NoFileExists(t, home+"/data/theirs")
+
+		r.Conclude = conclusion
+		require.Equal(t, conclusion == nodeapi.Discard, Restore(t.Context(), home, r, quiet) == nil)
+		require.Subset(t, files(t, home+"/data"), map[string]string{"application.db/mark": want, "priv_validator_state.json": signed, "signer/last": signed})
+		require.NoDirExists(t, home+"/data/rollcall-resync/old-data")
+		entries, err := os.ReadDir(home)
+		require.NoError(t, err)
+		require.Len(t, entries, 1, "the rest of the home may be read-only")
+	}
+}
+
+func TestAnArchiveThatLeavesTheMountIsRefusedBeforeAnyDeletion(t *testing.T) {
+	t.Parallel()
+	home := mountedData(t)
+	write(t, home, "data/a.db/1", strings.Repeat("x", 1<<20))
+	before := files(t, home+"/data")
 	v, err := Open(home, quiet)
 	require.NoError(t, err)
-	url, downloads := publish(t, fakeHome(t, "a-1", 90, "new"), 0)
+	v.free = func(string) (int64, error) { return reserve, nil }
+	url, _ := publish(t, fakeHome(t, "a-1", 90, "new"), 0)
+	require.ErrorContains(t, v.FromArchive(t.Context(), nodeapi.Resync{ID: "x", Snapshot: url, DeleteFirst: true}, Chain{ID: "a-1"}), `"wasm" beside data`)
+	require.Equal(t, before, files(t, home+"/data"))
+}
 
-	_, err = v.BeginStateSync(nodeapi.Resync{ID: "x"}, "")
-	require.ErrorContains(t, err, "different mounts")
-	_, err = v.BeginStateSync(nodeapi.Resync{}, "height-60")
-	require.ErrorContains(t, err, "different mounts")
-	require.ErrorContains(t, v.FromArchive(t.Context(), nodeapi.Resync{ID: "x", Snapshot: url}, Chain{ID: "a-1"}), "different mounts")
-	require.Zero(t, downloads.Load())
-	require.NoFileExists(t, v.path(journalFile))
-	require.FileExists(t, home+"/data/a.db/1")
+func TestAJournalInTheHomeIsFinishedBeforeOneInTheMount(t *testing.T) {
+	t.Parallel()
+	home := mountedData(t)
+	write(t, home, journalFile, `{"current":{"id":"x","stage":"syncing"}}`)
+	for _, id := range []string{"x", "y"} {
+		v, err := Open(home, quiet)
+		require.NoError(t, err)
+		require.Equal(t, id == "x", v.Empty())
+		_, err = v.BeginStateSync(nodeapi.Resync{ID: id}, "")
+		require.NoError(t, err)
+		write(t, home, "data/application.db/mark", id)
+		require.NoError(t, v.Synced())
+	}
+	v, err := Open(home, quiet)
+	require.NoError(t, err)
+	_, finished := v.Result("x")
+	require.True(t, finished)
+	require.NoError(t, v.Withdraw(""))
+	require.Subset(t, files(t, home+"/data"), map[string]string{"application.db/mark": "x", "priv_validator_state.json": signed})
+}
 
-	_, err = v.BeginStateSync(nodeapi.Resync{}, "")
-	require.NoError(t, err, "a first state sync renames nothing")
+func TestAnotherUserIsRefusedUnlessTheRequestHasBegun(t *testing.T) {
+	t.Parallel()
+	home, other := fakeHome(t, "a-1", 60, "old"), os.Geteuid()+1
+	require.NoError(t, refuseUser(home, "x", os.Geteuid()))
+	require.NoError(t, refuseUser(t.TempDir(), "x", other), "an empty volume has no owner")
+	require.ErrorContains(t, refuseUser(home, "x", other), fmt.Sprint("--run-as ", os.Geteuid()))
+	write(t, home, journalFile, `{"current":{"id":"x","stage":"installing"}}`)
+	require.NoError(t, refuseUser(home, "x", other))
 }
 
 func TestAFailureToSetTheDataAsideEndsTheRequest(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,18 +26,18 @@ func setAside(r nodeapi.Resync) replacement {
 // complete records that the new data is in place.
 func (v *Volume) complete() error {
 	if r := v.journal.Current; !r.revertible() {
-		return v.finish(r.replaced())
+		return v.finish(r.replaced(v.work))
 	}
 	return v.advance(verifying)
 }
 
-func (r *replacement) replaced() nodeapi.Sync {
+func (r *replacement) replaced(work string) nodeapi.Sync {
 	end := nodeapi.Sync{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored by state sync", DataLost: r.lost()}
 	if r.Staged {
 		end.Detail = "restored from the archive"
 	}
 	if r.KeepAs != "" && !r.Temporary {
-		end.Detail += "; the previous data is in " + oldDataDir + "/" + r.KeepAs + " on the volume"
+		end.Detail += "; the previous data is in " + filepath.Join(work, oldDataDir, r.KeepAs) + " on the volume"
 	}
 	return end
 }
@@ -71,7 +72,7 @@ func (v *Volume) Accept() error {
 			v.journal.Obsolete = append(v.journal.Obsolete, e.Name())
 		}
 	}
-	return v.finish(r.replaced())
+	return v.finish(r.replaced(v.work))
 }
 
 // Discard deletes the previous data of the accepted requests. The caller must have seen the node
@@ -111,7 +112,7 @@ func (v *Volume) undo(id string) error {
 // filled reports whether a failure is due to a full volume. A failed state sync has deleted its
 // chunks, so only its message may show that.
 func (v *Volume) filled(failure error) bool {
-	free, err := v.free(v.home)
+	free, err := v.free(v.root())
 	return err == nil && free < reserve || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
 }
 
@@ -181,7 +182,7 @@ func (v *Volume) moveBack() error {
 	for _, dir := range []string{aside + "/data", aside, v.path(oldDataDir)} {
 		_ = os.Remove(dir) // only if it is empty
 	}
-	if err := flush(v.home); err != nil {
+	if err := flush(v.root()); err != nil {
 		return err
 	}
 	return v.finish(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Refused, Detail: r.Failure})

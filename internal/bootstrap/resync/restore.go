@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -24,12 +25,18 @@ func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logge
 	if r.Snapshot == "" || r.ChainID == "" {
 		return fault.New(fault.Config, "the resync request needs a snapshot and a chain ID")
 	}
+	if r.CheckOwner && r.Conclude == "" {
+		if err := refuseUser(home, r.ID, os.Geteuid()); err != nil {
+			(&Volume{log: log}).Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Refused, Detail: err.Error()})
+			return err
+		}
+	}
 	v, err := Open(home, log)
 	if err != nil {
 		return err
 	}
 	var state string // empty if it is on another volume
-	if own := readOwnFiles(home); own.State != "" {
+	if own := readOwnFiles(home); own.State != "" && (!r.DataOnly || strings.HasPrefix(own.State, "data/")) {
 		state = filepath.Join(home, own.State)
 	}
 	if err := v.carryOut(ctx, r, state); err != nil {

@@ -27,6 +27,14 @@ func occupied(info fs.FileInfo) int64 {
 	return info.Size()
 }
 
+// owner returns the user ID of a file's owner.
+func owner(info fs.FileInfo) int {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok {
+		return int(s.Uid)
+	}
+	return -1
+}
+
 // flush writes the file system of dir to its disk.
 func flush(dir string) error {
 	f, err := os.Open(dir)

@@ -15,4 +15,6 @@ func freeSpace(string) (int64, error) { return 0, errNotLinux }
 
 func occupied(info fs.FileInfo) int64 { return info.Size() }
 
+func owner(fs.FileInfo) int { return -1 }
+
 func flush(string) error { return errNotLinux }

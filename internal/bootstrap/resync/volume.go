@@ -29,7 +29,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// Names in the node's home.
+// innerDir has the files of a resync if the data directory is a mount, because a rename cannot leave a mount.
+const innerDir = "data/" + join.WorkDir
+
+// The files of a resync, in the node's home or in innerDir.
 const (
 	journalFile = "resync.json"
 	stagingDir  = "snapshot.part"
@@ -92,6 +95,8 @@ type Volume struct {
 	home    string
 	log     *slog.Logger
 	journal journal
+	// work is the directory with the files of a resync, relative to home: empty or innerDir.
+	work string
 	// free returns the available bytes.
 	free func(dir string) (int64, error)
 }
@@ -99,42 +104,71 @@ type Volume struct {
 // Open finishes what an interrupted process has left on a volume. It writes nothing to any other.
 func Open(home string, log *slog.Logger) (*Volume, error) {
 	v := &Volume{home: home, log: log, free: freeSpace}
-	raw, err := os.ReadFile(v.path(journalFile))
-	if err == nil {
-		err = json.Unmarshal(raw, &v.journal)
+	if !v.isMount("data") {
+		return v, v.resume()
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w", v.path(journalFile), err)
+	// An earlier version kept its journal in the home directory, whatever the mounts.
+	if _, err := os.Stat(v.path(journalFile)); err == nil {
+		if err := v.resume(); err != nil || v.journal.Current != nil {
+			return v, err
+		}
+	}
+	v.work, v.journal = innerDir, journal{Finished: v.journal.Finished}
+	return v, v.resume()
+}
+
+func readJournal(path string) (j journal, err error) {
+	raw, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(raw, &j)
+	}
+	return j, err
+}
+
+// resume reads the journal, and continues its replacement.
+func (v *Volume) resume() error {
+	if j, err := readJournal(v.path(journalFile)); err == nil {
+		v.journal = j
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read %s: %w", v.path(journalFile), err)
 	}
 	if v.at(syncing) {
 		if v.followed() {
-			return v, v.Synced()
+			return v.Synced()
 		}
-		log.Warn("a state sync was interrupted: deleting its partial data")
+		v.log.Warn("a state sync was interrupted: deleting its partial data")
 		if err := v.removeData(""); err != nil {
-			return nil, err
+			return err
 		}
-		return v, v.advance(cleared)
+		return v.advance(cleared)
 	}
-	if err = v.proceed(); err != nil && v.at(clearing) {
+	err := v.proceed()
+	if err != nil && v.at(clearing) {
 		err = v.Refuse(v.journal.Current.ID, err)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return v, os.RemoveAll(v.path(stagingDir))
+	return os.RemoveAll(v.path(stagingDir))
 }
 
+// path locates a path of the node's home, or one that begins with a file of a resync.
 func (v *Volume) path(name ...string) string {
-	return filepath.Join(append([]string{v.home}, name...)...)
+	if slices.Contains([]string{journalFile, stagingDir, chunksDir, oldDataDir}, name[0]) {
+		return filepath.Join(v.home, v.work, filepath.Join(name...))
+	}
+	return filepath.Join(v.home, filepath.Join(name...))
 }
+
+// root returns a directory on the file system that has the chain data.
+func (v *Volume) root() string { return v.path(filepath.Dir(v.work)) }
 
 func (v *Volume) at(s stage) bool { return v.journal.Current != nil && v.journal.Current.Stage == s }
 
 func (v *Volume) save() error {
 	raw, err := json.Marshal(v.journal)
 	if err == nil {
-		err = os.MkdirAll(v.home, 0o700)
+		err = os.MkdirAll(v.path(v.work), 0o700)
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", v.path(journalFile), err)
@@ -143,7 +177,7 @@ func (v *Volume) save() error {
 }
 
 func (v *Volume) advance(to stage) error {
-	if err := flush(v.home); err != nil {
+	if err := flush(v.root()); err != nil {
 		return err
 	}
 	v.journal.Current.Stage = to
@@ -200,7 +234,7 @@ func (v *Volume) proceed() error {
 	if !v.at(installing) {
 		return nil
 	}
-	if err := errors.Join(v.install(), flush(v.home)); err != nil {
+	if err := errors.Join(v.install(), flush(v.root())); err != nil {
 		return err
 	}
 	return v.complete()
@@ -306,7 +340,7 @@ func (v *Volume) clear(r nodeapi.Resync, keepAs string) error {
 	if r.ID == "" {
 		return v.begin(replacement{KeepAs: keepAs})
 	}
-	free, err := v.free(v.home)
+	free, err := v.free(v.root())
 	if err != nil {
 		return err
 	}

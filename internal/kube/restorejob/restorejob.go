@@ -1,13 +1,12 @@
 // Package restorejob builds the Job that replaces the chain data on the volume of a stopped node
-// which does not run rollcall-node.
+// which does not run rollcall-node, and decides whether a workload allows such a Job.
 //
-// The Job mounts only the claim that holds the node's home directory, and no Secret or token. The
+// The Job mounts only the volumes with the node's data and settings, and no Secret or token. The
 // package does not check that the node is stopped.
 package restorejob
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strings"
 
@@ -17,71 +16,36 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Command is the argument of the rollcall binary that the Job runs, followed by the home directory.
 const Command = "restore-volume"
+
+// The ConfigMaps that every pod of Rollcall may have. The image's SSL_CERT_DIR includes authoritiesDir.
+const (
+	settings       = "rollcall-settings"
+	authorities    = "rollcall-ca"
+	authoritiesDir = "/etc/rollcall/ca"
+)
 
 // Name returns the name of the Job for a request.
 func Name(r nodeapi.Resync) string {
 	return "resync-" + strings.ToLower(cmp.Or(string(r.Conclude), "data")) + "-" + r.ID
 }
 
-// Home returns the node's home directory: given, or else the one in its command or environment. It is
-// never guessed, because a node whose real data stayed would seem to have been resynced.
-func Home(set *appsv1.StatefulSet, given string) (string, error) {
-	node := workload.TemplateNode(set)
-	flagged, found := nodepod.HomeFlag(node, nodepod.CommandLine(node))
-	home := cmp.Or(given, flagged)
-	for _, e := range node.Env {
-		if e.Name == "DAEMON_HOME" && !found { // cosmovisor
-			home = cmp.Or(home, e.Value)
-		}
-	}
-	if !path.IsAbs(home) || strings.Contains(home, "$") {
-		return "", fault.New(fault.Config, "the home directory of the node in StatefulSet %s is unknown", set.Name).
-			Hint("specify the absolute path of the directory that contains data/ with --home DIR")
-	}
-	home = path.Clean(home)
-	_, _, err := claim(set, home)
-	return home, err
-}
-
-// claim returns the innermost mount of the node container that holds the data directory, and its claim.
-func claim(set *appsv1.StatefulSet, home string) (mount corev1.VolumeMount, name string, err error) {
-	mount = nodepod.MountOf(workload.TemplateNode(set), home+"/data")
-	for _, v := range set.Spec.Template.Spec.Volumes {
-		if v.Name == mount.Name && v.PersistentVolumeClaim != nil {
-			name = v.PersistentVolumeClaim.ClaimName
-		}
-	}
-	for _, t := range set.Spec.VolumeClaimTemplates {
-		if t.Name == mount.Name {
-			name = t.Name + "-" + roster.PodName(set.Name, 0)
-		}
-	}
-	if name == "" || !nodepod.Within(home, mount.MountPath) || mount.SubPathExpr != "" {
-		return mount, "", fault.New(fault.Config, "no PersistentVolumeClaim of StatefulSet %s holds both %s and its data directory", set.Name, home).
-			Hint("specify the node's home directory with --home DIR")
-	}
-	return mount, name, nil
-}
-
-// New returns the Job for a request. own is a pod of Rollcall, whose image the Job runs.
-func New(set *appsv1.StatefulSet, own *corev1.Pod, home string, r nodeapi.Resync) (*batchv1.Job, error) {
-	mount, claimName, err := claim(set, home)
+// New returns the Job for a request. own is a pod of Rollcall, whose image the Job runs. planned is a result of Complete.
+func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncRequest, r nodeapi.Resync) (*batchv1.Job, error) {
+	s, err := storageOf(set, planned.Home)
 	if err != nil {
 		return nil, err
 	}
-	template, node := set.Spec.Template.Spec, workload.TemplateNode(set)
-	if (template.SecurityContext == nil || template.SecurityContext.RunAsUser == nil) && (node.SecurityContext == nil || node.SecurityContext.RunAsUser == nil) {
-		return nil, fault.New(fault.Config, "StatefulSet %s does not specify the user that must own the new files", set.Name).
-			Hint("set securityContext.runAsUser in its pod template to the user of the node's image")
+	security, err := securityContext(set, planned.RunAsUser)
+	if err != nil {
+		return nil, err
 	}
 	i := slices.IndexFunc(own.Spec.Containers, func(c corev1.Container) bool {
 		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "ROLLCALL_POD" })
@@ -89,30 +53,54 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, home string, r nodeapi.Resync
 	if i < 0 {
 		return nil, fault.New(fault.Config, "pod %s has no container of Rollcall", own.Name)
 	}
-	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
-		SecurityContext: template.SecurityContext, NodeSelector: template.NodeSelector, Tolerations: template.Tolerations, ImagePullSecrets: own.Spec.ImagePullSecrets,
-		Volumes: []corev1.Volume{{Name: mount.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName}}}},
-		Containers: []corev1.Container{{
-			Name: "restore", Image: own.Spec.Containers[i].Image, Command: []string{"rollcall", Command, home},
-			// Kubernetes expands $(NAME) in a value.
-			Env:          []corev1.EnvVar{{Name: nodeapi.ResyncVariable, Value: strings.ReplaceAll(r.Encode(), "$", "$$")}},
-			VolumeMounts: []corev1.VolumeMount{mount}, SecurityContext: node.SecurityContext, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
-			Resources: corev1.ResourceRequirements{
-				Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
-				Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")},
-			},
-		}},
-	}
+	r.DataOnly, r.CheckOwner = s.dataOnly, planned.RunAsUser != nil
+	s.add(corev1.VolumeMount{Name: authorities, MountPath: authoritiesDir, ReadOnly: true}, corev1.VolumeSource{
+		ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: authorities}, Optional: new(true)},
+	})
+	pod := placement(set.Spec.Template.Spec, planned.KubernetesNode)
+	pod.RestartPolicy, pod.AutomountServiceAccountToken, pod.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
+	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, own.Spec.ImagePullSecrets, s.volumes
+	pod.Containers = []corev1.Container{{
+		Name: "restore", Image: own.Spec.Containers[i].Image, Command: []string{"rollcall", Command, planned.Home},
+		Env:          environment(r, planned.From != ""),
+		EnvFrom:      []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: settings}, Optional: new(true)}}},
+		VolumeMounts: s.mounts, SecurityContext: security, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+		Resources: corev1.ResourceRequirements{
+			Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
+			Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")},
+		},
+	}}
 	labels := map[string]string{"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "resync"}
-	noMesh := map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"} // a sidecar would outlive the Job
+	annotations := map[string]string{
+		"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled", // a sidecar would outlive the Job
+		// Without the node's pod, its Kubernetes node seems underused.
+		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+	}
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(r), Labels: labels}, Spec: batchv1.JobSpec{
-		BackoffLimit: new(int32(2)),
+		BackoffLimit: new(int32(mostPods)),
 		// With a failure policy, a replacement pod starts only after its predecessor has ended.
 		PodFailurePolicy: &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
 			Action:      batchv1.PodFailurePolicyActionFailJob,
 			OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{int32(fault.Config), int32(fault.Refused)}},
 		}}},
-		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: noMesh}, Spec: pod},
+		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: annotations}, Spec: pod},
 	}}, nil
+}
+
+// environment returns the request and the proxy settings. fromPod is true if the source is the address of a pod.
+func environment(r nodeapi.Resync, fromPod bool) []corev1.EnvVar {
+	env := []corev1.EnvVar{
+		{Name: nodeapi.ResyncVariable, Value: strings.ReplaceAll(r.Encode(), "$", "$$")}, // Kubernetes expands $(NAME) in a value
+		{Name: "ROLLCALL_NAMESPACE", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.namespace"}}},
+	}
+	if fromPod {
+		return append(env, corev1.EnvVar{Name: "NO_PROXY", Value: "*"})
+	}
+	// A proxy's URL may have a password. The Job needs no other entry of that Secret.
+	for _, name := range []string{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy"} {
+		env = append(env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
+			LocalObjectReference: corev1.LocalObjectReference{Name: chain.CredentialSecret}, Key: name, Optional: new(true),
+		}}})
+	}
+	return env
 }

@@ -65,6 +65,12 @@ func Obstacle(ctx context.Context, c *kube.Clients, podName, nodeName string, au
 	return fmt.Sprintf("Kubernetes node %s %s, and no other node accepts the pod", nodeName, why), nil
 }
 
+// FitsElsewhere reports whether the scheduler could put a pod on another Kubernetes node than the named one.
+func FitsElsewhere(ctx context.Context, c *kube.Clients, spec corev1.PodSpec, nodeName string) (bool, error) {
+	pod := &corev1.Pod{Spec: spec}
+	return anyNode(ctx, c, func(n *corev1.Node) bool { return n.Name != nodeName && rejection(pod, n) == "" })
+}
+
 // rejection returns why the scheduler would not put a pod on a node.
 func rejection(p *corev1.Pod, n *corev1.Node) string {
 	tolerated := func(taint corev1.Taint) bool {

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/helperpod"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/pullpod"
@@ -116,17 +117,17 @@ func (x *examination) helperSettings(ctx context.Context) (helperpod.Settings, e
 	return helperpod.Parse(m.Data[helperpod.Variable])
 }
 
-// resyncPod returns the pod of a validator's resync Job; nil if a resync without --home would create none.
+// resyncPod returns the pod of a validator's resync Job; nil if a resync without further flags would create none.
 func (x *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTemplateSpec {
 	set, err := workload.StatefulSetOf(ctx, x.d.Clients, x.order, ordinal)
 	if err != nil {
 		return nil
 	}
-	home, err := restorejob.Home(set, "")
+	planned, err := restorejob.Complete(ctx, x.d.Clients, set, x.units.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
 	if err != nil {
 		return nil
 	}
-	job, err := restorejob.New(set, &corev1.Pod{Spec: x.shapes[0].pod.Spec}, home, nodeapi.Resync{})
+	job, err := restorejob.New(set, &corev1.Pod{Spec: x.shapes[0].pod.Spec}, planned.ResyncRequest, nodeapi.Resync{})
 	if err != nil {
 		return nil
 	}

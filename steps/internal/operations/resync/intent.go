@@ -3,6 +3,7 @@ package resync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -65,7 +66,7 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 		return nil, err
 	}
 	if nodepod.Runs(workload.TemplateNode(set)) {
-		r.Home = ""
+		r.Home, r.RunAsUser = "", nil
 		if name := rs.s.Order.Name(v.Ordinal); v.Pod != nil && t.FromRevision == t.ToRevision {
 			err = requirePodVariables(ctx, rs.s.ClientsOf(v.Ordinal), v.Pod.Name, r.Snapshot, name)
 		} else {
@@ -75,7 +76,7 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 			err = rs.checkNodeReplacer(ctx, c, v, t, r)
 		}
 	} else {
-		r.Home, err = rs.checkJobReplacer(ctx, c, v, t, set, r)
+		r, err = rs.planJob(ctx, c, v, t, set, r)
 	}
 	t.Kind, t.Resync = v1alpha1.TransitionResync, &r
 	return t, err
@@ -139,7 +140,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		if err != nil {
 			return false, "", err
 		}
-		silent := !c.Halted() && gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence)
+		silent := !c.Halted() && (roster.IsFollower(ordinal) || gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
 		var pauses bool
 		if pauses, refused = plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause()); refused != nil {
 			return false, step.Line(refused), nil //nolint:nilerr // a refusal may pass
@@ -185,10 +186,19 @@ func passesHaltHeight(c *census.Census, ordinal int, t *v1alpha1.Transition) boo
 
 func (rs *resyncer) recordStart(ctx context.Context, ordinal int, t *v1alpha1.Transition) error {
 	err := rs.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: t})
+	if err == nil && pruned(t.Resync, rs.Pending(ordinal).Resync) {
+		return errors.Join(fault.New(fault.Config, "the ValidatorNetwork CRD lacks the fields for the user and the Kubernetes node of a resync Job").
+			Hint("update the CRDs: %s", remedy.UpdateCRDs()), rs.Drop(ctx, ordinal))
+	}
 	if err == nil && t.FromRevision != t.ToRevision { // the binary from before an upgrade must not open the new data
 		err = rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, Strategy: workload.Pin}})
 	}
 	return err
+}
+
+// pruned reports whether an older CRD has dropped what only the running pod could show.
+func pruned(sent, stored *v1alpha1.ResyncRequest) bool {
+	return stored == nil || stored.KubernetesNode != sent.KubernetesNode || stored.RunAsUser == nil && sent.RunAsUser != nil
 }
 
 // refuseStop accepts a validator that votes from a ready pod and that the chain can spare, or one

@@ -3,6 +3,7 @@ package resync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -39,6 +41,9 @@ type jobReplacer struct {
 // sharedSetRemedy is the alternative to a resync of a pod that cannot be stopped alone.
 func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 	switch order := c.Units.Order; {
+	case roster.IsFollower(v.Ordinal):
+		return remedy.New("a follower has no signing state, so let it sync on an empty volume: %s",
+			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)).InCluster(order.Cluster(v.Ordinal)))
 	case v.SharesSigner:
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
 			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)))
@@ -49,28 +54,37 @@ func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 	}
 }
 
-// checkJobReplacer refuses a request that no Job can carry out, and returns the node's home directory.
-func (rs *resyncer) checkJobReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (home string, err error) {
-	title, unit := c.Title(v.Ordinal), c.Units.Each[v.Ordinal]
-	switch {
-	case c.Units.Shared(v.Ordinal):
-		return "", fault.New(fault.Refused, "%s does not run rollcall-node, and its pod cannot be stopped alone in StatefulSet %s", title, set.Name).
-			Hint("%s", sharedSetRemedy(c, v))
-	case unit.Controller != "":
-		return "", workload.RefuseEdit(set.Name, unit.Controller)
+// planJob refuses a request that no Job can carry out, and adds what the Job needs.
+func (rs *resyncer) planJob(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (v1alpha1.ResyncRequest, error) {
+	unit := c.Units.Each[v.Ordinal]
+	var refusal *fault.Error
+	switch err := restorejob.RefuseStop(c.Units, v.Ordinal, set); {
+	case errors.Is(err, restorejob.ErrShared) && errors.As(err, &refusal):
+		return r, refusal.Hint("%s", sharedSetRemedy(c, v))
+	case err != nil:
+		return r, err
 	case r.Snapshot == "":
-		return "", fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", title).Hint("specify an archive with --snapshot URL")
+		return r, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", c.Title(v.Ordinal)).Hint("specify an archive with --snapshot URL")
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
-		return "", fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
+		return r, fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
 			Hint("revert the template, or deploy it first: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 	}
 	if err := requireSettings(r.Snapshot); err != nil {
-		return "", err
+		return r, err
 	}
-	if home, err = restorejob.Home(set, r.Home); err != nil || !rs.s.HasRunAccount() {
-		return home, err
+	p, err := restorejob.Complete(ctx, rs.s.Clients, set, unit.Pod, r)
+	switch {
+	case err != nil:
+		return r, err
+	case p.Risk != nil && v.Member != nil && (c.Halted() || rs.s.MayPause()): // its next pod may vote at a height that it has signed
+		return r, p.Risk
+	case p.Risk != nil:
+		rs.s.Log.Warn(step.Line(p.Risk))
 	}
-	return home, (&jobReplacer{rs, v.Ordinal}).create(ctx, home, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)
+	if rs.s.HasRunAccount() {
+		err = (&jobReplacer{rs, v.Ordinal}).create(ctx, p.ResyncRequest, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)
+	}
+	return p.ResyncRequest, err
 }
 
 // job returns the request of the Job for the transition's current stage.
@@ -83,7 +97,7 @@ func (r *jobReplacer) job() nodeapi.Resync {
 func (r *jobReplacer) name() string { return restorejob.Name(r.job()) }
 
 // create creates the Job unless it exists.
-func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.Resync, dryRun ...string) error {
+func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest, request nodeapi.Resync, dryRun ...string) error {
 	ns := r.s.Clients.Namespace
 	set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, r.ordinal)
 	if err != nil {
@@ -103,7 +117,7 @@ func (r *jobReplacer) create(ctx context.Context, home string, request nodeapi.R
 			request.RPC = append(request.RPC, rpc)
 		}
 	}
-	job, err := restorejob.New(set, own, home, request)
+	job, err := restorejob.New(set, own, planned, request)
 	if err != nil {
 		return err
 	}
@@ -143,7 +157,7 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	if err := r.refuseOvertaken(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.create(ctx, r.Pending(r.ordinal).Resync.Home, r.job()); err != nil {
+	if err := r.create(ctx, *r.Pending(r.ordinal).Resync, r.job()); err != nil {
 		return nil, intactError{err}
 	}
 	report, err := r.await(ctx, "the new chain data of ")
@@ -201,13 +215,13 @@ func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, er
 
 func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 	ns := r.s.Clients.Namespace
+	pods, err := r.pods(ctx, r.name()) // first, because the Job's status has a pod's end before the pod is gone
+	if err != nil {
+		return progress{}, err
+	}
 	job, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
 	if err != nil {
 		return progress{}, kube.Explain(err, "get", "jobs.batch", ns, r.name())
-	}
-	pods, err := r.pods(ctx, job.Name)
-	if err != nil {
-		return progress{}, err
 	}
 	var log nodeapi.Log
 	if len(pods) > 0 {
@@ -228,7 +242,10 @@ func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, re
 	if p.done = job.Status.Succeeded > 0; p.done { // the node can start only after the Job
 		return p
 	}
-	if !slices.ContainsFunc(pods, hasStarted) && job.Status.Failed == 0 {
+	switch {
+	case restorejob.Retried(job) && p.report == nil: // the volume may be in any state, which only another Job can read
+		p.waiting, p.abortable = "the next pod of Job "+job.Name, !request.DeleteFirst
+	case !restorejob.Retried(job) && !slices.ContainsFunc(pods, hasStarted):
 		p.waiting, p.abortable, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
 	}
 	if len(pods) > 0 {
@@ -240,10 +257,7 @@ func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, re
 	}
 	// Only the return can help a validator whose new data has failed.
 	p.abortable = p.abortable && request.Conclude != nodeapi.Revert
-	failed := func(c batchv1.JobCondition) bool {
-		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue
-	}
-	if p.failure == nil && slices.ContainsFunc(job.Status.Conditions, failed) {
+	if p.failure == nil && restorejob.Failed(job, pods) {
 		if p.failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.waiting); request.Conclude == "" {
 			p.failure = revertError{p.failure} // it may have stopped halfway
 		}

@@ -39,3 +39,25 @@ func TestWhenAJobMakesWayForThePreviousData(t *testing.T) {
 		require.Equal(t, scene.want, p.giveUp(cause), name)
 	}
 }
+
+func TestAnEvictionNeitherFailsAJobNorHidesItsWork(t *testing.T) {
+	t.Parallel()
+	job, request, cause := &batchv1.Job{Status: batchv1.JobStatus{Failed: 3}}, nodeapi.Resync{ID: "x"}, errors.New("jailing is near")
+	crashed := corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed}}
+	evicted := crashed
+	evicted.Status.Conditions = []corev1.PodCondition{{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}}
+	require.NoError(t, jobProgress(job, []corev1.Pod{evicted, evicted, crashed}, request, nil).failure)
+	require.ErrorAs(t, jobProgress(job, []corev1.Pod{crashed, crashed, crashed}, request, nil).failure, new(revertError))
+	require.Equal(t, revertError{cause}, jobProgress(job, nil, request, nil).giveUp(cause))
+}
+
+func TestRunAsTakesOnlyAUserID(t *testing.T) {
+	t.Parallel()
+	for _, given := range []string{"root", "-1", "1000:1000", "2147483648"} {
+		_, err := Source{RunAs: given}.Request()
+		require.ErrorContains(t, err, "is not a user ID")
+	}
+	r, err := Source{RunAs: " 0 "}.Request()
+	require.NoError(t, err)
+	require.Equal(t, new(int64(0)), r.RunAsUser)
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -39,7 +40,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
 	v := c.Get(o)
-	if v == nil || network.Entry(s.Network, o) == nil && s.Held != nil {
+	if v == nil || network.Entry(s.Network, o) == nil && s.Held != nil && !roster.IsFollower(o) {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).Hint("list the validators with: %s", remedy.Status())
 	}
 	r := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}

@@ -11,6 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -76,7 +78,10 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 	for redials := 0; ; redials++ {
 		var first int64
 		connected := time.Now()
-		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, _ *corev1.Pod, p *progress) error {
+		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
+			if p.failure = r.refuseMoved(pod); p.failure != nil {
+				return nil
+			}
 			node, responds := r.NodesOf(ctx, nil, one)[r.ordinal]
 			if first == 0 {
 				first = node.Height
@@ -105,6 +110,16 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 	}
 }
 
+// refuseMoved ends a resync whose node has started on another hostPath than the one with the new data.
+func (r *jobReplacer) refuseMoved(pod *corev1.Pod) error {
+	host := r.Pending(r.ordinal).Resync.KubernetesNode
+	if host == "" || pod == nil || pod.Spec.NodeName == "" || pod.Spec.NodeName == host {
+		return nil
+	}
+	return fault.New(fault.Refused, "pod %s runs on Kubernetes node %s, but its hostPath with the chain data and the signing state is on %s", pod.Name, pod.Spec.NodeName, host).
+		Hint("add a nodeSelector for %s to the pod template, then run: %s", host, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
+}
+
 // refuseDiscard returns why the pod must not stop again.
 func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 	if !confirmed {
@@ -124,7 +139,7 @@ func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 
 // notePrevious reports previous data that the resync has not deleted.
 func (r *jobReplacer) notePrevious(ctx context.Context, cause error) {
-	text := fmt.Sprintf("the previous chain data of %s remains in %s/old-data: %s; delete that directory to free its space",
+	text := fmt.Sprintf("the previous chain data of %s remains in the directory old-data below %s: %s; delete that directory to free its space",
 		r.s.Order.Title(r.ordinal), r.Pending(r.ordinal).Resync.Home, step.Line(cause))
 	r.s.Log.Warn(text)
 	r.s.Event(ctx, network.Warning, "PreviousDataKept", text)
@@ -147,7 +162,7 @@ func (r *jobReplacer) runConclusion(ctx context.Context, what string) (*nodeapi.
 		err = r.stop(ctx)
 	}
 	if err == nil {
-		err = r.create(ctx, r.Pending(r.ordinal).Resync.Home, r.job())
+		err = r.create(ctx, *r.Pending(r.ordinal).Resync, r.job())
 	}
 	if err != nil {
 		return nil, err

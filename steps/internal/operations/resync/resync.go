@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
@@ -43,6 +44,9 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 
 // rejoin unjails a synced validator where that is allowed. It returns the validator's state for users.
 func rejoin(ctx context.Context, s *step.Session, g *restart.Runner, limits unjail.Limits, ordinal int) (remedy.Advice, error) {
+	if roster.IsFollower(ordinal) {
+		return remedy.Text(s.Order.Title(ordinal) + " is synced"), nil
+	}
 	c, err := g.Census(ctx, ordinal)
 	if err != nil {
 		return remedy.None, err

@@ -2,6 +2,7 @@ package resync
 
 import (
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -18,6 +19,7 @@ type Source struct {
 	DeleteFirst bool   `split_words:"true" desc:"for a resync: if the volume cannot hold both, delete previous data that may still work before the new data works"`
 	KeepOld     bool   `split_words:"true" desc:"for a resync: move the previous chain data to old-data on the volume instead of deleting it"`
 	Home        string `desc:"for a resync of a node without rollcall-node: its home directory, if its command has no --home"`
+	RunAs       string `split_words:"true" desc:"for a resync of a node without rollcall-node: its user ID, if its pod does not show it"`
 }
 
 // The CRD's limits.
@@ -28,6 +30,13 @@ func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
 	r = v1alpha1.ResyncRequest{Snapshot: strings.TrimSpace(s.Snapshot), From: strings.TrimSpace(s.From), KeepOld: s.KeepOld, DeleteFirst: s.DeleteFirst, Home: strings.TrimSpace(s.Home)}
 	if r.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
 		return r, err
+	}
+	if given := strings.TrimSpace(s.RunAs); given != "" {
+		user, err := strconv.ParseUint(given, 10, 31)
+		if err != nil {
+			return r, fault.New(fault.Config, "--run-as %q is not a user ID", fault.Clip(given, 40)).Hint("specify the number that `id -u` prints in the node's container")
+		}
+		r.RunAsUser = new(int64(user))
 	}
 	switch {
 	case len(r.Home) > maxHome:

@@ -1,0 +1,41 @@
+package resync
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// refuseUser refuses a request of another user than the node's, who could not read the new files. It writes
+// nothing. A request that has changed the volume must continue, so it is not checked again.
+func refuseUser(home, id string, user int) error {
+	for _, dir := range []string{"", innerDir} {
+		j, _ := readJournal(filepath.Join(home, dir, journalFile)) // Open reports an error
+		if j.Current != nil && j.Current.ID == id || slices.ContainsFunc(j.Finished, func(s nodeapi.Sync) bool { return s.ID == id }) {
+			return nil
+		}
+	}
+	// The node replaces these files, so they are its own even if an init container has created the directories.
+	for _, name := range []string{join.StateDB + "/CURRENT", join.AppDB + "/CURRENT", defaultState} {
+		path := filepath.Join(home, name)
+		info, err := os.Stat(path)
+		for errors.Is(err, fs.ErrPermission) && path != filepath.Dir(path) {
+			path = filepath.Dir(path)
+			info, err = os.Stat(path)
+		}
+		if err != nil {
+			continue
+		}
+		if owner(info) == user {
+			break
+		}
+		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, owner(info), user).Hint("specify the node's user with --run-as %d", owner(info))
+	}
+	return nil
+}

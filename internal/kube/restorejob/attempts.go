@@ -1,0 +1,38 @@
+package restorejob
+
+import (
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+)
+
+// An evicted pod is deleted, so only the Job's count of failed pods shows that it may have changed the
+// volume. A failure policy that ignored evictions would not count it. So the Job's own limit is high, and
+// Failed applies the limit for crashes.
+const (
+	mostPods    = 100
+	mostCrashes = 3
+)
+
+// Failed reports whether a Job has failed for good. An evicted or deleted pod is no failure.
+func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
+	crashes := 0
+	for _, p := range pods {
+		disrupted := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+			return c.Type == corev1.DisruptionTarget && c.Status == corev1.ConditionTrue
+		})
+		if p.Status.Phase == corev1.PodFailed && p.DeletionTimestamp == nil && !disrupted {
+			crashes++
+		}
+	}
+	return crashes >= mostCrashes || slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue
+	})
+}
+
+// Retried reports whether an earlier pod of a Job has ended, and may have changed the volume.
+func Retried(job *batchv1.Job) bool {
+	uncounted := job.Status.UncountedTerminatedPods
+	return job.Status.Failed > 0 || uncounted != nil && len(uncounted.Failed)+len(uncounted.Succeeded) > 0
+}
