@@ -54,8 +54,11 @@ func prepared(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod
 	if pod == nil || s.Order.SharesSigner(ordinal) {
 		return false
 	}
-	if report := gate.KeyReport(ctx, s, pod); report == gate.HasKey || report == gate.NoKey {
+	switch report := gate.KeyReport(ctx, s, pod); report {
+	case gate.HasKey, gate.NoKey:
 		return report == gate.HasKey
+	case gate.KeyReportLost:
+		s.Log.Warn("the key that the pod has loaded is not checked, because its log was rotated", "pod", pod.Name)
 	}
 	checked := slices.ContainsFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)

@@ -84,12 +84,14 @@ func tidy(line string) string { return fault.Clip(nodelog.Tidy(line), maxCause) 
 
 // stream passes one of the daemon's output streams on unchanged, and scans its lines.
 type stream struct {
-	to   io.Writer
-	out  *output
-	line []byte
+	to     io.Writer
+	out    *output
+	line   []byte
+	report keyReport
 }
 
 func (s *stream) Write(p []byte) (int, error) {
+	s.report.precede(len(p), len(s.line) == 0)
 	for part := range bytes.Lines(p) {
 		s.line = append(s.line, part[:min(len(part), maxLine-len(s.line))]...)
 		if part[len(part)-1] == '\n' {

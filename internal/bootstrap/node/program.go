@@ -122,7 +122,7 @@ func (e exit) String() string {
 
 // supervise runs the daemon as the child of this process, passes signals and output on, and stops
 // the daemon when ctx ends.
-func supervise(ctx context.Context, program string, args []string, out *output) (exit, error) {
+func supervise(ctx context.Context, program string, args []string, out *output, report keyReport) (exit, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	received := make(chan os.Signal, len(signals))
@@ -130,7 +130,7 @@ func supervise(ctx context.Context, program string, args []string, out *output) 
 	defer signal.Stop(received)
 	e := exit{program: filepath.Base(program)}
 	cmd := exec.CommandContext(ctx, program, args...)
-	stdout, stderr := &stream{to: os.Stdout, out: out}, &stream{to: os.Stderr, out: out}
+	stdout, stderr := &stream{to: os.Stdout, out: out, report: report}, &stream{to: os.Stderr, out: out, report: report}
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopPatience
 	// Outside of a container the daemon would outlive this process if that is killed, and sign

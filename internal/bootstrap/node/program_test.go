@@ -43,11 +43,11 @@ func TestAProgramForAnotherProcessor(t *testing.T) {
 
 func TestTheProgramsEnd(t *testing.T) {
 	for script, want := range map[string]int{"exit 7": 7, "kill -KILL $$": 137, "exit 0": 0} {
-		e, err := supervise(t.Context(), "/bin/sh", []string{"-c", script}, &output{})
+		e, err := supervise(t.Context(), "/bin/sh", []string{"-c", script}, &output{}, keyReport{})
 		require.NoError(t, err)
 		require.Equal(t, want, e.code, script)
 	}
-	_, err := supervise(t.Context(), filepath.Join(t.TempDir(), "none"), nil, &output{})
+	_, err := supervise(t.Context(), filepath.Join(t.TempDir(), "none"), nil, &output{}, keyReport{})
 	require.ErrorContains(t, err, "start none: ")
 }
 
@@ -55,7 +55,7 @@ func TestSignalsReachTheProgram(t *testing.T) {
 	ready := filepath.Join(t.TempDir(), "ready")
 	ended := make(chan int, 1)
 	go func() {
-		e, _ := supervise(t.Context(), "/bin/sh", []string{"-c", "trap 'exit 9' TERM; touch " + ready + "; while :; do sleep 0.05; done"}, &output{})
+		e, _ := supervise(t.Context(), "/bin/sh", []string{"-c", "trap 'exit 9' TERM; touch " + ready + "; while :; do sleep 0.05; done"}, &output{}, keyReport{})
 		ended <- e.code
 	}()
 	require.Eventually(t, func() bool { _, err := os.Stat(ready); return err == nil }, 30*time.Second, 10*time.Millisecond)

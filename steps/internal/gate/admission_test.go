@@ -153,6 +153,7 @@ func TestWhatAPodReportsOfItsKey(t *testing.T) {
 		"a private key":         {command: "rollcall-node", log: `{"remoteSigner":false}`, want: HasKey},
 		"a remote signer":       {command: "rollcall-node", log: `{"remoteSigner":true}`, want: NoKey},
 		"no report yet":         {command: "rollcall-node", log: "starting", want: KeyUnknown},
+		"a rotated log":         {command: "rollcall-node", log: "committed state", want: KeyReportLost},
 		"no permission to read": {command: "rollcall-node", err: apierrors.NewForbidden(corev1.Resource("pods/log"), "", errors.New("denied")), want: KeyUnreported},
 		"another command":       {command: "simd", log: "starting", want: KeyUnreported},
 	} {
@@ -162,6 +163,9 @@ func TestWhatAPodReportsOfItsKey(t *testing.T) {
 			})
 			pod := f.Validators[0].Pod
 			pod.Spec.Containers[0].Command = []string{c.command}
+			if c.log == "starting" {
+				pod.Status.Conditions = nil
+			}
 			require.Equal(t, c.want, KeyReport(t.Context(), f.Session(t), pod))
 		})
 	}

@@ -22,6 +22,7 @@ const (
 	HasKey
 	NoKey
 	KeyUnreported // it does not run rollcall-node, or its log may not be read
+	KeyReportLost // its log was rotated, and rollcall-node has not repeated the report
 )
 
 // Keyless reports whether a pod that has started with a public key counts as having no private one.
@@ -57,6 +58,9 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 		default:
 			return HasKey
 		}
+	}
+	if err == nil && workload.Ready(p) {
+		return KeyReportLost
 	}
 	return KeyUnknown
 }

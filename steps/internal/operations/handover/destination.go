@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -63,9 +64,10 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 	if err := refuseNewKeys(c, v, k, id, t.RemoteSigner); err != nil {
 		return err
 	}
-	if runsWith(&v, t.ToKey) && (!t.RemoteSigner || gate.KeyReport(ctx, s, v.Pod) == gate.HasKey) {
-		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", c.Title(ordinal)).
-			Hint("delete its pod now, and remove any copy of the key from its volume")
+	if runsWith(&v, t.ToKey) {
+		if err := refusePrivateKey(ctx, s, v, t.RemoteSigner); err != nil {
+			return err
+		}
 	}
 	v.Identity.Address = id.Address
 	if u := rollout.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil { // an upgrade changes only the nodes of the roster
@@ -81,6 +83,23 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 			hint = "connect the signer to both nodes, " + hint
 		}
 		return fault.New(fault.Refused, "the new node of %s %s", c.Title(ordinal), cmp.Or(why, "is not ready")).Hint("%s%s", hint, moveCommand(s, ordinal, t.ToCluster))
+	}
+	return nil
+}
+
+// refusePrivateKey refuses a new node that reports the validator's key, unless a remote signer has that key.
+func refusePrivateKey(ctx context.Context, s *step.Session, v census.Validator, remote bool) error {
+	report, title := gate.HasKey, s.Order.Title(v.Ordinal)
+	if remote {
+		report = gate.KeyReport(ctx, s, v.Pod)
+	}
+	switch report {
+	case gate.HasKey:
+		return fault.New(fault.Refused, "the new node of %s already runs with the private key, and can double-sign", title).
+			Hint("delete its pod now, and remove any copy of the key from its volume")
+	case gate.KeyReportLost:
+		return fault.New(fault.Refused, "the rotated log of the new node of %s does not show whether it has the private key", title).
+			Hint("delete its pod, and %s", remedy.CommandAgain)
 	}
 	return nil
 }
