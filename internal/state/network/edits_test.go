@@ -249,3 +249,15 @@ func TestAMemberWhoseCRDLacksAFieldDoesNotDropIt(t *testing.T) {
 	require.Equal(t, fault.Config, fault.CodeOf(err), "%v", err)
 	require.ErrorContains(t, err, `is outdated: unknown field "spec.later"`)
 }
+
+func TestAnAnnotationInOneMemberAppliesInAll(t *testing.T) {
+	t.Parallel()
+	ss, _ := acceptedSites(t)
+	for _, step := range []struct{ value, want string }{{`"AB"`, "AB"}, {"null", ""}} {
+		ss["c"].mergePatch(t, `{"metadata":{"annotations":{"example.com/tool":"c","`+network.ForgetTxAnnotation+`":`+step.value+`}}}`)
+		n, err := ss.without(t, "a", "b").Get(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, step.want, n.Annotations[network.ForgetTxAnnotation])
+		require.NotContains(t, n.Annotations, "example.com/tool")
+	}
+}

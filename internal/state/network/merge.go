@@ -46,6 +46,7 @@ func (r *record) merge(upgrades []Upgrade) (err error) {
 		return err
 	}
 	r.network.ManagedFields, r.network.Annotations = r.counter.managedFields(), withoutStamp(r.network.Annotations)
+	mergeAnnotations(&r.network.ObjectMeta, copies)
 	delete(r.network.Annotations, corev1.LastAppliedConfigAnnotation)
 	if applied, ok := r.counter.network.Annotations[corev1.LastAppliedConfigAnnotation]; ok {
 		metav1.SetMetaDataAnnotation(&r.network.ObjectMeta, corev1.LastAppliedConfigAnnotation, applied)
