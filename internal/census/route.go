@@ -32,7 +32,9 @@ func AcrossClusters(c *kube.Clients, n *v1alpha1.ValidatorNetwork) []comet.Optio
 	if !roster.OrderOf(n).Spread() {
 		return nil
 	}
-	return []comet.Option{comet.Through(podProxy(c, n, direct, func(cluster string, rpc *url.URL) bool { return cluster != c.Cluster && kube.Internal(rpc) }))}
+	return []comet.Option{comet.Through(podProxy(c, n, direct, func(cluster string, rpc *url.URL) bool {
+		return cluster != c.Cluster && kube.Internal(rpc, c.Namespace)
+	}))}
 }
 
 // direct is shared, so that a long-running process reuses its connections.

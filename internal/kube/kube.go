@@ -7,6 +7,7 @@
 package kube
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -24,7 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// RequestTimeout bounds every single API request. It is far below the shortest
+// RequestTimeout bounds an API request, unless a user has set --request-timeout. It is far below the shortest
 // lock TTL divided by three, so that a hanging renewal ends before the lock does.
 const RequestTimeout = 5 * time.Second
 
@@ -40,7 +41,16 @@ type Clients struct {
 	// Members returns the clients of all member clusters by name. It is called only for a network with
 	// spec.clusters, and may be nil.
 	Members func() (map[string]*Clients, error)
+
+	timeout time.Duration
+	routes  *routes // nil without port forwarding
 }
+
+// Timeout returns the deadline of one request.
+func (c *Clients) Timeout() time.Duration { return cmp.Or(c.timeout, RequestTimeout) }
+
+// TimeoutOf returns the deadline of one request with a configuration.
+func TimeoutOf(c *rest.Config) time.Duration { return cmp.Or(max(c.Timeout, 0), RequestTimeout) }
 
 // Config returns the cluster's REST configuration: the pod's own service
 // account inside of a cluster, else the kubeconfig of KUBECONFIG or
@@ -87,6 +97,10 @@ func Contexts(path, namespace string) (map[string]*Clients, error) {
 					Hint("use a service account token for that cluster (docs/guides/multi-cluster.md)")
 			}
 		}
+		if err := Login(c, MemberLoginTimeout); err != nil {
+			all[name] = Failing(err, namespace)
+			continue
+		}
 		FailFast(c)
 		if all[name], err = New(c, namespace); err != nil {
 			return nil, err
@@ -98,7 +112,7 @@ func Contexts(path, namespace string) (map[string]*Clients, error) {
 // New makes clients from a REST configuration, sharing one HTTP transport.
 func New(c *rest.Config, namespace string) (*Clients, error) {
 	c = rest.CopyConfig(c)
-	c.Timeout = RequestTimeout
+	c.Timeout = TimeoutOf(c)
 	c.QPS, c.Burst = 50, 100
 	if c.UserAgent == "" {
 		c.UserAgent = "rollcall"
@@ -108,7 +122,11 @@ func New(c *rest.Config, namespace string) (*Clients, error) {
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	return newFor(c, h, namespace)
+	clients, err := newFor(c, h, namespace)
+	if err == nil && c.Transport == nil { // a caller's own transport may not upgrade connections
+		clients.routes = &routes{}
+	}
+	return clients, err
 }
 
 func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) {
@@ -120,7 +138,7 @@ func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) 
 	if err != nil {
 		return nil, fault.New(fault.Config, "create the Kubernetes client").Wrap(err)
 	}
-	return &Clients{Kube: k, Dynamic: d, Namespace: namespace}, nil
+	return &Clients{Kube: k, Dynamic: d, Namespace: namespace, timeout: c.Timeout}, nil
 }
 
 // refusals are what a cluster says with the status of a missing right, though no

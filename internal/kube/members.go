@@ -21,7 +21,7 @@ func (c *Clients) In(cluster string) *Clients {
 	if err != nil {
 		member = Failing(err, c.Namespace)
 	}
-	return &Clients{Kube: member.Kube, Dynamic: member.Dynamic, Namespace: c.Namespace, Cluster: cluster, Members: c.Members}
+	return &Clients{Kube: member.Kube, Dynamic: member.Dynamic, Namespace: c.Namespace, Cluster: cluster, Members: c.Members, timeout: member.timeout, routes: member.routes}
 }
 
 // Knows returns a fault.Config error if there are no credentials for a member cluster.

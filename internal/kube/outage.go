@@ -82,7 +82,7 @@ func (f failFast) send(r *http.Request) (*http.Response, error) {
 
 // reachesPod reports whether the API server only forwards a request, so that a failure may be the pod's.
 func reachesPod(r *http.Request) bool {
-	return strings.Contains(r.URL.Path, "/proxy") || strings.HasSuffix(r.URL.Path, "/log")
+	return strings.Contains(r.URL.Path, "/proxy") || strings.HasSuffix(r.URL.Path, "/log") || strings.HasSuffix(r.URL.Path, "/portforward")
 }
 
 // probe returns nil unless the server is down. Then it starts a probe, if none is in flight.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/proxy"
@@ -32,8 +33,8 @@ func (t FromOutside) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Internal reports whether a URL names a Service or its pod, and so resolves only inside its cluster.
-func Internal(u *url.URL) bool {
-	_, internal := clusterName(u.Scheme, u.Hostname(), "")
+func Internal(u *url.URL, namespace string) bool {
+	_, internal := clusterName(u.Scheme, u.Hostname(), namespace)
 	return internal
 }
 
@@ -41,7 +42,7 @@ func Internal(u *url.URL) bool {
 type proxyTarget struct{ namespace, resource, name string }
 
 // clusterName returns what a host name means to a pod in a namespace. A name without the suffix
-// .svc may also be a public one, which HTTPS is taken to indicate.
+// .svc may also be a public one, which HTTPS or its form indicates.
 func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
 	host, qualified := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
 	_, notIP := netip.ParseAddr(host)
@@ -52,10 +53,27 @@ func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
 	case !qualified && scheme == "https":
 	case len(labels) == 2 && !qualified && strings.HasPrefix(labels[0], labels[1]+"-"): // sentry-0.sentry
 		return proxyTarget{namespace, "pods", labels[0]}, true
+	case !qualified && seemsPublic(labels, namespace):
 	case len(labels) == 2:
 		return proxyTarget{labels[1], "services", labels[0]}, true
 	case len(labels) == 3:
 		return proxyTarget{labels[2], "pods", labels[0]}, true
 	}
 	return proxyTarget{}, false
+}
+
+var (
+	// commonDomain matches top-level domains that are unusual names for a namespace, unlike dev or network.
+	commonDomain  = regexp.MustCompile(`^(com|net|org|io|info|xyz|internal|local|lan|corp)$`)
+	ordinalSuffix = regexp.MustCompile(`-\d+$`)
+)
+
+// seemsPublic distinguishes bob.example.com from SERVICE.NAMESPACE and POD.SERVICE.NAMESPACE.
+func seemsPublic(labels []string, namespace string) bool {
+	last := labels[len(labels)-1]
+	if last == namespace || strings.HasPrefix(labels[0], labels[1]+"-") {
+		return false
+	}
+	isCountry := len(last) == 2
+	return commonDomain.MatchString(last) || len(labels) > 2 && (isCountry || !ordinalSuffix.MatchString(labels[0]))
 }

@@ -20,6 +20,13 @@ func TestWhichWitnessesAreReachedThroughTheAPIServer(t *testing.T) {
 		{"http", "sentry-0.sentry.edge", proxyTarget{"edge", "pods", "sentry-0"}},
 		{"https", "sentry.edge.svc.cluster.local", proxyTarget{"edge", "services", "sentry"}},
 		{"https", "rpc.example.com", proxyTarget{}},
+		{"http", "bob.example.com", proxyTarget{}},
+		{"http", "validator-0.example.de", proxyTarget{}},
+		{"http", "bob.example.network", proxyTarget{}},
+		{"http", "example.com", proxyTarget{}},
+		{"http", "bob.nodes.own", proxyTarget{"own", "pods", "bob"}},
+		{"http", "bob-0.nodes.dev", proxyTarget{"dev", "pods", "bob-0"}},
+		{"http", "bob.nodes.net.svc", proxyTarget{"net", "pods", "bob"}},
 		{"http", "127.0.0.1", proxyTarget{}},
 	} {
 		got, inside := clusterName(c.scheme, c.host, "own")

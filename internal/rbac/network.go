@@ -53,6 +53,7 @@ func ForNetwork(n *v1alpha1.ValidatorNetwork, order roster.Order) Grant {
 	rules, accounts := append(Rules(n, order, all), optionalRules(order, all)...), Accounts
 	if order.Spread() {
 		rules, accounts = append(rules, SpreadRules()...), append(slices.Clone(accounts), MemberAccount)
+		rules = append(rules, onAll("", "pods/portforward", "get", "create")) // only needed where a firewall blocks the pod proxy
 	}
 	return newGrant(RoleName(n.Name), n.Namespace, rules, accounts)
 }

@@ -34,7 +34,7 @@ func (c *Workflows) instance(ctx context.Context, t *wfv1.WorkflowTemplate) stri
 	if id := t.Labels[instanceLabel]; id != "" {
 		return id
 	}
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	taken, err := c.labels.List(ctx, metav1.ListOptions{LabelSelector: phaseLabel, Limit: enoughTaken})
 	if err != nil || len(taken.Items) == 0 {
@@ -109,7 +109,7 @@ func (c *Workflows) AwaitStart(ctx context.Context, run Run, watch Watch) error 
 
 // withdraw deletes a Workflow, unless it has changed since it was read.
 func (c *Workflows) withdraw(ctx context.Context, w *wfv1.Workflow, pending *NoControllerError) error {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	err := c.workflows.Delete(ctx, w.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &w.UID, ResourceVersion: &w.ResourceVersion}})
 	switch {

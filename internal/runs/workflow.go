@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/argoproj/argo-workflows/v3/pkg/apis/workflow"
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
@@ -39,11 +40,13 @@ type Workflows struct {
 	templates wfclient.WorkflowTemplateInterface
 	labels    metadata.ResourceInterface // of the workflows
 	namespace string
+	timeout   time.Duration
 }
 
 // Connect returns the Workflows of a namespace.
 func Connect(config *rest.Config, namespace string) (*Workflows, error) {
 	config = rest.CopyConfig(config)
+	timeout := kube.TimeoutOf(config)
 	config.Timeout = 0 // it would cut off watches; other requests use bounded
 	c, err := versioned.NewForConfig(config)
 	if err != nil {
@@ -56,29 +59,29 @@ func Connect(config *rest.Config, namespace string) (*Workflows, error) {
 	v1 := c.ArgoprojV1alpha1()
 	return &Workflows{
 		v1.Workflows(namespace), v1.WorkflowTemplates(namespace),
-		m.Resource(wfv1.SchemeGroupVersion.WithResource(workflow.WorkflowPlural)).Namespace(namespace), namespace,
+		m.Resource(wfv1.SchemeGroupVersion.WithResource(workflow.WorkflowPlural)).Namespace(namespace), namespace, timeout,
 	}, nil
 }
 
 // bounded is the context of one request that is not a watch.
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, kube.RequestTimeout)
+func (c *Workflows) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, c.timeout)
 }
 
 func (c *Workflows) get(ctx context.Context, name string) (*wfv1.Workflow, error) {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	return c.workflows.Get(ctx, name, metav1.GetOptions{})
 }
 
 func (c *Workflows) create(ctx context.Context, w *wfv1.Workflow) (*wfv1.Workflow, error) {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	return c.workflows.Create(ctx, w, metav1.CreateOptions{})
 }
 
 func (c *Workflows) template(ctx context.Context, name string) (*wfv1.WorkflowTemplate, error) {
-	ctx, cancel := bounded(ctx)
+	ctx, cancel := c.bounded(ctx)
 	defer cancel()
 	t, err := c.templates.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/version"
@@ -104,6 +105,9 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 	ns, _, err := loader.Namespace()
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot determine the namespace").Wrap(err).Hint("add -n NAMESPACE")
+	}
+	if err := kube.Login(config, kube.LoginTimeout); err != nil {
+		return nil, err
 	}
 	c := &step.Common{
 		Network: o.network, Namespace: ns, Reason: reason, RunUID: string(uuid.NewUUID()),

@@ -50,6 +50,7 @@ is no longer valid. To revoke a token, delete the ServiceAccount first.`,
 			}
 			out := cmd.OutOrStdout()
 			fmt.Fprintf(out, "cluster %s is a member, at %s\nstored the credentials in: %s\n", a.Name, server, strings.Join(updated, ", "))
+			fmt.Fprintln(out, "that address is not tested from a pod")
 			if len(a.Skip) > 0 {
 				fmt.Fprintf(out, "skipped: %s; run the command again if a skipped member returns\n", strings.Join(a.Skip, ", "))
 			}

@@ -249,7 +249,7 @@ func (f *fleet) permissions(t *testing.T) {
 	completions, _, err := typed(t, "__complete", "handover", "bob", "--kubeconfig="+f.kubeconfig, "--to", "")
 	require.NoError(t, err)
 	require.Contains(t, completions, "a\nb\nc\n")
-	require.Contains(t, f.doctorFinds(t, `(cluster [abc] +ok .*\n){3}`), "3 consensus keys are valid and distinct")
+	require.Contains(t, f.doctorFinds(t, `(cluster [abc] +ok .*\n){3}member addresses +unknown .*b at `), "3 consensus keys are valid and distinct")
 	require.Regexp(t, `bob +b +Bonded`, f.ok(t, "status --context twin"))
 }
 

@@ -210,10 +210,10 @@ func (o *options) ask(ctx context.Context, to remedy.Caller, d *devnet.Options, 
 		return nil, nil // no cluster: nothing to look at
 	}
 	clients, err := kube.New(config, d.Name)
-	if err != nil {
+	if err != nil || kube.Login(config, kube.LoginTimeout) != nil {
 		return nil, nil // the same
 	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, max(askLimit, config.Timeout))
 	defer cancel()
 	there, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(d.Name).List(ctx, metav1.ListOptions{Limit: 10})
 	switch {

@@ -225,7 +225,7 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 		if ctx.Err() != nil {
 			return fmt.Errorf("query %s for %s: %w", address(u), method, context.Cause(ctx))
 		}
-		if limited.Err() != nil {
+		if limited.Err() != nil && !errors.As(err, new(*fault.Error)) { // a route may know the cause
 			return proxy.Explain(fault.New(fault.Transient, "query %s for %s: no response within %s", address(u), method, timeout), u)
 		}
 		// url.Error repeats method and URL.

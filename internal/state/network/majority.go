@@ -83,7 +83,7 @@ func (s *Store) ask(ctx context.Context, own replica, names []string, members ma
 			need--
 		}
 	}
-	for _, r := range laggard.Gather(ctx, &s.laggards, kube.RequestTimeout, open,
+	for _, r := range laggard.Gather(ctx, &s.laggards, s.clients.Timeout(), open,
 		func(ctx context.Context, name string) replica { return s.replica(ctx, name, members[name]) },
 		afterMajority(need, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })) {
 		if r.cluster != s.cluster {

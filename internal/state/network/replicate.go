@@ -107,7 +107,7 @@ func (s *Store) replicate(ctx context.Context, r *record, want document) (*v1alp
 		}
 		names, targets[c.cluster] = append(names, c.cluster), c
 	}
-	acks := laggard.Gather(ctx, &s.laggards, 2*kube.RequestTimeout, names, func(ctx context.Context, name string) replica {
+	acks := laggard.Gather(ctx, &s.laggards, 2*s.clients.Timeout(), names, func(ctx context.Context, name string) replica {
 		c := targets[name]
 		c.err = s.put(ctx, &c, want, specs[name], r.network.Generation)
 		return c

@@ -3,9 +3,12 @@ package doctor
 import (
 	"context"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/members"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
@@ -20,6 +23,7 @@ func (x *examination) clusters(ctx context.Context) {
 		return
 	}
 	all := x.contexts.Inspect(ctx, x.n.Spec.Clusters.Names)
+	var addresses []string
 	for _, m := range all {
 		check := "cluster " + m.Name
 		// A network whose validators run in one cluster does not require the user to have contexts.
@@ -36,7 +40,22 @@ func (x *examination) clusters(ctx context.Context) {
 			continue
 		}
 		x.memberPermissions(ctx, check, m, all)
+		addresses = append(addresses, m.Name+" at "+m.Address(all))
 	}
+	if len(addresses) == len(all) {
+		x.memberAddresses(strings.Join(addresses, ", "))
+	}
+}
+
+// memberAddresses reports what is known about the stored addresses of members that all respond to the user.
+func (x *examination) memberAddresses(list string) {
+	const check = "member addresses"
+	if ready := meta.FindStatusCondition(x.n.Status.Conditions, v1alpha1.ConditionReady); ready != nil && ready.Reason == v1alpha1.ReasonClusterUnknown {
+		x.add(check, Unknown, remedy.New("if that continues, check the firewalls, or add --server URL to: %s", x.plugin(remedy.AddCluster("NAME"))),
+			"every member responds to you, but a pod reported: %s; pods use %s", ready.Message, list)
+		return
+	}
+	x.note(check, Unknown, "not tested from a pod: %s", list)
 }
 
 // memberPermissions reviews what the stored credentials may do in a member.

@@ -73,7 +73,7 @@ func (x *examination) denied(ctx context.Context, account string, all []permissi
 // deniedAt is denied for another cluster or identity.
 func (x *examination) deniedAt(ctx context.Context, config *rest.Config, account string, all []permission) (denied []permission, err error) {
 	config = rest.CopyConfig(config)
-	config.QPS, config.Timeout = -1, kube.RequestTimeout
+	config.QPS, config.Timeout = -1, kube.TimeoutOf(config)
 	client, err := authorization.NewForConfig(config)
 	if err != nil {
 		return nil, err

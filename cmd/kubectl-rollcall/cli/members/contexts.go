@@ -45,8 +45,9 @@ func (c Contexts) config(name string) (*rest.Config, error) {
 	if c.As.UserName != "" {
 		config.Impersonate = c.As
 	}
+	config.Timeout = c.Own.Timeout()
 	kube.FailFast(config)
-	return config, nil
+	return config, kube.Login(config, kube.MemberLoginTimeout)
 }
 
 // Reach is a step.Reach. A network whose validators run in one cluster needs no contexts, so it is read

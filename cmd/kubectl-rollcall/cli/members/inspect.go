@@ -18,6 +18,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
@@ -195,12 +196,20 @@ func (m *Member) as(user *clientcmdapi.AuthInfo) *rest.Config {
 }
 
 // AsRuns returns the connection with the identity that runs have in the member, after CheckCredentials.
-func (m *Member) AsRuns(all []*Member) *rest.Config {
+func (m *Member) AsRuns(all []*Member) *rest.Config { return m.as(m.entry(all).user) }
+
+// Address returns the stored address at which pods reach the member, after CheckCredentials. The plugin
+// never contacts it, because it may be private to the clusters.
+func (m *Member) Address(all []*Member) string {
+	return chain.Endpoint(m.entry(all).cluster.Server).String()
+}
+
+func (m *Member) entry(all []*Member) access {
 	known := credentials{}
 	for _, holder := range all {
 		known.merge(holder)
 	}
-	return m.as(known[m.Name].user)
+	return known[m.Name]
 }
 
 // try sends a request with stored credentials.

@@ -72,7 +72,7 @@ func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(r.To, 63)).Hint("name one of: %s", strings.Join(clusters.Names, ", "))
 	case !s.Order.Named():
 		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).Hint("move it to another network with --in and --out")
-	case err != nil || !kube.Internal(rpc):
+	case err != nil || !kube.Internal(rpc, s.Clients.Namespace):
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
 	case t != nil && t.ToCluster == "" && plan.ChangesKey(t):
