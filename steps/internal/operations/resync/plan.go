@@ -47,7 +47,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if rs.continues(o, c.Units.Each[o], request) {
 		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
-	s.CompareAppHashes(ctx, c)
+	if s.CompareAppHashes(ctx, c); v.Follower() {
+		s.ReadMesh(ctx, c)
+	}
 	mayMiss, err := rs.jailBudget(ctx, c, v)
 	if err != nil {
 		return step.Result{}, err

@@ -34,6 +34,9 @@ func (r haltRefusal) Unwrap() error { return r.error }
 func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (plan.HaltHeightChange, error) {
 	s.ReadHaltHeights(ctx, c)
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
+	if slices.ContainsFunc(h.Pods, roster.IsFollower) { // only the mesh shows that a sentry is indispensable
+		s.ReadMesh(ctx, c)
+	}
 	err := cmp.Or(h.RefuseLate(s.Network, c), refuseUncorrected(s.Network, c, h))
 	if err == nil && h.Height > 0 && !s.MayPause() {
 		err = plan.RefuseIndispensable(c, h.Pods, withConsent(s.Network, h.Height))
