@@ -30,10 +30,11 @@ func OwnGrace(p *corev1.Pod) time.Duration {
 	return time.Duration(*p.Spec.TerminationGracePeriodSeconds) * time.Second
 }
 
-// StopsSlowly reports whether a pod's spec suggests that its node needs time to stop.
+// StopsSlowly reports whether a pod's spec suggests that its node needs time to stop. That is assumed
+// in a Deployment, whose controller always grants the whole grace period.
 func StopsSlowly(p *corev1.Pod) bool {
 	hooks := workload.NodeContainer(p).Lifecycle
-	return OwnGrace(p) > usualGrace || hooks != nil && hooks.PreStop != nil
+	return OwnGrace(p) > usualGrace || hooks != nil && hooks.PreStop != nil || workload.DeploymentOf(p) != ""
 }
 
 // NeedsGrace reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds

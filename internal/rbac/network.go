@@ -1,4 +1,4 @@
-// Package rbac builds the Role that gives Rollcall access to one network's StatefulSets, pods and
+// Package rbac builds the Role that gives Rollcall access to one network's workloads, pods and
 // Secrets by name, and reads the permissions that the installation manifests declare.
 //
 // No installation file contains a network's Role, so installing another version cannot reset it.
@@ -95,7 +95,7 @@ func validators(n *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinal
 
 // Rules returns the permissions that operations need for some validators of a network.
 func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
-	var sets, pods, secrets, settings []string
+	var sets, deployments, pods, secrets, settings []string
 	for _, o := range ordinals {
 		if v := order.ValidatorOf(o); !roster.IsFollower(o) {
 			// A validator whose consensus key is in no Secret may still have its operator key in one.
@@ -104,12 +104,22 @@ func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []r
 			}
 			secrets = append(secrets, census.OperatorSecretName(n, v))
 		}
-		if set := order.StatefulSet(o); set != "" {
-			sets, pods, settings = append(sets, set), append(pods, order.Pod(o)), []string{"chain-settings"}
+		w := order.Workload(o)
+		sets, deployments = append(sets, w.NameOf(roster.StatefulSet)), append(deployments, w.NameOf(roster.Deployment))
+		if !order.PodNameVaries(o) {
+			pods = append(pods, order.Pod(o))
 		}
+		if order.Editable(o) {
+			settings = []string{"chain-settings"}
+		}
+	}
+	ofDeployments := byName("apps", "deployments", deployments, "patch")
+	if len(ofDeployments) > 0 { // ReplicaSets hold their revisions, under generated names
+		ofDeployments = append(ofDeployments, onAll("apps", "deployments", "get", "list"), onAll("apps", "replicasets", "get", "list"))
 	}
 	return slices.Concat(
 		byName("apps", "statefulsets", sets, "patch"),
+		ofDeployments,
 		byName("", "pods", pods, "delete"),
 		byName("", "secrets", secrets, "get"),
 		byName("", "configmaps", settings, "patch"), // a resync passes its request to rollcall-node there
@@ -122,8 +132,8 @@ func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []r
 func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, o := range ordinals {
-		if order.StatefulSet(o) != "" {
-			pods = append(pods, pullpod.Name(order.Pod(o)))
+		if order.Editable(o) {
+			pods = append(pods, pullpod.Name(cmp.Or(order.Workload(o).NameOf(roster.Deployment), order.Pod(o))))
 		}
 	}
 	if len(pods) == 0 {

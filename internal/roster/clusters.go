@@ -111,13 +111,8 @@ func (o Order) workloads() Ordinals { return o.Separate().And(Ordinals{o.first})
 
 // ClusterOfSet returns the member cluster of one of the network's StatefulSets.
 func (o Order) ClusterOfSet(name string) string {
-	if !o.Spread() {
-		return ""
-	}
-	for _, ordinal := range o.workloads() {
-		if o.StatefulSet(ordinal) == name {
-			return o.Cluster(ordinal)
-		}
+	if node, ok := o.Workloads()[Workload{StatefulSet, name}]; ok {
+		return o.Cluster(node)
 	}
 	return ""
 }
@@ -144,18 +139,18 @@ func (o Order) CheckClusters() error {
 		return fault.New(fault.Config, "spec.workload.template cannot be combined with spec.clusters.default").
 			Hint("remove spec.workload.template, and install each validator's StatefulSet in its cluster")
 	}
-	owners := map[string]int{} // by StatefulSet
+	owners := map[Workload]int{}
 	for _, ordinal := range o.workloads() {
-		cluster, set := o.Cluster(ordinal), o.StatefulSet(ordinal)
+		cluster, set := o.Cluster(ordinal), o.Workload(ordinal)
 		switch other, taken := owners[set]; {
 		case cluster == "":
 			return fault.New(fault.Config, "%s has no cluster", o.Title(ordinal)).Hint("set spec.clusters.default: %s", edit.Network(o.object))
 		case !slices.Contains(o.placement.members, cluster) && !o.Dispensable(ordinal):
 			return fault.New(fault.Config, "cluster %s of %s is not in spec.clusters.names", cluster, o.Title(ordinal)).
 				Hint("list the cluster until its validators are moved or replaced: %s", edit.Network(o.object))
-		case taken && set != "" && o.Cluster(other) != cluster:
-			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a StatefulSet named %s", o.Title(other), o.Title(ordinal), set).
-				Hint("give each StatefulSet a name that is unique across the clusters")
+		case taken && !o.WatchOnly(ordinal) && o.Cluster(other) != cluster:
+			return fault.New(fault.Config, "%s and %s run in different clusters, but both in a %s named %s", o.Title(other), o.Title(ordinal), set.Kind, set.Name).
+				Hint("give each %s a name that is unique across the clusters", set.Kind)
 		}
 		owners[set] = ordinal
 	}

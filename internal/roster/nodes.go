@@ -47,23 +47,8 @@ func (o Order) PublicKey(ordinal int) ed25519.PublicKey {
 	return key
 }
 
-// WatchOnly reports whether a validator's pod is found by a selector. Its workload is never changed.
-func (o Order) WatchOnly(ordinal int) bool {
-	return (o.Named() || IsFurther(ordinal)) && o.Node(ordinal).Selector != ""
-}
-
-// RefuseRestart returns a fault.Refused error if a validator is WatchOnly.
-func (o Order) RefuseRestart(ordinal int) error {
-	if !o.WatchOnly(ordinal) {
-		return nil
-	}
-	return fault.New(fault.Refused, "Rollcall cannot restart %s", o.Title(ordinal)).
-		Because("its pod is found by the selector %s and has no StatefulSet of its own, so Rollcall controls neither when its next pod starts nor with which image and key", o.Node(ordinal).Selector).
-		Hint("use the tool that manages the pod, for one validator at a time, and after each run: %s", remedy.Verify())
-}
-
-// RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret, or
-// serves several nodes.
+// RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret or
+// serves several nodes, or if a named validator has no StatefulSet that could be stopped and fenced.
 func (o Order) RefuseKeyChange(ordinal int) error {
 	if IsFollower(ordinal) {
 		return o.RefuseFurther(o.Name(ordinal))
@@ -72,6 +57,11 @@ func (o Order) RefuseKeyChange(ordinal int) error {
 		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
 			Because("it shares its remote signer with %s", fault.Several(o.Names(o.Siblings(ordinal)))).
 			Hint("stop the validator's further nodes, remove their entries from spec.workload.nodes, and %s", remedy.CommandAgain)
+	}
+	if o.Named() && !o.WatchOnly(ordinal) && !o.OwnsSet(ordinal) {
+		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
+			Because("it runs in %s, and not in a StatefulSet of its own", o.Workload(ordinal)).
+			Hint("move it to a StatefulSet of its own, or replace the validator: %s", remedy.Replace(o.Name(ordinal)))
 	}
 	if o.PublicKey(ordinal) == nil {
 		return nil

@@ -34,7 +34,7 @@ type Order struct {
 	nodes      []v1alpha1.NodeSpec
 	further    []v1alpha1.NodeSpec // the nodes with signsFor
 	followers  []v1alpha1.FollowerSpec
-	pods       map[int]string // that the selectors match; see WithPods
+	pods       map[int]string // whose names vary; see WithPods
 	first      int            // lowest ordinal of the shared StatefulSet
 	cosmovisor *bool
 	placement  *placement // nil unless the network is Spread
@@ -126,22 +126,16 @@ func (o Order) validatorNamed(name string) (ordinal int, ok bool) {
 	return i, i >= 0
 }
 
-// StatefulSet returns the name of the StatefulSet that runs a validator; empty if it is WatchOnly.
-func (o Order) StatefulSet(ordinal int) string {
-	switch {
-	case !o.Named() && !IsFurther(ordinal):
-		return o.set
-	case o.WatchOnly(ordinal):
-		return ""
-	}
-	return strings.ReplaceAll(cmp.Or(o.Node(ordinal).StatefulSet, o.set), NamePlaceholder, o.Name(ordinal))
-}
+// StatefulSet returns the name of the StatefulSet that runs a node; empty for any other workload.
+func (o Order) StatefulSet(ordinal int) string { return o.Workload(ordinal).NameOf(StatefulSet) }
 
-// Pod returns the name of a validator's pod. For a WatchOnly validator it returns the validator's
-// name, unless WithPods has set the pod.
+// Pod returns the name of a node's pod. If PodNameVaries, it returns the node's name, unless WithPods
+// has set the pod.
 func (o Order) Pod(ordinal int) string {
-	switch {
-	case o.WatchOnly(ordinal):
+	switch w := o.Workload(ordinal); {
+	case w.Kind == OperatorPod:
+		return w.Name
+	case w.Kind != StatefulSet:
 		return cmp.Or(o.pods[ordinal], o.Name(ordinal))
 	case o.Named(), IsFurther(ordinal):
 		return PodName(o.StatefulSet(ordinal), int(o.Node(ordinal).Replica))
@@ -169,7 +163,7 @@ func (o Order) placeholder(p string, ordinal int) string {
 	case NamePlaceholder:
 		return o.Name(ordinal)
 	case "{pod}":
-		if o.WatchOnly(ordinal) { // its pod's name may change
+		if o.PodNameVaries(ordinal) {
 			return o.Name(ordinal)
 		}
 		return o.Pod(ordinal)

@@ -37,6 +37,16 @@ func (o Order) StatefulSets() (names []string) {
 	return names
 }
 
+// Workloads returns one node of each workload that Rollcall can restart.
+func (o Order) Workloads() map[Workload]int {
+	all := map[Workload]int{}
+	for _, ordinal := range slices.Backward(o.workloads()) {
+		all[o.Workload(ordinal)] = ordinal
+	}
+	delete(all, Workload{})
+	return all
+}
+
 // SharesSet reports whether the spec describes further replicas of a Separate node's StatefulSet.
 func (o Order) SharesSet(ordinal int) bool {
 	inSet := func(name string) bool {
@@ -102,7 +112,7 @@ func (o Order) StartingAt(first int) Order {
 	return o
 }
 
-// WithPods returns the order with the names of the pods that the selectors match, by ordinal.
+// WithPods returns the order with the names of the pods whose names vary, by ordinal.
 func (o Order) WithPods(pods map[int]string) Order {
 	o.pods = pods
 	return o

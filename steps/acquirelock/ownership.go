@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkOwnership refuses a network whose StatefulSets belong to another network. Each network
+// checkOwnership refuses a network whose workloads belong to another network. Each network
 // has its own lock and count, so one could unstake the other's members.
 func checkOwnership(ctx context.Context, s *step.Session) error {
 	others, err := s.Store.Others(ctx)
@@ -24,10 +24,10 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 	if err != nil {
 		return err
 	}
-	for _, set := range slices.Sorted(maps.Keys(claims)) {
+	for _, set := range slices.SortedFunc(maps.Keys(claims), roster.Workload.Compare) {
 		for _, other := range others {
 			if belongsTo(other, s.Network, set, claims[set]) {
-				return fault.New(fault.Refused, "StatefulSet %s/%s belongs to ValidatorNetwork %s, so %s must not manage it", other.Namespace, set, other.Name, s.Network.Name).
+				return fault.New(fault.Refused, "%s %s/%s belongs to ValidatorNetwork %s, so %s must not manage it", set.Kind, other.Namespace, set.Name, other.Name, s.Network.Name).
 					Hint("correct spec.workload of %s, or delete the obsolete network: %s", s.Network.Name, remedy.Kubectl("delete vnet NAME").In(other.Namespace))
 			}
 		}
@@ -35,16 +35,16 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 	return nil
 }
 
-// belongsTo reports whether a StatefulSet of the run's network belongs to the other network. A
-// StatefulSet that no run of either has changed belongs to the only one with a member in it.
-func belongsTo(other, own *v1alpha1.ValidatorNetwork, set string, claim workload.Claim) bool {
-	if claim.Network == own.Name || !slices.Contains(roster.OrderOf(other).StatefulSets(), set) {
+// belongsTo reports whether a workload of the run's network belongs to the other network. A
+// workload that no run of either has changed belongs to the only one with a member in it.
+func belongsTo(other, own *v1alpha1.ValidatorNetwork, set roster.Workload, claim workload.Claim) bool {
+	if _, described := roster.OrderOf(other).Workloads()[set]; claim.Network == own.Name || !described {
 		return false
 	}
 	return claim.Network == other.Name || hasMemberIn(other, set) && !hasMemberIn(own, set)
 }
 
-func hasMemberIn(n *v1alpha1.ValidatorNetwork, set string) bool {
+func hasMemberIn(n *v1alpha1.ValidatorNetwork, set roster.Workload) bool {
 	order := roster.OrderOf(n)
-	return slices.ContainsFunc(order.Members(), func(o int) bool { return order.StatefulSet(o) == set })
+	return slices.ContainsFunc(order.Members(), func(o int) bool { return order.Workload(o) == set })
 }

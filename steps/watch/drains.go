@@ -4,15 +4,17 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
 // podStopped notes a pod that isn't ready any more, if it may be a validator's.
 func (w *watcher) podStopped(p *corev1.Pod) {
-	if owner := metav1.GetControllerOf(p); owner != nil && owner.Kind == "StatefulSet" {
+	owner := workload.OwnerOf(p)
+	if _, described := roster.OrderOf(w.network.Load()).Workloads()[owner]; described || owner.Kind == roster.StatefulSet {
 		signal(w.stopped)
 	}
 }

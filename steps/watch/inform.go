@@ -52,9 +52,10 @@ func (w *watcher) inform(ctx context.Context) error {
 		}
 	}
 	// Workloads of their own have nothing in common that could be asked for: an event too many
-	// costs one look.
+	// costs one reconciliation. A Deployment needs no informer, because each change of its template or
+	// its replicas changes a pod.
 	theSet, itsPods := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
-	if set := units.Set; set != nil {
+	if set := units.Set; set != nil && len(units.Order.Further()) == 0 {
 		theSet = only(set.Name)
 		itsPods = func(o *metav1.ListOptions) { o.LabelSelector = metav1.FormatLabelSelector(set.Spec.Selector) }
 	}

@@ -97,7 +97,7 @@ func TestValidatorsByName(t *testing.T) {
 		}
 		w.scaleNode(t, "dave", 2)
 		e := w.run(t, "run", "two", map[string]string{"VALIDATORS": "4"})
-		e.is(t, 5, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with the same consensus key would double-sign; run: kubectl -n "+w.NS+" scale statefulset dave-node --replicas=1; only if one remote signer serves all pods, describe each with signsFor in spec.workload.nodes instead")
+		e.is(t, 5, "StatefulSet "+w.NS+"/dave-node has 2 replicas: two processes with the same consensus key would double-sign; run: kubectl -n "+w.NS+" scale statefulset dave-node --replicas=1; only if each pod has its own key, or one remote signer serves all pods, describe each in spec.workload.nodes instead")
 		w.scaleNode(t, "dave", 1)
 		require.Zero(t, g.sent.Load())
 	})

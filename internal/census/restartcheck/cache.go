@@ -59,7 +59,7 @@ func store[V any](c *Cache, into *map[string]V, key string, value V) {
 // Remember keeps a record for this process, because the status cannot store it.
 func (c *Cache) Remember(record v1alpha1.StorageStatus) { store(c, &c.storage, record.Layout, record) }
 
-// Template returns the pod that a node's StatefulSet creates from a revision. The caller must not modify it.
+// Template returns the pod that a node's workload creates from a revision. The caller must not modify it.
 func (c Checker) Template(ctx context.Context, ordinal int, revision string) (*corev1.Pod, error) {
 	cluster := c.Units.Each[ordinal].Cluster
 	revision = cmp.Or(revision, c.Units.Each[ordinal].Template)
@@ -71,7 +71,9 @@ func (c Checker) Template(ctx context.Context, ordinal int, revision string) (*c
 		return nil, err
 	}
 	pod := &corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}
-	store(c.Cache, &c.Cache.revisions, cluster+"/"+revision, pod)
+	if workload.FixedRevision(revision) {
+		store(c.Cache, &c.Cache.revisions, cluster+"/"+revision, pod)
+	}
 	return pod, nil
 }
 

@@ -82,7 +82,7 @@ func (s *subject) rollback(ctx context.Context) (Result, error) {
 	trial := s.Fallback != "" && s.Fallback != s.Revision
 	if s.unit.PrunesRevisions {
 		r := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
-			Fix: remedy.Text("remove revisionHistoryLimit from the StatefulSet's manifest, or roll with --no-rollback")}
+			Fix: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback", s.Units.Order.Workload(s.Ordinal).Kind)}
 		if trial {
 			r.Verdict = Refused
 		}

@@ -27,6 +27,8 @@ type Name string
 const (
 	Data       Name = "data directory"
 	Owner      Name = "workload owner"
+	Replacement Name = "pod replacement"
+	Unguarded Name = "unguarded restarts"
 	References Name = "references"
 	Scheduling Name = "scheduling"
 	Rollback   Name = "rollback"
@@ -37,17 +39,19 @@ const (
 var checks = []struct {
 	name Name
 	run  func(*subject, context.Context) (Result, error)
-	// passed is what the check has established if it finds nothing.
+	// passed is what the check has established if it finds nothing; empty if that is not worth a line.
 	passed string
 	// refuses is false for a check that only warns.
 	refuses bool
 }{
 	{Data, (*subject).data, "the chain data outlives the pods", true},
+	{Replacement, (*subject).replacement, "", true},
 	{Owner, (*subject).owner, "no operator controls the StatefulSets", true},
 	{References, (*subject).references, "the objects that new pods need exist", true},
 	{Scheduling, (*subject).scheduling, "a Kubernetes node would accept each new pod", true},
 	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},
 	{Liveness, (*subject).liveness, "no probe would interrupt a migration", false},
+	{Unguarded, (*subject).unguarded, "", false},
 	{Digests, (*subject).digests, "nodes with the same image have the same digest", false},
 }
 
@@ -151,7 +155,7 @@ func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
 	return nil
 }
 
-// Check runs one check. A node without a StatefulSet passes, because Rollcall never deletes its pod.
+// Check runs one check. A node that is only watched passes, because Rollcall never deletes its pod.
 func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result Result, err error) {
 	for _, check := range checks {
 		if check.name == name && c.covers(restart) && !slices.Contains(restart.Skip, name) {
@@ -172,7 +176,7 @@ func unanswered(err error) Result {
 }
 
 // Report runs all checks, and merges the equal results of several nodes. A check that every node has
-// passed has one result, with the verdict OK.
+// passed has at most one result, with the verdict OK.
 func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) {
 	if !slices.ContainsFunc(restarts, c.covers) {
 		return nil
@@ -193,7 +197,7 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 				found[r.Message], all = len(all), append(all, r)
 			}
 		}
-		if len(found) == 0 {
+		if len(found) == 0 && check.passed != "" {
 			all = append(all, Result{Check: check.name, Message: check.passed})
 		}
 	}
@@ -201,11 +205,11 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 }
 
 // Warnings returns the lines that a plan prints about its restarts. It omits Scheduling, which only
-// refuses, and whose permission most installations lack.
+// refuses, and whose permission most installations lack, and Unguarded, which concerns other restarts.
 func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []string) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
-		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling})
+		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Unguarded})
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {

@@ -2,15 +2,22 @@ package restartcheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // owner checks that no operator would revert what the operation writes.
 func (s *subject) owner(context.Context) (Result, error) {
-	if s.unit.Controller == "" {
+	var onlyRestarts *fault.Error
+	if s.Edits && errors.As(s.Units.Order.RefuseEdit(s.Ordinal), &onlyRestarts) {
+		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart", Fix: onlyRestarts.Advice}, nil
+	}
+	if s.unit.Controller == "" || s.Units.Order.Workload(s.Ordinal).Kind != roster.StatefulSet {
 		return Result{}, nil
 	}
 	refusal := workload.RefuseEdit(s.Units.Order.StatefulSet(s.Ordinal), s.unit.Controller)

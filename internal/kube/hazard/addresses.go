@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
@@ -27,7 +28,7 @@ func (s *search) peers(ctx context.Context) {
 	var dialing, pods []string
 	var host, port string
 	for _, n := range s.nodes {
-		if n.Set != nil {
+		if n.Set != nil && workload.Of(n.Set).Kind == roster.StatefulSet {
 			pods = append(pods, n.Pod.Name)
 		}
 		if nodepod.Runs(workload.NodeContainer(n.Pod)) { // it waits for current addresses before each start

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
 // Kind is a class of hazards to upgrades and recoveries. Its value is the name of doctor's check.
@@ -32,7 +33,7 @@ type Node struct {
 	Pod *corev1.Pod
 	// Running is the existing pod if its revision is an older one; otherwise nil.
 	Running *corev1.Pod
-	// Set is nil for a workload of another kind.
+	// Set is a StatefulSet or the view of a Deployment; nil for a workload of another kind.
 	Set *appsv1.StatefulSet
 	// RPC is the URL at which runs reach the node; empty if it needs no check.
 	RPC string
@@ -95,8 +96,8 @@ func findIn(ctx context.Context, c *kube.Clients, nodes []Node) Report {
 	s.unreadyAddresses()
 	var sets []string
 	for _, n := range nodes {
-		if n.Set != nil && !slices.Contains(sets, n.Set.Name) {
-			sets = append(sets, n.Set.Name)
+		if n.Set != nil && !slices.Contains(sets, n.workload()) {
+			sets = append(sets, n.workload())
 			s.podManagement(n.Set)
 			s.selfHeal(ctx, n.Set)
 		}
@@ -126,7 +127,7 @@ func (s *search) unchecked(kind Kind, format string, args ...any) {
 // workload names what runs the node.
 func (n Node) workload() string {
 	if n.Set != nil {
-		return "StatefulSet " + n.Set.Name
+		return workload.Of(n.Set).String()
 	}
 	return "the workload of pod " + n.Pod.Name
 }

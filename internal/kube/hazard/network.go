@@ -35,17 +35,9 @@ func readNodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwor
 		if !unit.Asked && unit.Pod == nil || unit.Unknown != nil {
 			continue
 		}
-		set := units.Set
-		if roster.IsFurther(o) {
-			set = nil
-		}
-		if name := order.StatefulSet(o); set == nil && name != "" {
-			found, err := c.In(unit.Cluster).Kube.AppsV1().StatefulSets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
-			if err == nil {
-				set = found
-			} else if !apierrors.IsNotFound(err) {
-				return nil, kube.Explain(err, "get", "statefulsets.apps", c.Namespace, name)
-			}
+		set, err := readSet(ctx, c, units, o)
+		if err != nil && !apierrors.IsNotFound(err) {
+			return nil, err
 		}
 		var pod *corev1.Pod
 		if unit.Pod != nil && (set == nil || unit.Old) { // a unit's pod has an abridged spec
@@ -64,6 +56,17 @@ func readNodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwor
 		}
 	}
 	return nodes, nil
+}
+
+// readSet returns a node's StatefulSet, or the view of its Deployment; nil for any other workload.
+func readSet(ctx context.Context, c *kube.Clients, units *workload.Units, ordinal int) (set *appsv1.StatefulSet, err error) {
+	switch {
+	case units.Set != nil && !roster.IsFurther(ordinal):
+		set = units.Set
+	case units.Order.Editable(ordinal):
+		set, err = workload.StatefulSetOf(ctx, c, units.Order, ordinal)
+	}
+	return set, err
 }
 
 // NodeOf describes the workload of a pod. Either set or pod may be nil.

@@ -13,7 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const strategyPath = "/spec/updateStrategy"
@@ -71,13 +73,19 @@ func (s *search) selfHeal(ctx context.Context, set *appsv1.StatefulSet) {
 	if !managed {
 		return
 	}
-	const effect = "it reverts the update strategy and the image of StatefulSet %s during a roll or an upgrade"
+	effect := "it reverts the update strategy and the image of StatefulSet " + set.Name + " during a roll or an upgrade"
 	f := Finding{Kind: SelfHeal, Fix: remedy.New("add %s to %s %s, %s", m.edit, m.kind, m.name, imageAdvice)}
-	switch spec, err := s.readManager(ctx, m); {
+	spec, err := s.readManager(ctx, m)
+	if workload.Of(set).Kind == roster.Deployment { // an image that is committed early would restart the pod
+		spec.IgnoreDifferences, spec.Ignore, spec.DriftDetection.Ignore = nil, nil, nil
+		effect = "it reverts the image of Deployment " + set.Name + " during an upgrade, and so restarts the node with the previous binary"
+		f.Fix = remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it", m.kind, m.name)
+	}
+	switch {
 	case err != nil: // it is often in another namespace or cluster
-		f.Message = fmt.Sprintf("%s %s %s is unreadable; if it self-heals, "+effect, m.tool, m.kind, m.name, set.Name)
+		f.Message = fmt.Sprintf("%s %s %s is unreadable; if it self-heals, %s", m.tool, m.kind, m.name, effect)
 	case m.reverts(spec, set.Name):
-		f.Message = fmt.Sprintf("%s %s %s self-heals: "+effect, m.tool, m.kind, m.name, set.Name)
+		f.Message = fmt.Sprintf("%s %s %s self-heals: %s", m.tool, m.kind, m.name, effect)
 	default:
 		return
 	}

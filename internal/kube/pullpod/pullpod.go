@@ -6,6 +6,7 @@
 package pullpod
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,6 +19,9 @@ import (
 
 // Name returns the name of the pod that pulls for a validator's pod.
 func Name(validatorPod string) string { return validatorPod + "-pull" }
+
+// NameFor is Name for a pod. A Role cannot name the pods of a Deployment, so these use the Deployment's name.
+func NameFor(validator *corev1.Pod) string { return Name(cmp.Or(workload.DeploymentOf(validator), validator.Name)) }
 
 // New returns the pod that pulls some images of a template on the node of a validator's pod. That pod
 // owns it, so it does not outlast the restart even if the run is killed.
@@ -45,7 +49,7 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 		spec.Containers = append(spec.Containers, c)
 	}
 	return &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
-		Name:            Name(validator.Name),
+		Name:            NameFor(validator),
 		Labels:          map[string]string{"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "pull"},
 		Annotations:     map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"},
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: validator.Name, UID: validator.UID}},

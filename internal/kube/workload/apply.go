@@ -11,11 +11,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the only writer of pod templates and update strategies.
+// This file has the only writer of a StatefulSet's pod template and update strategy.
 
-// SetPlan is a change of one StatefulSet. It restarts no pod.
+// SetPlan is a change of one StatefulSet or Deployment. It restarts no pod.
 type SetPlan struct {
 	// Node is any node of the StatefulSet.
 	Node int
@@ -44,23 +45,34 @@ const (
 
 // Apply implements Workloads.
 func (w sets) Apply(ctx context.Context, plans []SetPlan, c Change) (map[int]string, error) {
-	bySet := map[string]SetPlan{}
+	first := map[roster.Workload]SetPlan{}
 	for _, p := range slices.Backward(plans) {
-		if !w.order.WatchOnly(p.Node) {
-			bySet[w.order.StatefulSet(p.Node)] = p
+		if w.order.Editable(p.Node) {
+			first[w.order.Workload(p.Node)] = p
 		}
 	}
 	var mutex sync.Mutex
 	templates := map[int]string{}
-	return templates, w.forEach(slices.Collect(maps.Keys(bySet)), func(set *statefulSet) error {
-		s, err := set.apply(ctx, bySet[set.name], c)
+	return templates, forEach(first, func(owner roster.Workload, p SetPlan) error {
+		revision, err := w.applyTo(ctx, owner.Kind, p, c)
 		if err == nil {
 			mutex.Lock()
 			defer mutex.Unlock()
-			templates[bySet[set.name].Node] = s.Status.UpdateRevision
+			templates[p.Node] = revision
 		}
 		return err
 	})
+}
+
+func (w sets) applyTo(ctx context.Context, kind roster.Kind, p SetPlan, c Change) (revision string, _ error) {
+	if kind == roster.Deployment {
+		return w.deployment(p.Node).apply(ctx, p, c)
+	}
+	s, err := w.of(p.Node).apply(ctx, p, c)
+	if err != nil {
+		return "", err
+	}
+	return s.Status.UpdateRevision, nil
 }
 
 func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.StatefulSet, error) {

@@ -13,32 +13,51 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Claim is what the last run that changed a StatefulSet recorded on it. The zero value means
-// that no run has changed the StatefulSet.
+// Claim is what the last run that changed a workload recorded on it. The zero value means
+// that no run has changed the workload.
 type Claim struct {
 	Token   int64
 	Network string
 }
 
-// Claims returns the claims on the StatefulSets that exist, by name. It omits those of another member
-// cluster that cannot be read: they still refuse a lower token when they are changed.
-func Claims(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]Claim, error) {
+func claimOf(o metav1.Object) Claim {
+	token, _ := strconv.ParseInt(o.GetAnnotations()[TokenAnnotation], 10, 64) // no annotation, no token
+	return Claim{Token: token, Network: o.GetAnnotations()[NetworkAnnotation]}
+}
+
+// Claims returns the claims on the workloads that exist. It omits those of another member cluster that
+// cannot be read: they still refuse a lower token when they are changed.
+func Claims(ctx context.Context, c *kube.Clients, o roster.Order) (map[roster.Workload]Claim, error) {
 	clusters := o.Clusters()
-	sets, errs := inEach(clusters, func(cluster string) (map[string]*appsv1.StatefulSet, error) {
-		return existingSets(ctx, c.In(cluster), o)
-	})
-	claims := map[string]Claim{}
-	for _, name := range o.StatefulSets() {
-		i := slices.Index(clusters, o.ClusterOfSet(name))
+	found, errs := inEach(clusters, func(cluster string) (map[roster.Workload]Claim, error) { return claimsIn(ctx, c.In(cluster), o) })
+	claims := map[roster.Workload]Claim{}
+	for w, node := range o.Workloads() {
+		i := slices.Index(clusters, o.Cluster(node))
 		if errs[i] != nil && (clusters[i] == "" || clusters[i] == c.Cluster) {
 			return nil, errs[i]
 		}
-		if s := sets[i][name]; s != nil && errs[i] == nil {
-			token, _ := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64) // no annotation, no token
-			claims[name] = Claim{Token: token, Network: s.Annotations[NetworkAnnotation]}
+		if claim, exists := found[i][w]; exists || w.Kind == roster.OperatorPod {
+			claims[w] = claim
 		}
 	}
 	return claims, nil
+}
+
+// claimsIn returns at least the claims on a network's workloads in one cluster.
+func claimsIn(ctx context.Context, c *kube.Clients, o roster.Order) (map[roster.Workload]Claim, error) {
+	sets, err := existingSets(ctx, c, o)
+	if err != nil {
+		return nil, err
+	}
+	deployments, err := listDeployments(ctx, c, o, o.Separate())
+	claims := map[roster.Workload]Claim{}
+	for name, s := range sets {
+		claims[roster.Workload{Kind: roster.StatefulSet, Name: name}] = claimOf(s)
+	}
+	for name, d := range deployments {
+		claims[roster.Workload{Kind: roster.Deployment, Name: name}] = claimOf(d)
+	}
+	return claims, err
 }
 
 func existingSets(ctx context.Context, c *kube.Clients, o roster.Order) (map[string]*appsv1.StatefulSet, error) {

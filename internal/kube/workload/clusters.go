@@ -65,7 +65,7 @@ func (w sets) addFromClusters(ctx context.Context, u *Units, nodes roster.Ordina
 		}
 		u.CopyImage = parts[i].CopyImage
 		for _, o := range groups[cluster] {
-			if u.Each[o] = parts[i].Each[o]; u.Order.WatchOnly(o) {
+			if u.Each[o] = parts[i].Each[o]; u.Order.PodNameVaries(o) {
 				selected[o] = parts[i].Order.Pod(o)
 			}
 		}
@@ -94,7 +94,17 @@ func (w sets) listIn(ctx context.Context, cluster string, u *Units, nodes roster
 	if source := sets[template]; source != nil {
 		u.CopyImage = templateNode(source).Image
 	}
-	err = u.addSeparate(sets, pods, nodes)
+	deployments, err := listDeployments(ctx, c, u.Order, nodes)
+	if err != nil {
+		return unreadableError{err}
+	}
+	selected, err := newSelection(u.Order, slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return u.Order.StatefulSet(o) != "" }))
+	if err != nil {
+		return err
+	}
+	if err = u.addSeparate(sets, selected, pods, nodes); err == nil {
+		err = w.addDeployments(ctx, u, deployments, selected)
+	}
 	u.locate(cluster)
 	return err
 }

@@ -16,7 +16,7 @@ import (
 // disown removes Rollcall as a field manager of the update strategy and the pod template. A
 // server-side apply that changes them, such as Helm 4's, would otherwise fail with a conflict.
 func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
-	return w.setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+	return w.object().setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if onDelete(s) && s.Annotations[OverrideAnnotation] == "" && override(s) != "" {
 			return nil, false // only the ownership shows that this OnDelete is Rollcall's
 		}
@@ -25,7 +25,7 @@ func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, c Chang
 }
 
 // setManagers replaces metadata.managedFields with what edit returns, if edit reports a change.
-func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, c Change, edit func(*appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool)) error {
+func (w object[T]) setManagers(ctx context.Context, s T, c Change, edit func(T) ([]metav1.ManagedFieldsEntry, bool)) error {
 	for attempt := range conflictRetries {
 		fields, changed := edit(s)
 		if !changed {
@@ -34,18 +34,18 @@ func (w *statefulSet) setManagers(ctx context.Context, s *appsv1.StatefulSet, c 
 		if err := c.Check(ctx); err != nil {
 			return err
 		}
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "managedFields": fields}})
+		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "managedFields": fields}})
 		if err != nil {
 			return err
 		}
-		// The StatefulSet controller writes the status concurrently.
+		// The controller writes the status concurrently.
 		_, err = w.patch(ctx, types.MergePatchType, patch)
 		if again := apierrors.IsConflict(err) || kube.BriefFailure(err) && attempt+1 < conflictRetries; !again {
-			return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
+			return w.explain(err)
 		}
-		if s, err = w.Get(ctx); err != nil {
+		if s, err = w.get(ctx); err != nil {
 			return err
 		}
 	}
-	return nil // the next change of the StatefulSet tries again
+	return nil // the next change tries again
 }

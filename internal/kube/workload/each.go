@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// each is a workload for every validator: a StatefulSet of one pod, or a pod that a selector
-// matches. Another tool creates and stops them, unless the network names a template.
+// each is the workloads of named validators. Another tool creates and stops them, unless the network
+// names a template.
 type each struct {
 	sets
 	clients  *kube.Clients

@@ -1,12 +1,14 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/control"
 )
@@ -45,7 +47,21 @@ func NodeContainer(p *corev1.Pod) corev1.Container {
 	if p == nil {
 		return corev1.Container{}
 	}
-	return nodeContainer(p.Annotations, p.Spec.Containers)
+	marked := nodeContainer(p.Annotations, p.Spec.Containers)
+	if p.Annotations[defaultContainerAnnotation] == "" || !defaultIsInjected(p) {
+		return marked
+	}
+	// Istio marks the template's first container, and may put its proxy before it.
+	return nodeContainer(nil, append([]corev1.Container{marked}, p.Spec.Containers...))
+}
+
+// defaultIsInjected reports whether a pod's default container is not from its template. The pod's creator,
+// which owns the immutable restart policy, does not own what admission adds.
+func defaultIsInjected(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+		owns := func(field string) bool { return bytes.Contains(e.FieldsV1.GetRawBytes(), []byte(`"f:`+field+`"`)) }
+		return e.FieldsV1 != nil && owns("restartPolicy") && !owns(defaultContainerAnnotation)
+	})
 }
 
 // NodeStatus returns the status of the container that runs the chain node; the zero value if it has none.
@@ -82,7 +98,7 @@ func templateNode(s *appsv1.StatefulSet) corev1.Container {
 
 // Image implements Workloads.
 func (w sets) Image(ctx context.Context, ordinal int) (string, error) {
-	s, err := w.of(ordinal).Get(ctx)
+	s, err := StatefulSetOf(ctx, w.client, w.order, ordinal)
 	if err != nil {
 		return "", err
 	}

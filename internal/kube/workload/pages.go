@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -39,6 +40,10 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 		}
 		for _, p := range l.Items { // a copy, so that a kept pod does not keep its page in memory
 			p.Spec, p.ManagedFields = abridged(&p), imageEdits(&p)
+			if marked := p.Annotations[defaultContainerAnnotation]; marked != "" && marked != p.Spec.Containers[0].Name {
+				p.Annotations = maps.Clone(p.Annotations)
+				delete(p.Annotations, defaultContainerAnnotation) // only the managed fields showed that it is injected
+			}
 			if reflect.DeepEqual(p.Spec.Containers, previous) {
 				p.Spec.Containers = previous
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sethvargo/go-retry"
@@ -26,7 +27,7 @@ import (
 type Replacement struct {
 	Pod      *corev1.Pod
 	Revision string
-	// GraceSeconds replaces the pod's own grace period if it is positive.
+	// GraceSeconds replaces the pod's own grace period if it is positive, except in a Deployment.
 	GraceSeconds int64
 	// Pin leaves the StatefulSet pinned if it needs OnDelete for the revision.
 	Pin bool
@@ -45,54 +46,76 @@ func Revision(p *corev1.Pod) string {
 	return p.Labels[appsv1.ControllerRevisionHashLabelKey]
 }
 
-// sets changes the StatefulSets of a network, whether there is one or one for each validator.
+// sets changes the workloads of a network.
 type sets struct {
 	client *kube.Clients
 	order  roster.Order
 	// tolerates accepts the nodes that List may report as unknown; nil accepts none.
 	tolerates func(ordinal int) bool
+	templates *sync.Map // see deployment
+}
+
+// concurrentSets bounds the workloads that are changed concurrently.
+const concurrentSets = 32
+
+// forEach calls do for each workload, concurrently: each change waits for the controller, and a pod may
+// take its whole grace period to stop.
+func forEach[T any](all map[roster.Workload]T, do func(roster.Workload, T) error) error {
+	return errors.Join(concurrent.Map(slices.SortedFunc(maps.Keys(all), roster.Workload.Compare), concurrentSets, func(w roster.Workload) error { return do(w, all[w]) })...)
 }
 
 func (w sets) of(ordinal int) *statefulSet {
 	return &statefulSet{w.client.In(w.order.Cluster(ordinal)), w.order.StatefulSet(ordinal)}
 }
 
-// concurrentSets bounds the StatefulSets that are changed concurrently.
-const concurrentSets = 32
-
-// forEach calls do once for each of the named StatefulSets, concurrently: each change waits for
-// the controller, and a pod may take its whole grace period to stop.
-func (w sets) forEach(names []string, do func(*statefulSet) error) error {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	return errors.Join(concurrent.Map(names, concurrentSets, func(name string) error {
-		return do(&statefulSet{w.client.In(w.order.ClusterOfSet(name)), name})
-	})...)
+// OwnerOf returns the workload that would replace a pod; the zero value for none.
+func OwnerOf(p *corev1.Pod) roster.Workload {
+	switch owner := metav1.GetControllerOfNoCopy(p); {
+	case owner == nil:
+	case DeploymentOf(p) != "":
+		return roster.Workload{Kind: roster.Deployment, Name: DeploymentOf(p)}
+	case owner.Kind == string(roster.StatefulSet):
+		return roster.Workload{Kind: roster.StatefulSet, Name: owner.Name}
+	case p.GenerateName == "":
+		return roster.Workload{Kind: roster.OperatorPod, Name: p.Name}
+	}
+	return roster.Workload{}
 }
 
 // Recreate implements Workloads.
 func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
-	pods := map[string]map[string][]Replacement{} // by StatefulSet and revision
+	nodes, pods := w.order.Workloads(), map[roster.Workload][]Replacement{}
 	for _, r := range all {
-		owner := metav1.GetControllerOf(r.Pod)
-		if owner == nil || !slices.Contains(w.order.StatefulSets(), owner.Name) {
-			return fault.New(fault.Refused, "pod %s belongs to none of the network's StatefulSets, so Rollcall does not restart it", r.Pod.Name).
+		owner := OwnerOf(r.Pod)
+		if _, known := nodes[owner]; !known {
+			return fault.New(fault.Refused, "pod %s belongs to none of the network's workloads, so Rollcall does not restart it", r.Pod.Name).
 				Hint("restart it with the tool that manages its workload")
 		}
-		set := owner.Name
-		if pods[set] == nil {
-			pods[set] = map[string][]Replacement{}
-		}
-		pods[set][r.Revision] = append(pods[set][r.Revision], r)
+		pods[owner] = append(pods[owner], r)
 	}
-	return w.forEach(slices.Collect(maps.Keys(pods)), func(s *statefulSet) error {
-		revisions := slices.Sorted(maps.Keys(pods[s.name]))
-		for i, revision := range revisions {
-			if err := s.recreate(ctx, pods[s.name][revision], revision, i < len(revisions)-1, c); err != nil {
-				return err
-			}
+	return forEach(pods, func(owner roster.Workload, pods []Replacement) error {
+		switch node := nodes[owner]; owner.Kind {
+		case roster.Deployment:
+			return w.deployment(node).recreate(ctx, pods[0], c)
+		case roster.OperatorPod:
+			return deleteInTime(ctx, w.client.In(w.order.Cluster(node)), pods[0], c)
+		default:
+			return w.of(node).recreateByRevision(ctx, pods, c)
 		}
-		return nil
 	})
+}
+
+func (w *statefulSet) recreateByRevision(ctx context.Context, all []Replacement, c Change) error {
+	pods := map[string][]Replacement{}
+	for _, r := range all {
+		pods[r.Revision] = append(pods[r.Revision], r)
+	}
+	for i, revision := range slices.Sorted(maps.Keys(pods)) {
+		if err := w.recreate(ctx, pods[revision], revision, i < len(pods)-1, c); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // restoreLimit bounds the restoration of the update strategy after the run was interrupted.
@@ -105,7 +128,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	if err != nil {
 		return err
 	}
-	if err := w.fenced(s, "restart pods of", c); err != nil {
+	if err := w.object().fenced(s, "restart pods of", c); err != nil {
 		return err
 	}
 	var needed Override
@@ -171,7 +194,7 @@ func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *apps
 // replace deletes pods and, with wait, returns only when their successors exist.
 func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool, c Change) error {
 	for _, p := range pods {
-		if err := kube.Repeat(ctx, func() error { return w.deleteInTime(ctx, p, c) }); err != nil {
+		if err := deleteInTime(ctx, w.clients, p, c); err != nil {
 			return err
 		}
 	}
@@ -187,34 +210,36 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 }
 
 // deleteInTime deletes a pod while the run has the lock, and its checks are current.
-func (w *statefulSet) deleteInTime(ctx context.Context, p Replacement, c Change) error {
-	if err := c.Check(ctx); err != nil {
-		return err
-	}
-	if !p.Deadline.IsZero() && time.Now().After(p.Deadline) {
-		return fault.New(fault.Transient, "pod %s was not deleted", p.Pod.Name).Wrap(ErrLate)
-	}
-	return w.deletePod(ctx, p, nil)
+func deleteInTime(ctx context.Context, clients *kube.Clients, p Replacement, c Change) error {
+	return kube.Repeat(ctx, func() error {
+		if err := c.before(p.Deadline, "pod "+p.Pod.Name+" was not deleted").Check(ctx); err != nil {
+			return err
+		}
+		return deletePod(ctx, clients, p, nil)
+	})
 }
 
 // deletePod deletes exactly this pod, and never by force. A pod that is gone is no error.
-func (w *statefulSet) deletePod(ctx context.Context, r Replacement, dryRun []string) error {
+func deletePod(ctx context.Context, c *kube.Clients, r Replacement, dryRun []string) error {
 	p := r.Pod
 	options := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &p.UID}, DryRun: dryRun}
 	if r.GraceSeconds > 0 {
 		options.GracePeriodSeconds = &r.GraceSeconds
 	}
-	err := w.clients.Kube.CoreV1().Pods(w.clients.Namespace).Delete(ctx, p.Name, options)
+	err := c.Kube.CoreV1().Pods(c.Namespace).Delete(ctx, p.Name, options)
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil
 	}
-	return kube.Explain(err, "delete", "pods", w.clients.Namespace, p.Name)
+	return kube.Explain(err, "delete", "pods", c.Namespace, p.Name)
 }
 
 // MayRestart implements Workloads.
 func (w sets) MayRestart(ctx context.Context, p *corev1.Pod) error {
+	if name := DeploymentOf(p); name != "" {
+		return deployment{clients: w.client.Of(p), name: name}.mayRestart(ctx)
+	}
 	return kube.Repeat(ctx, func() error {
-		return (&statefulSet{clients: w.client.Of(p)}).deletePod(ctx, Replacement{Pod: p}, []string{metav1.DryRunAll})
+		return deletePod(ctx, w.client.Of(p), Replacement{Pod: p}, []string{metav1.DryRunAll})
 	})
 }
 

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,8 +31,15 @@ func revisionPatch(ctx context.Context, c *kube.Clients, revision string) (json.
 	return patch.Spec.Template, nil
 }
 
-// RevisionTemplate returns the pod template of a StatefulSet's revision.
+// RevisionTemplate returns the pod template of a revision.
 func RevisionTemplate(ctx context.Context, c *kube.Clients, revision string) (t corev1.PodTemplateSpec, err error) {
+	if strings.HasPrefix(revision, deploymentPrefix) {
+		t, _, err = deploymentRevision(ctx, c, revision)
+		return t, err
+	}
+	if name, ok := strings.CutPrefix(revision, podPrefix); ok {
+		return podAsTemplate(ctx, c, name)
+	}
 	raw, err := revisionPatch(ctx, c, revision)
 	if err == nil {
 		err = json.Unmarshal(raw, &t)
@@ -39,8 +47,12 @@ func RevisionTemplate(ctx context.Context, c *kube.Clients, revision string) (t 
 	return t, err
 }
 
-// RevisionCreated returns when a StatefulSet first had the pod template of a revision.
+// RevisionCreated returns when a StatefulSet or a Deployment first had the pod template of a revision.
 func RevisionCreated(ctx context.Context, c *kube.Clients, revision string) (time.Time, error) {
+	if strings.HasPrefix(revision, deploymentPrefix) {
+		_, written, err := deploymentRevision(ctx, c, revision)
+		return written, err
+	}
 	r, err := c.Kube.AppsV1().ControllerRevisions(c.Namespace).Get(ctx, revision, metav1.GetOptions{})
 	if err != nil {
 		return time.Time{}, kube.Explain(err, "get", "controllerrevisions.apps", c.Namespace, revision)

@@ -12,7 +12,7 @@ import (
 )
 
 // ToNodes is kube.ToPods for the validators of a network. A request's host is what Order.Pod
-// returns. It goes to the pod that the validator's selector matches, and to its podPort.
+// returns. It goes to the node's current pod, and to its podPort.
 func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
 	r := &router{clients: c, order: roster.OrderOf(n), ordinals: map[string]int{}, pods: map[int]string{}}
 	for _, node := range n.Spec.Workload.Nodes {
@@ -34,7 +34,7 @@ type router struct {
 	ordinals map[string]int // by host
 
 	mu   sync.Mutex
-	pods map[int]string // that the selectors matched; dropped when a request fails
+	pods map[int]string // whose names vary; dropped when a request fails
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -48,7 +48,7 @@ func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 	if own := r.order.Node(ordinal).PodPort; own != 0 {
 		port = strconv.Itoa(int(own))
 	}
-	if r.order.WatchOnly(ordinal) {
+	if r.order.PodNameVaries(ordinal) {
 		if pod = r.known(ordinal); pod == "" {
 			p, err := selectPod(request.Context(), r.clients, r.order, ordinal)
 			if err != nil {

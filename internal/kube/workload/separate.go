@@ -16,19 +16,17 @@ import (
 )
 
 // This file lists the nodes that run outside of a StatefulSet of all validators. Such a node has a
-// StatefulSet of its own, shares one with other nodes, or is found by a selector.
+// StatefulSet of its own, shares one with other nodes, or belongs to a selection.
 
 // addSeparate adds the units of such nodes. sets are the namespace's StatefulSets by name.
-func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, ordinals roster.Ordinals) error {
+func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, selected *selection, pods podList, ordinals roster.Ordinals) error {
 	if err := u.Order.CheckFurther(); err != nil {
 		return err
 	}
 	nodes := map[types.UID]roster.Ordinals{} // by StatefulSet
-	var watched []int
 	for _, o := range ordinals {
 		switch name := u.Order.StatefulSet(o); {
 		case name == "":
-			watched = append(watched, o)
 		case sets[name] == nil:
 			u.Each[o] = Unit{Lacks: "StatefulSet " + name + " does not exist and must be installed"}
 		default:
@@ -41,11 +39,7 @@ func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, pods podList, o
 			return err
 		}
 	}
-	selected, err := newSelection(u.Order, watched)
-	if err != nil {
-		return err
-	}
-	err = pods(func(p *corev1.Pod) {
+	err := pods(func(p *corev1.Pod) {
 		selected.see(p)
 		if owner := metav1.GetControllerOf(p); owner != nil {
 			for _, o := range nodes[owner.UID] {
@@ -114,7 +108,13 @@ func (u *Units) SameSet(a, b int) bool {
 	if a == b || !u.Order.Named() && !roster.IsFurther(a) && !roster.IsFurther(b) {
 		return a == b || u.Set != nil
 	}
-	return u.Shared(a) && u.Order.StatefulSet(a) == u.Order.StatefulSet(b)
+	return u.Shared(a) && u.Order.Workload(a) == u.Order.Workload(b)
+}
+
+// AmongValidators reports whether a node follows every change of the template even without a stake, because
+// its StatefulSet also runs another validator.
+func (u *Units) AmongValidators(ordinal int) bool {
+	return u.Set != nil || u.Shared(ordinal) && slices.ContainsFunc(u.Asked(), func(o int) bool { return o != u.Order.ValidatorOf(ordinal) && u.SameSet(ordinal, o) })
 }
 
 // AskedNodes is Asked with the further nodes, and without the nodes whose workloads are unknown.

@@ -9,9 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// SetSettings are the fields of a StatefulSet, outside its pod template, that matter for a restart.
+// SetSettings are the fields of a workload, outside its pod template, that matter for a restart.
 type SetSettings struct {
-	// Controller is the kind and the name of the operator's object that owns the StatefulSet; empty for none.
+	// Controller is the kind and the name of the operator's object that owns the workload; empty for none.
 	Controller string
 	Replicas   int
 	// Claims are the names of the volume claim templates.
@@ -30,7 +30,7 @@ func settingsOf(s *appsv1.StatefulSet) SetSettings {
 	return settings
 }
 
-func controllerOf(s *appsv1.StatefulSet) string {
+func controllerOf(s metav1.Object) string {
 	if c := metav1.GetControllerOf(s); c != nil {
 		return c.Kind + " " + c.Name
 	}

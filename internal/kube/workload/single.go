@@ -6,12 +6,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sethvargo/go-retry"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -35,8 +33,6 @@ const OrderAnnotation = "rollcall.dev/replicas"
 // Rollcall scales it: the token of that run. Nobody but Rollcall can change the number
 // then, so that manifests may have the field.
 const KeptAnnotation = "rollcall.dev/kept"
-
-const conflictRetries = 8
 
 // Single is one StatefulSet that runs all validators of a network.
 type Single struct {
@@ -62,11 +58,6 @@ func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 		return nil, kube.Explain(err, "get", "statefulsets.apps", w.clients.Namespace, w.name)
 	}
 	return s, nil
-}
-
-// StatefulSetOf returns the StatefulSet that runs a validator.
-func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
-	return (&statefulSet{c.In(o.Cluster(ordinal)), o.StatefulSet(ordinal)}).Get(ctx)
 }
 
 // start is the lowest ordinal of a StatefulSet's pods.
@@ -258,74 +249,20 @@ func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.State
 	return changed, nil
 }
 
-// change writes a part of the spec and annotations as the run with the token, and returns the result;
-// nil if to has nothing to write. It reads and decides again after a conflict or a brief failure.
-func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string)) (now *appsv1.StatefulSet, err error) {
-	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
-	unanswered := false // a patch may have been applied
-	err = retry.Do(ctx, b, func(ctx context.Context) error {
-		s, err := w.Get(ctx)
-		if err != nil {
-			return err
-		}
-		if err := w.fenced(s, verb, c); err != nil {
-			return err
-		}
+// change is object.change, and refuses what an operator would revert.
+func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string)) (*appsv1.StatefulSet, error) {
+	return w.object().change(ctx, verb, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string, error) {
 		spec, annotations := to(s)
-		if now = nil; spec == nil {
-			if unanswered {
-				now = s
-			}
-			return nil
-		}
 		if owner := controllerOf(s); owner != "" && (spec["template"] != nil || spec["replicas"] != nil && spec["replicas"] != Replicas(s)) {
-			return RefuseEdit(w.name, owner)
+			return nil, nil, RefuseEdit(w.name, owner)
 		}
-		if err := c.Check(ctx); err != nil {
-			return err
-		}
-		all := map[string]any{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
-		if c.Network != "" {
-			all[NetworkAnnotation] = c.Network
-		}
-		for key, value := range annotations {
-			if all[key] = value; value == "" {
-				all[key] = nil // removes the annotation
-			}
-		}
-		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"resourceVersion": s.ResourceVersion, "uid": string(s.UID), "annotations": all}, "spec": spec,
-		})
-		if err != nil {
-			return err
-		}
-		// Of lists, such as containers, it changes the entries that it names.
-		now, err = w.patch(ctx, types.StrategicMergePatchType, patch)
-		if apierrors.IsConflict(err) {
-			return retry.RetryableError(fault.New(fault.Transient, "%s StatefulSet %s: %w", verb, w.name, err))
-		}
-		if err = kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name); kube.BriefFailure(err) {
-			unanswered = true
-			return retry.RetryableError(err)
-		}
-		return err
+		return spec, annotations, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return now, nil
 }
 
-// fenced refuses a run whose token is older than that of the StatefulSet's last change.
-func (w *statefulSet) fenced(s *appsv1.StatefulSet, verb string, c Change) error {
-	if last, err := strconv.ParseInt(s.Annotations[TokenAnnotation], 10, 64); err == nil && last > c.Token {
-		return fault.New(fault.LockLost, "%s StatefulSet %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, c.Token)
-	}
-	return nil
-}
-
-func (w *statefulSet) patch(ctx context.Context, kind types.PatchType, patch []byte) (*appsv1.StatefulSet, error) {
-	return w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Patch(ctx, w.name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+func (w *statefulSet) object() object[*appsv1.StatefulSet] {
+	ns := w.clients.Namespace
+	return object[*appsv1.StatefulSet]{roster.Workload{Kind: roster.StatefulSet, Name: w.name}, ns, w.Get, w.clients.Kube.AppsV1().StatefulSets(ns).Patch}
 }
 
 // leaveToManifests takes Rollcall's name off spec.replicas, if the admission policy keeps
@@ -333,7 +270,7 @@ func (w *statefulSet) patch(ctx context.Context, kind types.PatchType, patch []b
 // Without the policy that conflict is what saves the pods. A failure means no more than
 // the conflict.
 func (w *statefulSet) leaveToManifests(ctx context.Context, s *appsv1.StatefulSet, c Change) {
-	_ = w.setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
+	_ = w.object().setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if s.Annotations[KeptAnnotation] != strconv.FormatInt(c.Token, 10) {
 			return nil, false
 		}
@@ -346,9 +283,5 @@ func (w *statefulSet) mayScale(ctx context.Context, replicas int) error {
 	if err != nil {
 		return err
 	}
-	return kube.Repeat(ctx, func() error {
-		_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
-			Patch(ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
-		return kube.Explain(err, "patch", "statefulsets.apps", w.clients.Namespace, w.name)
-	})
+	return w.object().mayPatch(ctx, patch)
 }

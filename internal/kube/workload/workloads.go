@@ -1,8 +1,8 @@
-// Package workload reads, scales and updates the StatefulSets that run the validators: either
-// one shared StatefulSet or one for each validator. It only reads the pods of other workloads.
+// Package workload reads, scales and updates the StatefulSets and Deployments that run the nodes. Callers
+// see a Deployment as a paused StatefulSet of one pod. It only restarts an operator's pod, and only reads any other.
 //
 // Every change carries the run's fencing token, applies only to the resource version that was
-// read, and is refused if a run with a higher token has changed the StatefulSet. The package
+// read, and is refused if a run with a higher token has changed the workload. The package
 // does not decide whether a change is safe for consensus.
 package workload
 
@@ -13,11 +13,14 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -38,13 +41,13 @@ type Workloads interface {
 	// Apply changes pod templates and update strategies, with one write for each StatefulSet. Of several plans
 	// for one StatefulSet, the first counts. It returns each template's revision, by the node of its plan.
 	Apply(ctx context.Context, plans []SetPlan, c Change) (templates map[int]string, err error)
-	// Recreate deletes pods so that their successors get the given revisions, which their units
+	// Recreate replaces pods so that their successors get the given revisions, which their units
 	// must be able to create. The caller verifies the result: another writer may interfere.
 	Recreate(ctx context.Context, pods []Replacement, c Change) error
 	// Image is that of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
-	// SetRunning starts or stops the pod of a validator that has a StatefulSet of its own, whoever
-	// manages that StatefulSet.
+	// SetRunning starts or stops the pod of a node that has a StatefulSet or a Deployment of its own,
+	// whichever tool manages that workload.
 	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
 	// MayRestart asks the API server whether it would let this run restart a pod.
 	MayRestart(ctx context.Context, p *corev1.Pod) error
@@ -65,6 +68,18 @@ type Change struct {
 	CopyImage string
 }
 
+// before returns the change whose Check also fails with ErrLate after a deadline; zero is none.
+func (c Change) before(deadline time.Time, consequence string) Change {
+	check := c.Check
+	c.Check = func(ctx context.Context) error {
+		if err := check(ctx); err != nil || deadline.IsZero() || !time.Now().After(deadline) {
+			return err
+		}
+		return fault.New(fault.Transient, "%s", consequence).Wrap(ErrLate)
+	}
+	return c
+}
+
 // New returns the workloads of a network.
 func New(c *kube.Clients, n *v1alpha1.ValidatorNetwork) Workloads { return NewTolerating(c, n, nil) }
 
@@ -79,7 +94,7 @@ func NewTolerating(c *kube.Clients, n *v1alpha1.ValidatorNetwork, tolerates func
 	o := roster.OrderOf(n)
 	if o.Named() {
 		joined := slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
-		return &each{clients: c, sets: sets{c, o, tolerates}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined}
+		return &each{clients: c, sets: sets{c, o, tolerates, &sync.Map{}}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined}
 	}
 	w := NewSingle(c, o)
 	w.tolerates = tolerates
@@ -88,7 +103,7 @@ func NewTolerating(c *kube.Clients, n *v1alpha1.ValidatorNetwork, tolerates func
 
 // NewSingle returns the workloads of a network with one StatefulSet.
 func NewSingle(c *kube.Clients, o roster.Order) *Single {
-	return &Single{statefulSet: statefulSet{c.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: c, order: o}}
+	return &Single{statefulSet: statefulSet{c.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: c, order: o, templates: &sync.Map{}}}
 }
 
 // Unit is what runs one validator.
@@ -107,13 +122,14 @@ type Unit struct {
 	Revision, Template, Next string
 	// Current is the revision that a partition gives a pod; empty under the owner's OnDelete.
 	Current string
-	// Image of the node container in the pod template; empty without a StatefulSet.
+	// Image of the node container in the pod template; empty unless the node is roster.Order.Editable.
 	Image string
 	// Images are those of all containers in the pod template.
 	Images []string
-	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet.
+	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet, or while
+	// a Deployment's controller has yet to stop a replaced pod.
 	Unobserved bool
-	// Paused is true when a template change restarts no pod.
+	// Paused is true when Apply needs no other strategy to keep the pods.
 	Paused bool
 	// Override is why Rollcall has set OnDelete; Unpinnable is true once a pin can end.
 	Override   Override
@@ -126,6 +142,8 @@ type Unit struct {
 	HaltHeight int64
 	// HaltVariable is the result of HaltVariable for the pod template.
 	HaltVariable string
+	// Obstacle is why the workload would not replace its pod with exactly one successor; nil if it would.
+	Obstacle *fault.Error
 
 	SetSettings
 }

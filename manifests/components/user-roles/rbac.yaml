@@ -6,7 +6,7 @@ metadata:
   labels: {app.kubernetes.io/name: rollcall}
 rules:
   - {apiGroups: [rollcall.dev], resources: [validatornetworks, deploymentlocks], verbs: [get, list, watch]}
-  - {apiGroups: [apps], resources: [statefulsets], verbs: [get, list]}
+  - {apiGroups: [apps], resources: [statefulsets, deployments, replicasets], verbs: [get, list]}
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}

@@ -42,7 +42,7 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	if t.JailHeight == 0 || g.Last == nil || g.Last.Interval <= 0 {
 		return 0
 	}
-	if plan.NeedsGrace(g.s.Network, p) {
+	if plan.NeedsGrace(g.s.Network, p) || workload.DeploymentOf(p) != "" {
 		return 0
 	}
 	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))

@@ -21,9 +21,9 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 	if len(upgrades) == 0 || !unit.Old || revision != unit.Template || unit.Image == workload.NodeContainer(unit.Pod).Image || unit.Image == upgrades[0].Image {
 		return nil
 	}
-	set := u.Order.StatefulSet(ordinal)
+	stem := func(revision string) string { return revision[:strings.LastIndex(revision, "-")+1] }
 	// The first one is a revision that has run. A later one may have been pending.
-	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return name[:strings.LastIndex(name, "-")+1] == set+"-" })
+	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return stem(name) == stem(revision) })
 	if i < 0 {
 		return nil
 	}
@@ -38,6 +38,6 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced", u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
-		Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
-			set, remedy.CommandAgain, upgrades[0].Height)
+		Hint("put the upgraded image into the manifest of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
+			u.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
 }

@@ -57,7 +57,7 @@ func start(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 	seen := map[string]bool{}
 	for _, o := range ordinals {
 		unit := u.Each[o]
-		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil || unit.Pod.Spec.NodeName == "" || s.Order.WatchOnly(o) {
+		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil || unit.Pod.Spec.NodeName == "" || s.Order.Uneditable(o) {
 			continue
 		}
 		has := workload.Images(&unit.Pod.Spec)
@@ -95,7 +95,7 @@ func remove(ctx context.Context, s *step.Session, u *workload.Units, ordinals ro
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, o := range ordinals {
-		_ = s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Delete(ctx, pullpod.Name(u.Each[o].Pod.Name), metav1.DeleteOptions{})
+		_ = s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Delete(ctx, pullpod.NameFor(u.Each[o].Pod), metav1.DeleteOptions{})
 	}
 }
 
@@ -105,11 +105,11 @@ func await(ctx context.Context, s *step.Session, u *workload.Units, left roster.
 	err = s.Wait(ctx, "the new images", limit, time.Second, func(ctx context.Context) (bool, string, error) {
 		for _, o := range left {
 			validator := u.Each[o].Pod
-			pod, err := s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, pullpod.Name(validator.Name), metav1.GetOptions{})
+			pod, err := s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, pullpod.NameFor(validator), metav1.GetOptions{})
 			if apierrors.IsNotFound(err) {
 				pod = &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Deleted"}}
 			} else if err != nil {
-				return false, "", kube.Explain(err, "get", "pods", s.Clients.Namespace, pullpod.Name(validator.Name))
+				return false, "", kube.Explain(err, "get", "pods", s.Clients.Namespace, pullpod.NameFor(validator))
 			}
 			switch pulled, trouble := pullpod.Progress(pod); {
 			case pulled:

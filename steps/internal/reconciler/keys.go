@@ -74,7 +74,7 @@ func stopSource(ctx context.Context, s *step.Session, c keycopy.Copy) error {
 	if !isSource(n, c) {
 		return nil
 	}
-	if !order.Named() || order.WatchOnly(c.Ordinal) {
+	if !order.Named() || !order.OwnsSet(c.Ordinal) {
 		return errors.New("the validator has no StatefulSet of its own")
 	}
 	clients, name := s.Clients.In(c.Cluster), order.StatefulSet(c.Ordinal)

@@ -18,7 +18,7 @@ const maxChecked = 16
 // written it may have pruned what the running revision needs. Other nodes cost no request.
 func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drift.Restarts {
 	var lost, rolled []restartcheck.Restart
-	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests} // a cordon passes, and the others never refuse
+	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests, restartcheck.Unguarded} // a cordon passes, and the others never refuse
 	nodes := s.WantedNodes()
 	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Old }) { // a refused follower holds up no validator
 		nodes = plan.RunningFollowers(u)

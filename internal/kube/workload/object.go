@@ -1,0 +1,111 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"strconv"
+	"time"
+
+	"github.com/sethvargo/go-retry"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+const conflictRetries = 8
+
+// object makes the fenced writes of one StatefulSet or Deployment.
+type object[T metav1.Object] struct {
+	name      roster.Workload
+	namespace string
+	get       func(context.Context) (T, error)
+	send      func(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (T, error)
+}
+
+// change writes a part of the spec and annotations as the run with the token, and returns the result;
+// nil if to has nothing to write. It reads and decides again after a conflict or a brief failure.
+func (w object[T]) change(ctx context.Context, verb string, c Change, to func(T) (spec map[string]any, annotations map[string]string, _ error)) (now T, err error) {
+	var none T
+	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	unanswered := false // a patch may have been applied
+	err = retry.Do(ctx, b, func(ctx context.Context) error {
+		s, err := w.get(ctx)
+		if err != nil {
+			return err
+		}
+		if err := w.fenced(s, verb, c); err != nil {
+			return err
+		}
+		spec, annotations, err := to(s)
+		if err != nil {
+			return err
+		}
+		if now = none; spec == nil {
+			if unanswered {
+				now = s
+			}
+			return nil
+		}
+		if err := c.Check(ctx); err != nil {
+			return err
+		}
+		all := map[string]any{TokenAnnotation: strconv.FormatInt(c.Token, 10)}
+		if c.Network != "" {
+			all[NetworkAnnotation] = c.Network
+		}
+		for key, value := range annotations {
+			if all[key] = value; value == "" {
+				all[key] = nil // removes the annotation
+			}
+		}
+		patch, err := json.Marshal(map[string]any{
+			"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "annotations": all}, "spec": spec,
+		})
+		if err != nil {
+			return err
+		}
+		// Of lists, such as containers, it changes the entries that it names.
+		now, err = w.patch(ctx, types.StrategicMergePatchType, patch)
+		if apierrors.IsConflict(err) {
+			return retry.RetryableError(fault.New(fault.Transient, "%s %s: %w", verb, w.name, err))
+		}
+		if err = w.explain(err); kube.BriefFailure(err) {
+			unanswered = true
+			return retry.RetryableError(err)
+		}
+		return err
+	})
+	if err != nil {
+		return none, err
+	}
+	return now, nil
+}
+
+// fenced refuses a run whose token is older than that of the object's last change.
+func (w object[T]) fenced(s T, verb string, c Change) error {
+	if last := claimOf(s).Token; last > c.Token {
+		return fault.New(fault.LockLost, "%s %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, c.Token)
+	}
+	return nil
+}
+
+func (w object[T]) patch(ctx context.Context, kind types.PatchType, patch []byte, dryRun ...string) (T, error) {
+	return w.send(ctx, w.name.Name, kind, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+}
+
+// mayPatch asks the API server whether it would accept a merge patch.
+func (w object[T]) mayPatch(ctx context.Context, patch []byte) error {
+	return kube.Repeat(ctx, func() error {
+		_, err := w.patch(ctx, types.MergePatchType, patch, metav1.DryRunAll)
+		return w.explain(err)
+	})
+}
+
+func (w object[T]) explain(err error) error {
+	return kube.Explain(err, "patch", w.name.Resource()+"s.apps", w.namespace, w.name.Name)
+}

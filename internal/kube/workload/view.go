@@ -1,0 +1,59 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// StatefulSetOf returns the StatefulSet that runs a node. For a Deployment or an operator's pod, it
+// returns a view with that object's metadata, replicas and pod template, which must not be written.
+func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
+	c = c.In(o.Cluster(ordinal))
+	switch w := o.Workload(ordinal); w.Kind {
+	case roster.Deployment:
+		d, err := deployment{clients: c, name: w.Name}.get(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return viewOf(d), nil
+	case roster.OperatorPod:
+		t, err := podAsTemplate(ctx, c, w.Name)
+		if err != nil {
+			return nil, err
+		}
+		return newView(w.Kind, t.ObjectMeta, t), nil
+	default:
+		return (&statefulSet{c, w.Name}).Get(ctx)
+	}
+}
+
+// Of names the object behind a result of StatefulSetOf.
+func Of(s *appsv1.StatefulSet) roster.Workload {
+	return roster.Workload{Kind: cmp.Or(roster.Kind(s.Kind), roster.StatefulSet), Name: s.Name}
+}
+
+func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTemplateSpec) *appsv1.StatefulSet {
+	return &appsv1.StatefulSet{TypeMeta: metav1.TypeMeta{Kind: string(kind)}, ObjectMeta: meta, Spec: appsv1.StatefulSetSpec{Template: template}}
+}
+
+// viewOf returns the paused StatefulSet that behaves like a Deployment: the staged change is its pending
+// template, and a lost pod gets the Deployment's own.
+func viewOf(d *appsv1.Deployment) *appsv1.StatefulSet {
+	_, template := stagedOn(d)
+	s := newView(roster.Deployment, d.ObjectMeta, template)
+	s.Spec.Replicas, s.Spec.Selector = d.Spec.Replicas, d.Spec.Selector
+	s.Spec.MinReadySeconds, s.Spec.RevisionHistoryLimit = d.Spec.MinReadySeconds, d.Spec.RevisionHistoryLimit
+	s.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
+	s.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(pausePartition))}
+	s.Status = appsv1.StatefulSetStatus{
+		ObservedGeneration: d.Generation, CurrentRevision: revisionOf(d.Name, d.Spec.Template), UpdateRevision: revisionOf(d.Name, template),
+	}
+	return s
+}
