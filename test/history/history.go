@@ -56,6 +56,8 @@ type Setup struct {
 	Arriving    bool // the last validator runs in another network, and can move into this one
 	SilentCuts  bool // a request across a partition of member clusters times out; otherwise it is refused
 	PrunedEnv   bool // each edit of the template replaces a ConfigMap with a hashed name
+	Deployments bool // with Each: Deployments in place of the StatefulSets
+	Listed      bool // without Each: spec.workload.nodes lists each pod of the shared StatefulSet
 
 	World
 }
@@ -71,6 +73,7 @@ func (s *Setup) Options() []Option {
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
 		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
 		{"drift-restore", &s.Restores}, {"no-fault-budget", &s.NoBudget}, {"job-policy", &s.JobPolicy}, {"pruned-env", &s.PrunedEnv},
+		{"deployments", &s.Deployments}, {"listed", &s.Listed},
 	}
 }
 

@@ -84,7 +84,7 @@ func (w *world) repairData() {
 	}
 	w.restoreKeys() // the refusal of any command names this edit
 	// An upgrade leaves the previous image to a node that has not reached its height, and resync names this edit.
-	if set := damaged[0].cluster.StatefulSet(w.setName(damaged[0].index)); w.Each && !strings.HasPrefix(cluster.Main(&set.Spec.Template.Spec).Image, w.currentImage()) {
+	if set := damaged[0].cluster.StatefulSet(w.setName(damaged[0].index)); w.Each && set != nil && !strings.HasPrefix(cluster.Main(&set.Spec.Template.Spec).Image, w.currentImage()) {
 		w.do(func() { w.editTemplate("", "") })
 	}
 	w.mustSucceed(history.Action{Kind: history.ResyncArchive, Validator: damaged[0].index}, "the data of "+damaged[0].name+" is damaged")

@@ -226,7 +226,7 @@ func (w *world) unrolled(j *job, began time.Time) string {
 		if w.Each && w.chain.Validator(v.operator).Power == 0 {
 			continue // without a stake, and its revision affects no other pod
 		}
-		if p.Labels[appsv1.ControllerRevisionHashLabelKey] != v.cluster.StatefulSet(w.setName(v.index)).Status.UpdateRevision && v.lastFault.Before(began) {
+		if set := v.cluster.StatefulSet(w.setName(v.index)); set != nil && p.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision && v.lastFault.Before(began) {
 			return "pod " + p.Name + " lacks the template"
 		}
 		if slices.Contains(j.restarted, v) && w.mustSign(v) && v.container.fellBack {

@@ -255,7 +255,7 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
 		}
-		onNode := w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs
+		onNode := w.Resource == cluster.Pods || w.Resource == cluster.StatefulSets || w.Resource == cluster.Deployments || w.Resource == cluster.ConfigMaps || w.Resource == cluster.Jobs
 		if onNode && !p.w.stopsReturnedKey(w) {
 			p.w.checkLock(p.job, what)
 		}

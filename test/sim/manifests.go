@@ -251,6 +251,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	n := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	n.SetGroupVersionKind(v1alpha1.NetworkKind)
 	n.SetName(networkName)
+	w.describeWorkloads(n)
 	w.describeSentries(n)
 	w.describeClusters(n)
 	n.SetAnnotations(map[string]string{"rollcall.dev/own-sync": "true"}) // a new node of the model needs no snapshot

@@ -39,7 +39,7 @@ func (m *member) suffix() string {
 }
 
 // host returns the name of a pod's node in the chain model.
-func (m *member) host(pod string) string { return strings.TrimSuffix(pod+"."+m.name, ".") }
+func (m *member) host(pod string) string { return strings.TrimSuffix(cluster.Slot(pod)+"."+m.name, ".") }
 
 // memberRuntime is the cluster.Runtime of one member.
 type memberRuntime struct {
@@ -64,6 +64,7 @@ func (w *world) createClusters() {
 		m.Cluster = cluster.New(m.name, w.clock, memberRuntime{w, m})
 		m.Changed, m.Fail = func(c cluster.Change) { w.changed(m, c) }, w.must
 		m.ControllerDeletes = func(p *corev1.Pod) { w.controllerDeletes(w.nodeIn(m, p.Name)) }
+		m.ReplicaSetDeletes = func(p *corev1.Pod) { w.owner(p.Name).stopping = p.Name }
 		m.NodeOptions = cluster.NodeOptions{Status: w.NodeStatus, Readable: w.NodeReader, SlowStop: w.SlowStop}
 		w.clusters = append(w.clusters, m)
 	}

@@ -214,7 +214,7 @@ func (w *world) applyManifests() {
 	pinned := !w.OnDelete && slices.ContainsFunc(w.allSets(), onDelete)
 	w.reverted = w.reverted || w.currentImage() != oldImage && (pinned || !strings.HasPrefix(w.template.image, w.currentImage()))
 	for _, i := range w.sets() {
-		if err := w.validators[i].cluster.Apply(cluster.StatefulSets, w.statefulSet(i, w.template), gitOps); err != nil {
+		if err := w.applyWorkload(w.validators[i]); err != nil {
 			w.violate(Finished, "the manifests can no longer be applied: %v", err)
 		}
 	}

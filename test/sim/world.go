@@ -303,6 +303,8 @@ func (w *world) changed(m *member, c cluster.Change) {
 		if w.setOwner(o.Name).cluster == m {
 			w.setChanged(c, o)
 		}
+	case *appsv1.Deployment:
+		w.deploymentChanged(c, o)
 	case *eventsv1.Event:
 		w.tracef("event %s: %s", o.Reason, o.Note)
 		w.readEvent(o)
@@ -328,15 +330,21 @@ func (w *world) podChanged(v *validator, c cluster.Change, p *corev1.Pod) {
 	switch {
 	case w.isCounterpart(v): // only its key matters, which checkSoleHolder checks
 	case !existed:
+		w.checkOnlyPod(v, p)
 		w.blameUnscheduled(p)
 		w.checkCreated(p)
 	case old.DeletionTimestamp == nil && p.DeletionTimestamp != nil && w.writer != nil:
+		v.stopping = p.Name
+		w.restartedByRollcall(v, p)
+	}
+}
+
+func (w *world) restartedByRollcall(v *validator, p *corev1.Pod) {
 		w.checkKnown(w.writer, v)
 		w.writer.restarted = append(w.writer.restarted, v)
 		v.restart = &restart{w.writer, p, time.Now()}
 		w.stoppedByRollcall(v, "deletes")
 		w.readRoster()
-	}
 }
 
 func (w *world) setChanged(c cluster.Change, o *appsv1.StatefulSet) {

@@ -107,6 +107,8 @@ func (c *Cluster) patch(r Resource, name string, kind types.PatchType, patch doc
 		return c.write(r, old, &unstructured.Unstructured{Object: doc}, opts)
 	case *appsv1.StatefulSet:
 		o = &appsv1.StatefulSet{}
+	case *appsv1.Deployment:
+		o = &appsv1.Deployment{}
 	case *policyv1.PodDisruptionBudget:
 		o = &policyv1.PodDisruptionBudget{}
 	case *corev1.Pod:
@@ -207,6 +209,8 @@ func (c *Cluster) admit(r Resource, old, o Object, opts Options) error {
 	case *unstructured.Unstructured:
 		before, _ := old.(*unstructured.Unstructured)
 		return c.crds[r].admit(before, o, opts)
+	case *appsv1.Deployment:
+		appsdefaults.SetObjectDefaults_Deployment(o)
 	case *appsv1.StatefulSet:
 		appsdefaults.SetObjectDefaults_StatefulSet(o)
 		if u := o.Spec.UpdateStrategy; u.Type == appsv1.OnDeleteStatefulSetStrategyType && u.RollingUpdate != nil {
@@ -223,6 +227,8 @@ func specOf(o Object) any {
 	case *unstructured.Unstructured:
 		return o.Object["spec"]
 	case *appsv1.StatefulSet:
+		return &o.Spec
+	case *appsv1.Deployment:
 		return &o.Spec
 	case *policyv1.PodDisruptionBudget:
 		return &o.Spec

@@ -2,7 +2,7 @@
 //
 // The StatefulSet controller, the defaults of built-in kinds, and the defaulting, pruning and CEL
 // rules of the CRDs are Kubernetes' own code. The storage, managed fields, watches, evictions,
-// cordons and the kubelet are models. There is no admission or OpenAPI validation, and RBAC denies
+// cordons, Deployments and the kubelet are models. There is no admission or OpenAPI validation, and RBAC denies
 // only the creation of pods outside a StatefulSet, and the reading of Services, ConfigMaps and, optionally, Nodes.
 package cluster
 
@@ -35,6 +35,8 @@ const (
 	Claims       Resource = "persistentvolumeclaims"
 	Nodes        Resource = "nodes"
 	StatefulSets Resource = "statefulsets"
+	Deployments Resource = "deployments"
+	ReplicaSets Resource = "replicasets"
 	Revisions    Resource = "controllerrevisions"
 	Budgets      Resource = "poddisruptionbudgets"
 	Events       Resource = "events"
@@ -61,6 +63,8 @@ type Cluster struct {
 	Changed func(Change)
 	// ControllerDeletes is called before the StatefulSet controller deletes a pod.
 	ControllerDeletes func(*corev1.Pod)
+	// ReplicaSetDeletes is called before the ReplicaSet controller deletes a pod.
+	ReplicaSetDeletes func(*corev1.Pod)
 	// Fail reports an error in the model itself.
 	Fail func(error)
 	// NodeOptions must be set before the first pod is created.
@@ -173,6 +177,7 @@ func (c *Cluster) Remove(r Resource, name string) {
 func (c *Cluster) notify(change Change) {
 	c.Changed(change)
 	c.sets.observe(change)
+	c.queueDeployments(change)
 	c.observe(change)
 	for _, w := range c.watches {
 		w.observe(change)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,6 +21,11 @@ func (c *Cluster) MayEvict(p *corev1.Pod) bool {
 		for _, set := range c.AllStatefulSets() {
 			if covers.Matches(labels.Set(set.Spec.Template.Labels)) {
 				unavailable += int(*set.Spec.Replicas)
+			}
+		}
+		for _, d := range all[*appsv1.Deployment](c, Deployments) {
+			if covers.Matches(labels.Set(d.Spec.Template.Labels)) {
+				unavailable += int(*d.Spec.Replicas)
 			}
 		}
 		for _, other := range c.AllPods() {

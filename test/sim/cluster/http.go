@@ -32,6 +32,8 @@ var kinds = map[Resource]schema.GroupVersionKind{
 	Pods:         corev1.SchemeGroupVersion.WithKind("Pod"),
 	Secrets:      corev1.SchemeGroupVersion.WithKind("Secret"),
 	StatefulSets: appsv1.SchemeGroupVersion.WithKind("StatefulSet"),
+	Deployments: appsv1.SchemeGroupVersion.WithKind("Deployment"),
+	ReplicaSets: appsv1.SchemeGroupVersion.WithKind("ReplicaSet"),
 	Revisions:    appsv1.SchemeGroupVersion.WithKind("ControllerRevision"),
 	Budgets:      policyv1.SchemeGroupVersion.WithKind("PodDisruptionBudget"),
 	Events:       eventsv1.SchemeGroupVersion.WithKind("Event"),

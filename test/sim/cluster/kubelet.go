@@ -226,6 +226,10 @@ func (k *kubelet) start(w *podWorker) {
 	if w.gated {
 		return
 	}
+	if slot := Slot(w.name); slot != w.name && len(k.c.PodsIn(slot)) > 1 { // the other pod has the claim
+		k.after(w, time.Second, k.start)
+		return
+	}
 	if w.unscheduled {
 		w.unscheduled = false
 		k.report(w)

@@ -69,7 +69,7 @@ func (k *kubelet) nodesAndVolumes() (*corev1.NodeList, *corev1.PersistentVolumeL
 			Spec:       corev1.NodeSpec{Unschedulable: time.Now().Before(k.cordoned[w.node])},
 		})
 		volumes.Items = append(volumes.Items, corev1.PersistentVolume{Status: corev1.PersistentVolumeStatus{Phase: corev1.VolumeBound}, Spec: corev1.PersistentVolumeSpec{
-			ClaimRef: &corev1.ObjectReference{Namespace: Namespace, Name: "data-" + w.name},
+			ClaimRef: &corev1.ObjectReference{Namespace: Namespace, Name: "data-" + Slot(w.name)},
 			NodeAffinity: &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
 				MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{w.node}}},
 			}}}},

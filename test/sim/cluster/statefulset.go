@@ -52,7 +52,7 @@ func (s *setController) observe(change Change) {
 	case Pods:
 		old, _ := change.Old.(*corev1.Pod)
 		p, _ := change.New.(*corev1.Pod)
-		if old != nil && (p == nil || podutil.IsPodReady(old) != podutil.IsPodReady(p)) {
+		if old != nil && Slot(old.Name) == old.Name && (p == nil || podutil.IsPodReady(old) != podutil.IsPodReady(p)) {
 			s.queue(metav1.GetControllerOfNoCopy(old).Name)
 		}
 	}
