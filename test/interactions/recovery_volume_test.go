@@ -1,4 +1,4 @@
-//go:build e2e && (recovery || shared || matrix)
+//go:build e2e && (recovery || shared || matrix || layouts)
 
 package interactions
 

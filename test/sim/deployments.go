@@ -27,7 +27,7 @@ func (w *world) applyWorkload(v *validator) error {
 
 // describeWorkloads adds the entries to the manifest of the ValidatorNetwork.
 func (w *world) describeWorkloads(n *unstructured.Unstructured) {
-	if !w.Deployments && !w.Listed {
+	if described := w.Each && w.Deployments || !w.Each && w.Listed; !described {
 		return
 	}
 	var names, nodes []any

@@ -29,6 +29,11 @@ var (
 	deployedGuarded = history.Setup{Each: true, Deployments: true, Resyncs: true, Watcher: true, World: history.World{Window: 600}}
 )
 
+var _ = addScenarios(map[string]history.History{
+	"deployment-on-a-lost-node": scenario(deployed, on(history.Upgrade, 0), action{Kind: history.LoseNode, Validator: 2, N: 200}.during(6, 0)),
+	"listed-rollback":           scenario(history.Setup{Listed: true}, on(history.RollSilent, 0).killedAfter(9)),
+})
+
 // layoutCase is a history whose last command ends with a code, and that creates so many pods.
 type layoutCase struct {
 	history.History

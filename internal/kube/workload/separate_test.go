@@ -17,7 +17,7 @@ import (
 )
 
 // The fake clientset stands for the API server's lists. StatefulSet alice has three replicas.
-func TestEachReplicaMustBeOneNodeOfItsValidator(t *testing.T) {
+func TestEachReplicaMustBeOneDescribedNode(t *testing.T) {
 	t.Parallel()
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "alice", Namespace: "net", UID: "1"}, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(3))}}
 	objects := []runtime.Object{set}
@@ -42,6 +42,19 @@ func TestEachReplicaMustBeOneNodeOfItsValidator(t *testing.T) {
 		require.True(t, u.Shared(o))
 	}
 	require.Equal(t, map[string]string{"alice": "alice-0", "second": "alice-1", "third": "alice-2"}, pods)
+
+	u, err = list(node("bob", 1, ""), node("carol", 2, ""))
+	require.NoError(t, err)
+	require.Equal(t, "alice-2", u.Each[2].Pod.Name)
+	require.True(t, u.SameSet(0, 2) && u.AmongValidators(0))
+	require.ErrorContains(t, u.Order.RefuseKeyChange(0), "not in a StatefulSet of its own")
+
+	n := withNodes(v1alpha1.NodeSpec{Name: "alice", StatefulSet: "other"})
+	n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "alice"}, {Name: "rpc", StatefulSet: "missing"}}
+	u, err = workload.New(&kube.Clients{Kube: fake.NewClientset(objects...), Namespace: "net"}, n).List(t.Context())
+	require.NoError(t, err, "the pods of followers need no entries")
+	require.Equal(t, "alice-0", u.Each[u.Order.Followers()[0]].Pod.Name)
+	require.True(t, u.Shared(u.Order.Followers()[0]))
 
 	for message, nodes := range map[string][]v1alpha1.NodeSpec{
 		"would double-sign":                  {{Name: "alice"}},

@@ -105,7 +105,7 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		err = apierrors.NewNotFound(q.resource.group(), q.name)
 	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)), r.URL.Path == "/api/v1/"+string(Volumes):
 		response, err = c.serveNodes(r)
-	case r.Method == http.MethodGet && q.resource == "services": // a run's Role denies that
+	case r.Method == http.MethodGet && (q.resource == "services" || q.resource == Claims): // a run's Role denies that
 		err = forbidden(q.resource)
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)

@@ -30,7 +30,7 @@ containers:
       - --rpc.laddr=tcp://{{ .Values.rpcHost }}:26657
       - --api.enable
       - --api.address=tcp://0.0.0.0:1317
-      - --minimum-gas-prices=0.001uadopt
+      - --minimum-gas-prices={{ .Values.gasPrices | default "0.001uadopt" }}
       - --log_no_color
     env:
       - {name: HOME, value: /node}
