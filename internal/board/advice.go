@@ -220,10 +220,11 @@ func (f *Facts) inspect(ms []member) string {
 	switch {
 	case reason == census.ReasonClusterUnknown:
 		return f.kubectlFor(m.ordinal, "get --raw /readyz")
-	case reason == census.ReasonPodMissing && roster.OrderOf(f.Network).WatchOnly(m.ordinal):
+	case reason == census.ReasonPodMissing && roster.OrderOf(f.Network).Uneditable(m.ordinal):
 		return f.kubectlFor(m.ordinal, "events --types=Warning")
 	case reason == census.ReasonPodMissing:
-		return f.kubectlFor(m.ordinal, "describe statefulset "+roster.OrderOf(f.Network).StatefulSet(m.ordinal))
+		w := roster.OrderOf(f.Network).Workload(m.ordinal)
+		return f.kubectlFor(m.ordinal, "describe "+w.Resource()+" "+w.Name)
 	case reason == census.ReasonPodCrashing:
 		return f.kubectlFor(m.ordinal, "logs "+m.pod+" --previous")
 	case reason == "" && f.Pods != nil:

@@ -64,7 +64,7 @@ func call(f *Facts) *roll {
 		o := int(e.Ordinal)
 		ours[e.Address], ready[e.Address] = true, slices.ContainsFunc(order.NodesOf(roster.Ordinals{o}), func(node int) bool { return workload.Ready(f.Pods[node]) })
 		m := member{name: order.Name(o), pod: order.Pod(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
-		if p := f.Pods[o]; p != nil && order.WatchOnly(o) {
+		if p := f.Pods[o]; p != nil && order.PodNameVaries(o) {
 			m.pod = p.Name
 		}
 		m.place, m.power = r.place(e, order.IsRetired(o))

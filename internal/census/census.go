@@ -251,7 +251,7 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 	known := map[int]bool{}
 	for ordinal, unit := range units.Each {
 		// Where each has a workload of its own, some are nodes for later, maybe without keys.
-		if units.Set != nil && !roster.IsFurther(ordinal) && (unit.Asked || unit.Pod != nil) {
+		if !roster.IsFurther(ordinal) && units.AmongValidators(ordinal) && (unit.Asked || unit.Pod != nil) {
 			known[ordinal] = true
 		}
 	}

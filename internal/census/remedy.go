@@ -12,7 +12,8 @@ import (
 
 // admit replaces a command that would be refused in the network's state, or that could not help.
 func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int, reports []nodeReport) {
-	if !d.Command.Empty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, func(o int) bool { return !order.WatchOnly(o) }) {
+	accepts := func(o int) bool { return order.Editable(o) || !order.WatchOnly(o) && d.Command.Is(remedy.Roll()) }
+	if !d.Command.Empty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, accepts) {
 		d.Remedy, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Remedy), remedy.Command{}
 	}
 	if !d.Command.Is(remedy.Recover()) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -59,7 +60,7 @@ func LacksPods(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ord
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
 	for _, o := range u.AskedNodes().And(MissingPods(n, u, wanted)) {
 		e := network.Entry(n, o)
-		if e != nil && (u.Set != nil || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) && rollout.PodPredates(n, u.Each[o]) == nil {
+		if e != nil && (u.AmongValidators(o) || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) && rollout.PodPredates(n, u.Each[o]) == nil {
 			all = append(all, o)
 		}
 	}
@@ -113,19 +114,36 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals ro
 // total is the voting power of the consensus set.
 func RefuseScaledDown(n *v1alpha1.ValidatorNetwork, u *workload.Units, total int64) error {
 	able, running := quorum.Power{Total: total, Live: total}, u.Order.ValidatorsOf(u.AskedNodes())
-	var sets []string
+	var stopped roster.Ordinals
 	for _, e := range n.Status.Roster {
-		if o := int(e.Ordinal); InSet(e) && !running.Has(o) && !u.Order.WatchOnly(o) {
+		if o := int(e.Ordinal); InSet(e) && !running.Has(o) && u.Order.Editable(o) {
 			able.Live -= e.Power
-			sets = append(sets, u.Order.StatefulSet(o))
+			stopped = append(stopped, o)
 		}
 	}
 	if able.Live == total || able.OK() {
 		return nil
 	}
 	return fault.New(fault.Refused, "the chain cannot resume while validators with %d of %d voting power have no pod", total-able.Live, total).
-		Because("without spec.workload.template, Rollcall neither creates nor scales their StatefulSets").
-		Hint("start them, and %s if the chain stays halted: %s", remedy.CommandAgain, remedy.Kubectl("scale statefulset %s --replicas=1", strings.Join(sets, " ")).In(n.Namespace))
+		Because("without spec.workload.template, Rollcall neither creates nor scales their workloads").
+		Hint("start them, and %s if the chain stays halted: %s", remedy.CommandAgain, scaleUp(u.Order, stopped))
+}
+
+// scaleUp returns the commands that start some nodes, one for each kind and size of workload.
+func scaleUp(order roster.Order, nodes roster.Ordinals) (commands remedy.Advice) {
+	replicas := map[roster.Workload]int32{}
+	for _, o := range nodes {
+		replicas[order.Workload(o)] = max(replicas[order.Workload(o)], order.Node(o).Replica+1)
+	}
+	for left := slices.SortedFunc(maps.Keys(replicas), roster.Workload.Compare); len(left) > 0; {
+		first, names := left[0], []string{}
+		for ; len(left) > 0 && left[0].Kind == first.Kind && replicas[left[0]] == replicas[first]; left = left[1:] {
+			names = append(names, left[0].Name)
+		}
+		scale := remedy.Kubectl("scale %s %s --replicas=%d", first.Resource(), strings.Join(names, " "), replicas[first]).In(order.Namespace())
+		commands = remedy.Join("; ", commands, scale.Advice())
+	}
+	return commands
 }
 
 // MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.

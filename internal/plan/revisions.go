@@ -24,7 +24,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 		return err
 	}
 	if !u.CanCreate(revision) {
-		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: StatefulSet %s would create the pod from another pod template", title, revision, units.Order.StatefulSet(ordinal)).
+		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template", title, revision, units.Order.Workload(ordinal)).
 			Hint("revert the pod template, or deploy it first: %s", remedy.Roll(units.Order.Name(ordinal)))
 	}
 	if control.Disabled("upgrade-revisions") {
@@ -36,7 +36,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	}
 	if units.Unpins(ordinal, revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s", title, revision).
-			Because("StatefulSet %s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated", units.Order.StatefulSet(ordinal)).
+			Because("%s would meanwhile give that revision to every lost pod, including pods whose data a later binary may have migrated", units.Order.Workload(ordinal)).
 			Hint("deploy the pod template first: %s", remedy.Roll(units.Order.Name(ordinal)))
 	}
 	if revision == u.Revision {
@@ -50,7 +50,7 @@ func RefuseTemplate(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	u, title := units.Each[ordinal], units.Order.Title(ordinal)
 	if r := rollout.Predates(n, u.Template, u.Image); r != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d", title, u.Image, r.Name, r.Height).
-			Hint("put the upgraded image into the manifest of StatefulSet %s, apply it, and %s", units.Order.StatefulSet(ordinal), remedy.CommandAgain)
+			Hint("put the upgraded image into the manifest of %s, apply it, and %s", units.Order.Workload(ordinal), remedy.CommandAgain)
 	}
 	for _, entry := range rollout.FutureUpgrades(n) {
 		staged := entry.Image == "" && entry.Name == planned.Name && !u.MaySwitch()

@@ -91,7 +91,7 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, v := range c.Validators {
-		if unit := c.Units.Each[v.Ordinal]; unit.Asked && (c.Units.Set != nil && rollout.PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
+		if unit := c.Units.Each[v.Ordinal]; unit.Asked && (c.Units.AmongValidators(v.Ordinal) && rollout.PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
 			others = append(others, v.Ordinal)
 		}
 	}

@@ -111,7 +111,7 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 	}
 	if p.Empty() && !begun && c.Height <= u.Height {
 		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s", strconv.Quote(u.Name), u.Height, up.From).
-			Hint("specify the new image, or put it in the pod template, which is not deployed before the height; if cosmovisor switches the binary, set spec.workload.cosmovisor to true")
+			Hint("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true", stagingAdvice(c.Units.Order))
 	}
 	if left := u.Height - c.Height; left > 0 && c.Interval > 0 {
 		p.Takes = census.Blocks(int(left), c.Interval)
@@ -156,3 +156,10 @@ func writeWarnings(w io.Writer, warnings []string) {
 
 // KeepsPods reports whether the plan is an upgrade whose nodes switch binaries inside their pods.
 func (p *Plan) KeepsPods() bool { return p.Operation == operation.Upgrade && p.Rolling.Upgrade.Itself }
+
+func stagingAdvice(order roster.Order) string {
+	if order.HasDeployments() {
+		return "and do not put it in a Deployment, which would start it at once"
+	}
+	return "or put it in the pod template, which is not deployed before the height"
+}

@@ -2,6 +2,7 @@ package roster
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -74,6 +75,11 @@ func (o Order) Editable(ordinal int) bool {
 
 // Uneditable is the opposite of Editable, for filters.
 func (o Order) Uneditable(ordinal int) bool { return !o.Editable(ordinal) }
+
+// HasDeployments reports whether a node runs in a Deployment, in which a user cannot stage a pod template.
+func (o Order) HasDeployments() bool {
+	return slices.ContainsFunc(o.Separate(), func(node int) bool { return o.Workload(node).Kind == Deployment })
+}
 
 // PodNameVaries reports whether a node's next pod may have another name.
 func (o Order) PodNameVaries(ordinal int) bool {

@@ -31,6 +31,9 @@ func (s *Session) refuseRestarts() (err error) {
 	}
 	for _, o := range subjects {
 		err = cmp.Or(err, s.Order.RefuseRestart(o))
+		if op.Name != operation.Roll {
+			err = cmp.Or(err, s.Order.RefuseEdit(o))
+		}
 		if op.ChangesKey {
 			err = cmp.Or(err, s.Order.RefuseKeyChange(o))
 		}

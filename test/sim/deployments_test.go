@@ -92,11 +92,12 @@ func TestDeploymentsWithAFaultAtEachEffect(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r, _ := playLayout(t, c.History)
 			for effect := 1; effect < r.Commands[0].Effects; effect++ {
-				killed := slices.Clone(c.Actions)
-				killed[len(killed)-1] = killed[len(killed)-1].killedAfter(effect)
-				playLayout(t, scenario(deployed, killed...))
+				killed, disturbed, last := c.History, c.History, len(c.Actions)-1
+				killed.Actions = append(slices.Clone(c.Actions[:last]), history.Action(action(c.Actions[last]).killedAfter(effect)))
+				playLayout(t, killed)
 				disturbance := []action{{Kind: history.LoseNode, Validator: 2, N: 100}, on(history.DeletePod, 2)}[effect%2]
-				playLayout(t, scenario(deployed, append(slices.Clone(c.Actions), disturbance.during(effect, 0))...))
+				disturbed.Actions = append(slices.Clone(c.Actions), history.Action(disturbance.during(effect, 0)))
+				playLayout(t, disturbed)
 			}
 		})
 	}
@@ -105,10 +106,10 @@ func TestDeploymentsWithAFaultAtEachEffect(t *testing.T) {
 func TestNamedValidatorsThatShareAStatefulSet(t *testing.T) {
 	listed := history.Setup{Listed: true, Ordered: true, Resyncs: true}
 	checkLayouts(t, map[string]layoutCase{
-		"roll":      {scenario(listed, on(history.RollTemplate, 0)), fault.OK, 5},
-		"rollback":  {scenario(listed, on(history.RollCrashing, 0)), fault.TimedOut, 2},
-		"idle pod":  {scenario(listed, on(history.Remove, 1), on(history.RollTemplate, 0)), fault.OK, 5},
-		"upgrade":   {scenario(listed, on(history.Upgrade, 0)), fault.OK, 5},
-		"recover":   {scenario(listed, on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(10*time.Second)), fault.OK, 5},
+		"roll":     {scenario(listed, on(history.RollTemplate, 0)), fault.OK, 5},
+		"rollback": {scenario(listed, on(history.RollCrashing, 0)), fault.TimedOut, 2},
+		"idle pod": {scenario(listed, on(history.Remove, 1), on(history.RollTemplate, 0)), fault.OK, 5},
+		"upgrade":  {scenario(listed, on(history.Upgrade, 0)), fault.OK, 5},
+		"recover":  {scenario(listed, on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(10*time.Second)), fault.OK, 5},
 	})
 }

@@ -39,7 +39,9 @@ func (m *member) suffix() string {
 }
 
 // host returns the name of a pod's node in the chain model.
-func (m *member) host(pod string) string { return strings.TrimSuffix(cluster.Slot(pod)+"."+m.name, ".") }
+func (m *member) host(pod string) string {
+	return strings.TrimSuffix(cluster.Slot(pod)+"."+m.name, ".")
+}
 
 // memberRuntime is the cluster.Runtime of one member.
 type memberRuntime struct {

@@ -43,7 +43,7 @@ type validator struct {
 	// editedUnborn is true if the user edited its new StatefulSet before that had a first revision.
 	editedUnborn bool
 	restart      *restart // until the next pod exists
-	stopping string // the last pod that Rollcall or a ReplicaSet has deleted
+	stopping     string   // the last pod that Rollcall or a ReplicaSet has deleted
 	// paused is true during a restart for which the user has accepted a pause.
 	paused bool
 

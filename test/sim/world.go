@@ -340,11 +340,11 @@ func (w *world) podChanged(v *validator, c cluster.Change, p *corev1.Pod) {
 }
 
 func (w *world) restartedByRollcall(v *validator, p *corev1.Pod) {
-		w.checkKnown(w.writer, v)
-		w.writer.restarted = append(w.writer.restarted, v)
-		v.restart = &restart{w.writer, p, time.Now()}
-		w.stoppedByRollcall(v, "deletes")
-		w.readRoster()
+	w.checkKnown(w.writer, v)
+	w.writer.restarted = append(w.writer.restarted, v)
+	v.restart = &restart{w.writer, p, time.Now()}
+	w.stoppedByRollcall(v, "deletes")
+	w.readRoster()
 }
 
 func (w *world) setChanged(c cluster.Change, o *appsv1.StatefulSet) {

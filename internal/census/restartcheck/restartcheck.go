@@ -25,15 +25,15 @@ type Name string
 
 // The checks.
 const (
-	Data       Name = "data directory"
-	Owner      Name = "workload owner"
+	Data        Name = "data directory"
+	Owner       Name = "workload owner"
 	Replacement Name = "pod replacement"
-	Unguarded Name = "unguarded restarts"
-	References Name = "references"
-	Scheduling Name = "scheduling"
-	Rollback   Name = "rollback"
-	Liveness   Name = "liveness probe"
-	Digests    Name = "image digests"
+	Unguarded   Name = "unguarded restarts"
+	References  Name = "references"
+	Scheduling  Name = "scheduling"
+	Rollback    Name = "rollback"
+	Liveness    Name = "liveness probe"
+	Digests     Name = "image digests"
 )
 
 var checks = []struct {

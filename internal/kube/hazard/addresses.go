@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // peerAddress matches the host and the port of ID@HOST:PORT, also where a script fills in parts.

@@ -21,7 +21,9 @@ import (
 func Name(validatorPod string) string { return validatorPod + "-pull" }
 
 // NameFor is Name for a pod. A Role cannot name the pods of a Deployment, so these use the Deployment's name.
-func NameFor(validator *corev1.Pod) string { return Name(cmp.Or(workload.DeploymentOf(validator), validator.Name)) }
+func NameFor(validator *corev1.Pod) string {
+	return Name(cmp.Or(workload.DeploymentOf(validator), validator.Name))
+}
 
 // New returns the pod that pulls some images of a template on the node of a validator's pod. That pod
 // owns it, so it does not outlast the restart even if the run is killed.

@@ -33,7 +33,7 @@ type Plan struct {
 // Check returns how the data of a node would be replaced from an archive without further flags, or why its
 // workload does not allow that. The error's hint is the change that is needed. Check writes nothing.
 func Check(ctx context.Context, c *kube.Clients, u *workload.Units, ordinal int) (Plan, error) {
-	if err := u.Order.RefuseRestart(ordinal); err != nil {
+	if err := u.Order.RefuseEdit(ordinal); err != nil {
 		return Plan{}, err
 	}
 	set, err := workload.StatefulSetOf(ctx, c, u.Order, ordinal)
@@ -49,6 +49,8 @@ func Check(ctx context.Context, c *kube.Clients, u *workload.Units, ordinal int)
 // RefuseStop returns why the workload of a node cannot be scaled to zero for a Job.
 func RefuseStop(u *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
 	switch retention := set.Spec.PersistentVolumeClaimRetentionPolicy; {
+	case u.Each[ordinal].Obstacle != nil:
+		return u.Each[ordinal].Obstacle
 	case u.Shared(ordinal):
 		return fault.New(fault.Refused, "%s does not run rollcall-node, and its pod %w in %s", u.Order.Title(ordinal), ErrShared, title(set)).
 			Hint("give each node a StatefulSet of its own")
@@ -81,4 +83,4 @@ func Complete(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod
 }
 
 // title names a workload in a message.
-func title(set *appsv1.StatefulSet) string { return "StatefulSet " + set.Name }
+func title(set *appsv1.StatefulSet) string { return workload.Of(set).String() }

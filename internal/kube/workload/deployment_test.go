@@ -100,7 +100,9 @@ func TestApplyOnlyStagesTheChangeOfARunningDeployment(t *testing.T) {
 // The old ReplicaSet would start a pod beside the terminating one.
 func TestNoWriteReturnsToTheReplicaSetOfATerminatingPod(t *testing.T) {
 	t.Parallel()
-	stopped := deployedSite(func(d *appsv1.Deployment, p *corev1.Pod) { d.Spec.Replicas, p.DeletionTimestamp = new(int32(0)), new(metav1.Now()) })
+	stopped := deployedSite(func(d *appsv1.Deployment, p *corev1.Pod) {
+		d.Spec.Replicas, p.DeletionTimestamp = new(int32(0)), new(metav1.Now())
+	})
 	require.NoError(t, stopped.SetRunning(t.Context(), 0, true, underLock))
 	reverted := deployedSite(func(d *appsv1.Deployment, p *corev1.Pod) {
 		d.Spec.Template.Spec.Containers[0].Image, d.Spec.Template.Annotations, p.DeletionTimestamp = "v2", map[string]string{"a": "b"}, new(metav1.Now())

@@ -280,7 +280,7 @@ func (f *finder) template() {
 	for _, o := range f.rolled() {
 		// A pod from before an upgrade is reported with that upgrade.
 		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && rollout.PodPredates(f.n, unit) == nil {
-			lack[f.order.StatefulSet(o)]++
+			lack[f.order.Workload(o).String()]++
 			pods, waiting = pods+1, append(waiting, o)
 		}
 	}
@@ -289,7 +289,7 @@ func (f *finder) template() {
 	}
 	answer, rolls := f.mayRoll(waiting)
 	for _, set := range slices.Sorted(maps.Keys(lack)) {
-		f.add(TemplateWaits, "StatefulSet "+set, "has a new pod template that is pending for "+plan.Count(lack[set], "pod"), answer)
+		f.add(TemplateWaits, set, "has a new pod template that is pending for "+plan.Count(lack[set], "pod"), answer)
 	}
 	switch {
 	case f.Repair != nil || f.needed: // the number of validators first

@@ -108,7 +108,7 @@ func (f *finder) strategies() (correctable bool) {
 	pins := facts.Pins()
 	var reported []string
 	for _, o := range units.AskedNodes() {
-		unit, set := units.Each[o], "StatefulSet "+units.Order.StatefulSet(o)
+		unit, set := units.Each[o], units.Order.Workload(o).String()
 		switch {
 		case slices.Contains(reported, set):
 			continue

@@ -128,6 +128,6 @@ func Reverted(u *workload.Units, node int, image string) string {
 	if image != "" {
 		again = "with image " + image
 	}
-	return fmt.Sprintf("the pending change of the pod template of StatefulSet %s (revision %s) is reverted, not deployed; apply it again %s",
-		u.Order.StatefulSet(node), u.Each[node].Template, again)
+	return fmt.Sprintf("the pending change of the pod template of %s (revision %s) is reverted, not deployed; apply it again %s",
+		u.Order.Workload(node), u.Each[node].Template, again)
 }

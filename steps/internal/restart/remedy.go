@@ -61,7 +61,7 @@ func restoreImage(s *step.Session, ordinal int, t *v1alpha1.Transition, pod *cor
 		return remedy.Text("give the tag to the previous image again")
 	}
 	return remedy.New("return to the previous image with %s",
-		remedy.Kubectl("set image statefulset/%s %s=%s", s.Order.StatefulSet(ordinal), workload.NodeContainer(pod).Name, t.Before.ImageID).In(s.Network.Namespace))
+		remedy.Kubectl("set image %s %s=%s", s.Order.Workload(ordinal).Path(), workload.NodeContainer(pod).Name, t.Before.ImageID).In(s.Network.Namespace))
 }
 
 // settingsOf names what a pod reads besides its revision, for a node that fails although it ran that revision before.

@@ -65,8 +65,8 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 		return err // the next run continues
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
 		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
-			Hint("suspend the tool that manages StatefulSet %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: %s",
-				g.s.Order.StatefulSet(ordinals[0]), remedy.Status())
+			Hint("suspend the tool that manages %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: %s",
+				g.s.Order.Workload(ordinals[0]), remedy.Status())
 	default:
 		return g.stallRollback(ctx, ordinals, proven, err, cause)
 	}

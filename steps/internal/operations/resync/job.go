@@ -66,7 +66,7 @@ func (rs *resyncer) planJob(ctx context.Context, c *census.Census, v census.Vali
 	case r.Snapshot == "":
 		return r, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", c.Title(v.Ordinal)).Hint("specify an archive with --snapshot URL")
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
-		return r, fault.New(fault.Refused, "StatefulSet %s has a pending pod template, which the resync would deploy", set.Name).
+		return r, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(set)).
 			Hint("revert the template, or deploy it first: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 	}
 	if err := requireSettings(r.Snapshot); err != nil {
@@ -207,7 +207,7 @@ func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, er
 	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
 		if unit.Asked {
 			return progress{failure: fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
-				Hint("suspend the tool that manages StatefulSet %s during the resync", r.s.Order.StatefulSet(r.ordinal))}, nil
+				Hint("suspend the tool that manages %s during the resync", r.s.Order.Workload(r.ordinal))}, nil
 		}
 		return r.poll(ctx)
 	})

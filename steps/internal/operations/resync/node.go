@@ -225,7 +225,7 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 	}
 	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
 	if err != nil {
-		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of StatefulSet %s", set.Name).Wrap(err).
+		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of %s", workload.Of(set)).Wrap(err).
 			Hint("mount a ConfigMap at that path in the pod template, and %s", remedy.CommandAgain)
 	}
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})

@@ -27,7 +27,7 @@ func (r *roller) templateChanged(c *census.Census) bool {
 
 // refuseTemplate ends a roll that would bring a template which no plan has shown.
 func (r *roller) refuseTemplate(ctx context.Context) error {
-	sets := slices.CompactFunc(slices.Clone(r.Ordinals), func(a, b int) bool { return r.s.Order.StatefulSet(a) == r.s.Order.StatefulSet(b) })
+	sets := slices.CompactFunc(slices.Clone(r.Ordinals), func(a, b int) bool { return r.s.Order.Workload(a) == r.s.Order.Workload(b) })
 	var fields []metav1.ManagedFieldsEntry
 	for _, o := range sets {
 		if set, err := workload.StatefulSetOf(ctx, r.s.Clients, r.s.Order, o); err == nil { // only the name is lost

@@ -114,6 +114,9 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 // checkTemplate refuses a pod template to which Rollcall cannot add only the halt height.
 func checkTemplate(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
 	unit, title := c.Units.Each[ordinal], c.Title(ordinal)
+	if unit.Obstacle != nil {
+		return unit.Obstacle
+	}
 	if unit.Controller != "" {
 		return workload.RefuseEdit(c.Units.Order.StatefulSet(ordinal), unit.Controller)
 	}

@@ -52,7 +52,7 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		case err != nil:
 			return nil, err
 		case gone:
-			s.Log.Warn("the pending pod template of StatefulSet " + u.Order.StatefulSet(o) + " is deployed, because the running revision needs an object that is gone")
+			s.Log.Warn("the pending pod template of " + u.Order.Workload(o).String() + " is deployed, because the running revision needs an object that is gone")
 		// A remedy was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
 		case facts.Rejected(o), !written.Before(deployed) && (phase == beforeHalt || written.Before(halt())):
 			bases[template] = base

@@ -143,8 +143,8 @@ func checkPlanned(ctx context.Context, s *step.Session, planned chain.Upgrade, a
 		return reason, message, nil
 	}
 	what := Describe(planned.Name, planned.Height)
-	if i := slices.IndexFunc(s.WantedNodes(), s.Order.WatchOnly); i >= 0 {
-		return ReasonNoChange, remedy.Text("the chain plans " + what + ", but Rollcall cannot restart " + s.Order.Title(s.WantedNodes()[i]) + hiddenCosmovisor(s, u) + "; deploy the upgrade with the tool that manages the pods"), nil
+	if i := slices.IndexFunc(s.WantedNodes(), s.Order.Uneditable); i >= 0 {
+		return ReasonNoChange, remedy.Text("the chain plans " + what + ", but Rollcall cannot upgrade " + s.Order.Title(s.WantedNodes()[i]) + hiddenCosmovisor(s, u) + "; deploy the upgrade with the tool that manages the pods"), nil
 	}
 	entry := network.UpgradeEntry(s.Network, planned.Name)
 	if entry == nil {

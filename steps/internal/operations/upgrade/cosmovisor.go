@@ -23,7 +23,7 @@ func underCosmovisor(s *step.Session, u *workload.Units, planned chain.Upgrade) 
 		return "", remedy.None
 	case slices.ContainsFunc(s.WantedNodes(), func(o int) bool { return u.Each[o].Old }):
 		return ReasonNoEntry, remedy.New("%s, and Cosmovisor may lack its binary, because a pod template is pending; run: %s", message, remedy.Roll())
-	case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
+	case slices.ContainsFunc(s.WantedNodes(), s.Order.Uneditable):
 		return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s", message, plan.CosmovisorAdvice)
 	}
 	return v1alpha1.ReasonCosmovisor, remedy.New("%s; %s, and follow the upgrade with: %s", message, plan.CosmovisorAdvice, remedy.Upgrade())

@@ -29,7 +29,7 @@ func deferred(record v1alpha1.UpgradeStatus, u *workload.Units) (returned, unkno
 
 // unread returns all nodes whose cluster cannot be read, including spare nodes.
 func unread(u *workload.Units) roster.Ordinals {
-	return slices.DeleteFunc(u.Order.Separate(), func(o int) bool { return u.Each[o].Unknown == nil || u.Order.WatchOnly(o) })
+	return slices.DeleteFunc(u.Order.Separate(), func(o int) bool { return u.Each[o].Unknown == nil || u.Order.Uneditable(o) })
 }
 
 // noteSeen records the previous revisions of the nodes that the upgrade sees for the first time.

@@ -259,7 +259,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 			continue // reverted again; the next poll sets it again
 		}
 		if d.replaced[o]++; d.replaced[o] > replacements {
-			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w StatefulSet %s", u.Order.Title(o), replacements, errReverted, u.Order.StatefulSet(o))
+			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w %s", u.Order.Title(o), replacements, errReverted, u.Order.Workload(o))
 		}
 		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision, ByUpgrade: true})
 	}
@@ -275,5 +275,5 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 }
 
 func nothingStaged(u *workload.Units, ordinal int) error {
-	return fault.New(fault.TimedOut, "the pod template of StatefulSet %s still has the binary that has halted", u.Order.StatefulSet(ordinal))
+	return fault.New(fault.TimedOut, "the pod template of %s still has the binary that has halted", u.Order.Workload(ordinal))
 }

@@ -73,7 +73,7 @@ func (v votes) announce(s *step.Session, reason string, message remedy.Advice) (
 		switch {
 		case v.cosmovisor:
 			return v1alpha1.ReasonCosmovisor, remedy.Text(describeVote(p) + "; " + plan.CosmovisorAdvice)
-		case slices.ContainsFunc(s.WantedNodes(), s.Order.WatchOnly):
+		case slices.ContainsFunc(s.WantedNodes(), s.Order.Uneditable):
 			return v1alpha1.ReasonProposalInVoting, remedy.Text(describeVote(p) + v.hidden + "; prepare the upgrade with the tool that manages the pods")
 		case network.UpgradeEntry(s.Network, p.Name) == nil:
 			return v1alpha1.ReasonProposalInVoting, remedy.New("%s; add its name and image to spec.upgrades: %s", describeVote(p)+v.hidden, edit.Network(s.Network))

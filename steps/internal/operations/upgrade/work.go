@@ -138,7 +138,7 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 		}
 		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
 	case rollout.NextPredates(n, unit) != nil && (f.Units.Shared(o) || rollout.PodPredates(n, unit) == nil):
-		if what = "a lost pod of StatefulSet " + f.Units.Order.StatefulSet(o) + " would get the previous binary"; fixable(n, record, unit) {
+		if what = "a lost pod of " + f.Units.Order.Workload(o).String() + " would get the previous binary"; fixable(n, record, unit) {
 			return what, true
 		}
 	case rollout.PodPredates(n, unit) != nil && what == "":
