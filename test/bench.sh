@@ -75,6 +75,10 @@ if [ -n "$pattern" ]; then
 	echo "==> on the embedded cluster"
 	TAGS=bench,long test/e2e/run.sh -run "$pattern" "$@"
 fi
+if selected upgrade; then
+	echo "==> an upgrade behind sentries"
+	TAGS=bench test/interactions/run.sh layouts '^TestBenchSentries$'
+fi
 if selected clusters; then
 	echo "==> on four embedded clusters"
 	TAGS=bench test/interactions/run.sh clusters '^TestBenchClusters$'

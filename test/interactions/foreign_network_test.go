@@ -1,4 +1,4 @@
-//go:build e2e && (foreign || layouts)
+//go:build e2e && (foreign || layouts || matrix)
 
 package interactions
 

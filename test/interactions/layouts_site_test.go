@@ -11,9 +11,6 @@ import (
 	"text/template"
 
 	"github.com/stretchr/testify/require"
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/test/chainview"
@@ -23,21 +20,6 @@ import (
 func (s *adoptSite) pauseRollout(t *testing.T) {
 	t.Helper()
 	s.kubectl(t, "patch", "statefulset", "validator", "-p", `{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1000}}}}`)
-}
-
-// exposePod gives a pod an address for its peers and its signer that outlives the pod. The node becomes
-// ready only after its signer has connected.
-func (n *network) exposePod(t *testing.T, pod string) (host string) {
-	t.Helper()
-	service, err := n.kube.CoreV1().Services(n.namespace).Create(t.Context(), &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: pod + "-"},
-		Spec: corev1.ServiceSpec{
-			Selector: map[string]string{appsv1.StatefulSetPodNameLabel: pod}, PublishNotReadyAddresses: true,
-			Ports: []corev1.ServicePort{{Name: "p2p", Port: 26656}, {Name: "signer", Port: 26659}},
-		},
-	}, metav1.CreateOptions{})
-	require.NoError(t, err)
-	return service.Spec.ClusterIP
 }
 
 // startSets starts a StatefulSet of testdata/signers.yaml for each validator, with so many replicas, and

@@ -68,6 +68,9 @@ func TestMatrix(t *testing.T) {
 			t.Run(row.name(), row.run)
 		}
 	}
+	if selected("pocketd") {
+		t.Run("sentries", matrixSentries)
+	}
 	if selected("wasmd") {
 		t.Run("vote", matrixVote)
 	}

@@ -142,3 +142,18 @@ func (n *network) setImage(t *testing.T, image string) string {
 	n.kubectl(t, "set", "image", "statefulset/validator", "node="+image)
 	return n.statefulSet(t).Status.UpdateRevision
 }
+
+// exposePod gives a pod an address for its peers and its signer that outlives the pod. The node becomes
+// ready only after its signer has connected.
+func (n *network) exposePod(t *testing.T, pod string) (host string) {
+	t.Helper()
+	service, err := n.kube.CoreV1().Services(n.namespace).Create(t.Context(), &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: pod + "-"},
+		Spec: corev1.ServiceSpec{
+			Selector: map[string]string{appsv1.StatefulSetPodNameLabel: pod}, PublishNotReadyAddresses: true,
+			Ports: []corev1.ServicePort{{Name: "p2p", Port: 26656}, {Name: "signer", Port: 26659}},
+		},
+	}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	return service.Spec.ClusterIP
+}

@@ -1,0 +1,60 @@
+//go:build e2e && layouts
+
+package interactions
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+const useOnDelete = `{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}`
+
+func TestLayoutsSentries(t *testing.T) {
+	t.Parallel()
+	s := newSentrySite(t, "sentries")
+	defer s.close(t)
+	voted, forked, fixed := s.release(t, "voted", "v2"), s.release(t, "forked", "v2"), s.release(t, "fixed", "v2")
+	s.start(t, s.release(t, "first"), fourBehindSentries)
+	rollBlocks := s.roll(t)
+
+	s.vote(t, "v2")
+	s.operate(t, "upgrade", voted)
+	s.requireImage(t, voted)
+
+	s.upgradeAtHaltHeight(t, forked, rollBlocks)
+	s.recoverFrom(t, "export DEMO_CHAIN_PANIC=", fixed)
+}
+
+func TestLayoutsSoleValidatorBehindSentries(t *testing.T) {
+	t.Parallel()
+	s := newSentrySite(t, "sole")
+	defer s.close(t)
+	voted := s.release(t, "voted", "v2")
+	s.start(t, s.release(t, "first"), []sentrySet{
+		{"external", 2, 1000, []string{"external", "sentry"}},
+		{"sentry", 2, 0, []string{"external", "validator"}},
+		{"validator", 1, 100, []string{"sentry"}},
+	})
+	s.roll(t)
+
+	s.kubectl(t, "patch", "statefulset/external", "--type=merge", "-p", useOnDelete)
+	height := s.vote(t, "v2")
+	p := s.submit(t, "upgrade", voted)
+	s.during(t, p, "the halt of the external validators", func() bool { return s.reached(t, "app=external", height) })
+	s.kubectl(t, "set", "image", "statefulset/external", "node="+voted)
+	s.kubectl(t, "delete", "pods", "-l", "app=external", "--wait=false")
+	s.requireExit(t, p, fault.OK)
+	t.Log(p.output.String())
+	require.Regexp(t, `external-0,\s+external-1`, p.output.String(), "the pods that the upgrade leaves behind")
+	s.requireImage(t, voted)
+	s.requireSettled(t)
+
+	// The chain can spare the validator, so its last sentry may restart.
+	s.kubectl(t, "scale", "statefulset/sentry", "--replicas=1")
+	s.until(t, "the end of sentry-1", func() bool { return len(s.listPods(t, "app=sentry")) == 1 })
+	t.Log(s.run(t, fault.OK, "roll", "sentry-0"))
+	s.awaitHealthy(t)
+}
