@@ -24,6 +24,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 )
 
 // Options are the user's choices. All may be omitted.
@@ -41,6 +43,16 @@ type Options struct {
 	RPCPort int32
 	// Spares name the nodes without a stake that become candidates, in the order of joining.
 	Spares []string
+	// NoFollowers leaves out the other nodes without a stake, except those that Followers names.
+	NoFollowers bool
+	// Followers name nodes that become followers, even with another image or a former validator's key.
+	Followers []string
+	// PauseRollouts is true if the caller will call Proposal.Pause.
+	PauseRollouts bool
+	// OlderCRDs is true if the API server does not store followers, Deployments and operators' pods.
+	OlderCRDs bool
+	// WithoutCRDs are the clusters that cannot have a network yet. Such a proposal cannot be applied.
+	WithoutCRDs []string
 	// OperatorKeys are to be stored in Secrets, by the name of the node.
 	OperatorKeys map[string]keys.Secret
 	// Stake and ChainOptions replace the proposed values of a new network.
@@ -57,7 +69,8 @@ const (
 	Spare     Role = "spare"     // has no stake, and is added as a candidate
 	Listed    Role = "listed"    // the network describes it already
 	Further   Role = "further"   // shares the remote signer of the node before it
-	Ignored   Role = "ignored"   // has no stake, and was not named
+	Follower Role = "follower" // has no stake, and is never staked
+	Ignored   Role = "ignored"   // has no stake, and stays outside the network
 )
 
 // node is a pod that runs a chain node.
@@ -73,8 +86,8 @@ type node struct {
 	further []*node
 	// siblings are all nodes behind that signer, if there are several.
 	siblings []*node
-	// described is true if the existing network has its pod.
-	described bool
+	// described is true if the existing network has its pod as a validator's node, and follows if as a follower.
+	described, follows bool
 
 	name       string
 	set        *appsv1.StatefulSet // at most one of set and deployment
@@ -86,6 +99,7 @@ type node struct {
 	account string // of the operator key, if there is one
 	// newOperatorKey was given by the user.
 	newOperatorKey keys.Secret
+	operations *Operations
 }
 
 func (v *node) added() bool { return v.role == Validator || v.role == Spare }
@@ -112,20 +126,41 @@ type adoption struct {
 	newServices []*corev1.Service
 	newSecrets  []*corev1.Secret
 	hazards     []Hazard
+	edits []string // of the network, beside new validators
+	otherChains []*node
+
+	units *workload.Units // of the proposed network
+	checker restartcheck.Checker
+	emergencies hazard.Report
+	totalPower int64
+	unpaused []int // one node of each StatefulSet whose rollout can be paused
 }
 
 // Propose examines the namespace and returns what adopting its nodes would apply.
 func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error) {
 	a := &adoption{Options: o, clients: c, secrets: map[string]map[string][]byte{}}
-	for _, stage := range []func(context.Context) error{
-		a.takeInventory, a.findNodes, a.checkSharedKeys, a.findNetwork, a.groupSharedKeys, a.queryChain, a.separateNames, a.assignRoles,
-		a.findKeys, a.describe, a.describeFurtherNodes, a.checkFutureSpares, a.checkOperatorKeys, a.findHazards,
-	} {
-		if err := stage(ctx); err != nil {
-			return nil, err
-		}
+	err := inOrder(ctx,
+		a.takeInventory, a.findNodes, a.checkSharedKeys, a.findNetwork, a.groupSharedKeys, a.queryChain, a.readPower, a.separateNames, a.assignRoles,
+		a.findKeys, a.describeAll, a.checkFutureSpares, a.checkOperatorKeys, a.listUnits, a.findHazards, a.predictOperations,
+	)
+	if err != nil {
+		return nil, err
 	}
 	return a.proposal(), nil
+}
+
+// describeAll completes the proposed network.
+func (a *adoption) describeAll(ctx context.Context) error {
+	return inOrder(ctx, a.releaseFollowers, a.assignFollowers, a.describe, a.describeFurtherNodes, a.describeFollowers, a.replaceSelectors)
+}
+
+func inOrder(ctx context.Context, stages ...func(context.Context) error) error {
+	for _, stage := range stages {
+		if err := stage(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // order returns who the validators of the proposed network are.

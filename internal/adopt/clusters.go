@@ -49,8 +49,10 @@ func (v *node) podTitle() string { return v.pod.Name + kube.InCluster(v.cluster)
 
 // runs reports whether the node is a pod that was listed through the clients of a cluster.
 func (v *node) runs(p *corev1.Pod, cluster string) bool {
-	return v.pod.Name == p.Name && (v.cluster == "" || v.cluster == cmp.Or(kube.ClusterOf(p), cluster))
+	return v.pod.Name == p.Name && v.inCluster(cmp.Or(kube.ClusterOf(p), cluster))
 }
+
+func (v *node) inCluster(cluster string) bool { return v.cluster == "" || v.cluster == cluster }
 
 // toPods is kube.ToPods for pods of several clusters. It holds their clients by the pods' names.
 type toPods map[string]*kube.Clients
@@ -95,7 +97,7 @@ func acrossMembers(c *kube.Clients, name string) *network.Store {
 func (a *adoption) separateNames(context.Context) error {
 	var managed, others []*node
 	for _, v := range a.nodes {
-		if v.role == Listed || v.staked() || slices.Contains(a.Spares, v.name) || slices.Contains(a.Spares, v.pod.Name) {
+		if v.role == Listed || v.follows || v.staked() || slices.Contains(a.Spares, v.name) || slices.Contains(a.Spares, v.pod.Name) {
 			managed = append(append(managed, v), v.further...)
 		} else {
 			others = append(others, v)

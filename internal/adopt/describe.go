@@ -21,7 +21,7 @@ const defaultMinValidators, defaultMaxValidators = 4, 16
 // idles reports whether a node is not adopted, but runs in the shared StatefulSet of a new network.
 // It is retired, because Rollcall would otherwise count its pod as a validator.
 func (a *adoption) idles(v *node) bool {
-	return v.role == Ignored && a.existing == nil && a.shared != nil && v.set == a.shared
+	return v.role == Ignored && a.existing == nil && a.inSharedSet(v)
 }
 
 // describe adds the new nodes to the proposed network.
@@ -160,10 +160,10 @@ func (a *adoption) entryOf(v *node) (v1alpha1.NodeSpec, error) {
 
 // locate adds a node's workload and RPC endpoint to its entry.
 func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
-	switch {
-	case a.shared != nil && entry.SignsFor == "":
-	case v.ownsSet():
-		entry.StatefulSet, entry.Replica = v.set.Name, v.replica()
+	switch why, _ := a.onlyWatched(v); {
+	case a.inSharedSet(v):
+	case why == "":
+		entry = v.withWorkload(entry)
 	default:
 		selector, err := a.in(v.cluster).selectorOf(v)
 		if err != nil {
@@ -209,9 +209,9 @@ func (a *adoption) deviations(order roster.Order, entry v1alpha1.NodeSpec) v1alp
 	if entry.StatefulSet == order.StatefulSet(ordinal) {
 		entry.StatefulSet = ""
 	}
-	// A selector changes what {pod} stands for.
+	// The workload decides what {pod} stands for.
 	n := *a.network
-	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: entry.Name, StatefulSet: entry.StatefulSet, Replica: entry.Replica, Selector: entry.Selector}}
+	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: entry.Name, StatefulSet: entry.StatefulSet, Replica: entry.Replica, Deployment: entry.Deployment, Pod: entry.Pod, Selector: entry.Selector}}
 	order = a.orderOf(&n)
 	for value, template := range map[*string]string{&entry.RPC: n.Spec.Chain.RPC, &entry.Secret: n.Spec.Keys.Secret, &entry.ConsensusEntry: n.Spec.Keys.ConsensusEntry} {
 		if order.Expand(*value, ordinal) == order.Expand(template, ordinal) {

@@ -1,11 +1,9 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -14,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // Hazard is a risk that the adoption does not remove.
@@ -29,10 +27,15 @@ func (a *adoption) warn(message string, fix remedy.Advice) {
 
 func (a *adoption) findHazards(ctx context.Context) error {
 	// A user who may not read the account cannot be warned.
-	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) {
+	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) || len(a.WithoutCRDs) > 0 {
 		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", remedy.Text("install it: docs/guides/install.md"))
 	}
-	for _, v := range a.managedNodes() {
+	if a.OlderCRDs {
+		a.warn(olderCRDs+", so nodes without a stake are left out, and only StatefulSets can be restarted", updateCRDs())
+	}
+	a.checkRollouts()
+	a.checkFollowers()
+	for _, v := range a.validatorNodes() {
 		if v.absent {
 			continue
 		}
@@ -56,7 +59,11 @@ func (a *adoption) findHazards(ctx context.Context) error {
 
 // checkEmergencies reports what would hinder an upgrade or a recovery.
 func (a *adoption) checkEmergencies(ctx context.Context) {
-	r := hazard.Find(ctx, a.clients, a.workloads())
+	r, err := hazard.OfNetwork(ctx, a.clients, a.network, a.units)
+	if err != nil {
+		r.Unchecked = append(r.Unchecked, Hazard{Message: step.Line(err)})
+	}
+	a.emergencies = r
 	for _, f := range r.Findings {
 		a.warn(f.Message, f.Fix)
 	}
@@ -67,20 +74,12 @@ func (a *adoption) checkEmergencies(ctx context.Context) {
 
 // checkRestarts reports what the restart checks find for the nodes that Rollcall may restart.
 func (a *adoption) checkRestarts(ctx context.Context) {
-	u := &workload.Units{Order: a.order(), Each: map[int]workload.Unit{}}
-	for _, v := range a.managedNodes() {
-		if ordinal, _ := u.Order.Ordinal(v.name); !v.absent && v.set != nil && !u.Order.WatchOnly(ordinal) {
-			unit := workload.UnitOfPod(v.set, v.pod)
-			unit.Cluster = v.cluster
-			u.Each[ordinal] = unit
-		}
-	}
+	u := a.units
 	if u.MayHideCosmovisor(u.Asked()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
-	checker := restartcheck.Checker{Clients: a.clients, Network: a.network, Units: u, Now: time.Now(), Cache: &restartcheck.Cache{}}
-	for _, r := range checker.Report(ctx, restartcheck.Possible(u, u.AskedNodes())) {
+	for _, r := range a.checker.Report(ctx, restartcheck.Possible(u, u.AskedNodes())) {
 		// doctor lists the other checks that have no answer.
 		if r.Verdict >= restartcheck.Warning || r.Verdict == restartcheck.Unknown && r.Check == restartcheck.Data {
 			a.warn(r.Text(), r.Fix)
@@ -88,27 +87,10 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 	}
 }
 
-// workloads describes the running nodes of the proposed network.
-func (a *adoption) workloads() (nodes []hazard.Node) {
-	order := a.order()
-	for _, v := range a.managedNodes() {
-		if ordinal, _ := order.Ordinal(v.name); !v.absent {
-			n := hazard.NodeOf(v.pod.Name, v.set, v.pod)
-			n.RPC = order.Expand(cmp.Or(order.Node(ordinal).RPC, a.network.Spec.Chain.RPC), ordinal)
-			n.Cluster = v.cluster
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
-
 func (a *adoption) checkWorkload(v *node) {
-	if v.set != nil {
-		if f, found := hazard.Strategy(v.set); found {
-			a.warn(f.Message, f.Fix)
-		}
-	}
-	if d := v.deployment; d != nil && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
+	ordinal, _ := a.units.Order.Ordinal(v.name)
+	// The restart checks cover a Deployment that Rollcall restarts.
+	if d := v.deployment; d != nil && a.units.Order.WatchOnly(ordinal) && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
 		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", d.Name),
 			remedy.Text("set strategy.type: Recreate in its manifest or values"))
 	}

@@ -32,7 +32,7 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 	a.inventories = map[string]*inventory{}
 	for _, cluster := range a.clusters() {
 		in := &inventory{}
-		if err := in.read(ctx, a.clients.In(cluster)); err != nil {
+		if err := in.read(ctx, a.clients.In(cluster), !slices.Contains(a.WithoutCRDs, cluster)); err != nil {
 			return kube.FailedIn(cluster, err)
 		}
 		if a.inventories[cluster] = in; a.inventory == nil || cluster == a.clients.Cluster {
@@ -55,7 +55,7 @@ func (a *adoption) allNetworks() *inventory {
 	return all
 }
 
-func (in *inventory) read(ctx context.Context, c *kube.Clients) error {
+func (in *inventory) read(ctx context.Context, c *kube.Clients, hasCRDs bool) error {
 	k, ns, all := c.Kube, c.Namespace, metav1.ListOptions{}
 	pods, err := k.CoreV1().Pods(ns).List(ctx, all)
 	if err != nil {
@@ -73,7 +73,10 @@ func (in *inventory) read(ctx context.Context, c *kube.Clients) error {
 	if err != nil {
 		return explain(err, "list", "deployments.apps", ns, "")
 	}
-	networks, err := network.Open(c, "").Others(ctx)
+	var networks []*v1alpha1.ValidatorNetwork
+	if hasCRDs {
+	networks, err = network.Open(c, "").Others(ctx)
+}
 	if status := missingPermission(err); status != nil {
 		return explain(status, "list", networkResource, ns, "")
 	}

@@ -61,7 +61,7 @@ func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string
 // reports. It reads nothing of nodes that stay outside the network.
 func (a *adoption) findKeys(ctx context.Context) (err error) {
 	for _, v := range a.nodes {
-		if v.absent || v.role == Ignored && !a.idles(v) {
+		if v.absent || v.role == Follower || v.role == Ignored && !a.idles(v) {
 			continue
 		}
 		if v.source, err = a.searchSecrets(ctx, v); err != nil {

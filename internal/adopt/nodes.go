@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -56,7 +57,8 @@ func (a *adoption) findNodes(ctx context.Context) error {
 	}
 	if silent != nil {
 		return fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").Because("%s", fault.Several(silent)).
-			Hint("run the command again when the pod is running and its RPC listens on the pod's IP address, or exclude the pod with --selector")
+			Hint("%s when the pod is running and reachable, or exclude it with --selector; if its RPC listens only on loopback, set rpc.laddr to tcp://0.0.0.0:PORT, "+
+				"and restart one validator at a time, because Rollcall cannot guard that first restart", remedy.CommandAgain)
 	}
 	if err := a.chooseChain(); err != nil {
 		return err
@@ -217,7 +219,13 @@ func (a *adoption) chooseChain() error {
 		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", id, a.namespace).Because("the nodes run %s", strings.Join(found, "; ")).
 			Hint("correct --chain-id or --network")
 	}
-	a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return id != "" && v.status.ChainID != id })
+	for _, v := range a.nodes {
+		if id != "" && v.status.ChainID != id {
+			a.in(v.cluster).findOwner(v)
+			a.otherChains = append(a.otherChains, v)
+		}
+	}
+	a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return slices.Contains(a.otherChains, v) })
 	return nil
 }
 

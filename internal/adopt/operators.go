@@ -68,7 +68,7 @@ func (a *adoption) assignOperatorKeys() error {
 		switch v := a.find(name); {
 		case v == nil:
 			return a.unknown("--operator-key", name)
-		case v.role == Ignored:
+		case v.role == Ignored, v.role == Follower:
 			return fault.New(fault.Config, "%s has no stake and is not a spare, so it needs no operator key", v.name).Hint("add --spare %s", v.name)
 		case spec.Offline:
 			return fault.New(fault.Config, "ValidatorNetwork %s signs offline, so it uses no operator key", a.Network).Hint("omit --operator-key")

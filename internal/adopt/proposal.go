@@ -39,8 +39,8 @@ type Node struct {
 	Operator string // empty without a staking record
 	State    chain.Status
 	Power    int64
-	// Restartable is true if Rollcall can restart the node.
-	Restartable bool
+	// Operations is nil for a node that stays outside the network, or that has no pod yet.
+	Operations *Operations
 	// Account is that of the operator key; empty if Rollcall has no such key.
 	Account string
 }
@@ -50,6 +50,8 @@ type Proposal struct {
 	Height  int64
 	Nodes   []Node
 	Hazards []Hazard
+	// OtherChains has the pods that are left out because they run another chain, by its ID.
+	OtherChains map[string][]string
 	// Network is the ValidatorNetwork after the adoption.
 	Network *v1alpha1.ValidatorNetwork
 
@@ -61,30 +63,34 @@ type Proposal struct {
 	services        []*corev1.Service
 	earlierServices []*corev1.Service
 	secrets         []*corev1.Secret
+	edits []string
+	unpaused []int
 }
 
 func (a *adoption) proposal() *Proposal {
 	order := a.order()
 	p := &Proposal{
 		Hazards: a.hazards, Network: a.network, clients: a.clients, existing: a.existing, grant: rbac.ForNetwork(a.network, order),
-		services: a.newServices, earlierServices: a.earlierServices(), secrets: a.newSecrets,
+		services: a.newServices, earlierServices: a.earlierServices(), secrets: a.newSecrets, edits: a.edits, unpaused: a.unpaused, OtherChains: map[string][]string{},
 		clusters: a.clusters(), copies: map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
 	}
 	for _, cluster := range a.Clusters {
 		p.copies[cluster] = a.in(cluster).networkNamed(a.Network)
 	}
+	for _, v := range a.otherChains {
+		p.OtherChains[v.status.ChainID] = append(p.OtherChains[v.status.ChainID], v.podTitle())
+	}
 	for _, v := range a.nodes {
 		found := Node{
 			Name: v.name, Cluster: v.cluster, Role: v.role, Workload: v.workload(), Address: v.status.Address,
-			Operator: v.record.Operator, State: v.record.Status, Power: v.status.VotingPower, Account: v.account,
+			Operator: v.record.Operator, State: v.record.Status, Power: v.status.VotingPower, Account: v.account, Operations: v.operations,
 		}
-		if ordinal, _ := order.Ordinal(v.name); v.role != Ignored {
-			found.Key, found.Restartable = v.source.String(), !order.WatchOnly(ordinal)
+		if v.role != Ignored && v.role != Follower {
+			found.Key = v.source.String()
 		}
 		p.Nodes, p.Height = append(p.Nodes, found), max(p.Height, v.status.Height)
 		for _, further := range v.further {
-			ordinal, described := order.Ordinal(further.name)
-			found.Name, found.Role, found.Workload, found.Power, found.Restartable = further.name, Further, further.workload(), 0, described && !order.WatchOnly(ordinal)
+			found.Name, found.Role, found.Workload, found.Power, found.Operations = further.name, Further, further.workload(), 0, further.operations
 			found.Cluster, found.Account = further.cluster, ""
 			p.Nodes = append(p.Nodes, found)
 		}
@@ -113,6 +119,7 @@ func (p *Proposal) Changes() (lines []string) {
 	case p.changesNetwork():
 		lines = append(lines, "extend ValidatorNetwork "+p.Network.Name)
 	}
+	lines = append(lines, p.edits...)
 	if c := p.Network.Spec.Clusters; c != nil {
 		lines = append(lines, "store the Role and the ValidatorNetwork in each of the clusters "+strings.Join(c.Names, ", "))
 	}
@@ -252,7 +259,8 @@ func (p *Proposal) writeNetwork(ctx context.Context, cluster string, create meta
 func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
 	n, err := network.Open(p.clients.In(cluster), p.Network.Name).Get(ctx)
 	want := p.Network.Spec.Workload
-	return err == nil && slices.Equal(n.Spec.Workload.Names, want.Names) && slices.Equal(n.Spec.Workload.Nodes, want.Nodes)
+	return err == nil && slices.Equal(n.Spec.Workload.Names, want.Names) && slices.Equal(n.Spec.Workload.Nodes, want.Nodes) &&
+ slices.Equal(n.Spec.Workload.Followers, want.Followers)
 }
 
 // patchNetwork writes only the changed fields, and only if the spec is still the one that was read.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -37,11 +38,9 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 		return err
 	}
 	if a.existing != nil {
-		units, err := workload.New(a.clients, a.existing).List(ctx)
-		if err != nil {
+		if err := a.markListed(ctx); err != nil {
 			return err
 		}
-		a.markListed(units)
 	}
 	for _, cluster := range a.clusters() {
 		for _, n := range a.in(cluster).networks {
@@ -109,24 +108,31 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 
 // markListed gives the nodes of the existing network their names and the role Listed. A further
 // pod of a shared StatefulSet is new, unless it is retired.
-func (a *adoption) markListed(units *workload.Units) {
-	desired, _ := units.Order.First(int(network.Target(a.existing, network.Facts{}))) // reconcile reports too few names
-	for ordinal, p := range units.Pods() {
-		i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.runs(p, "") })
-		if i < 0 {
+// It compares the pods with the spec, because a run refuses to list a StatefulSet with a pod that is yet to be added.
+func (a *adoption) markListed(ctx context.Context) error {
+	order, err := workload.New(a.clients, a.existing).Order(ctx)
+	if err != nil {
+		return err
+	}
+	ordinals := order.Separate()
+	sets := a.in(order.Cluster(0)).sets
+	if i := slices.IndexFunc(sets, func(s appsv1.StatefulSet) bool { return s.Name == order.Pattern() }); i >= 0 {
+		a.shared = &sets[i]
+		ordinals = ordinals.And(workload.UnitsOf(order, a.shared).Asked())
+	}
+	desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // reconcile reports too few names
+	for _, ordinal := range ordinals {
+		v := describedAs(order, ordinal, a.nodes)
+		if v == nil || v.described { // listUnits reports a pod with two entries
 			continue
 		}
-		v := a.nodes[i]
-		v.name = units.Order.Name(ordinal)
-		if v.described = true; roster.IsFurther(ordinal) {
-			continue
-		}
-		if units.Set == nil || desired.Has(ordinal) || units.Order.IsRetired(ordinal) {
+		v.name, v.follows, v.described = order.Name(ordinal), roster.IsFollower(ordinal), !roster.IsFollower(ordinal)
+		if !roster.IsFurther(ordinal) && (order.Named() || desired.Has(ordinal) || order.IsRetired(ordinal)) {
 			v.role = Listed
 		}
 	}
-	a.shared = units.Set
 	a.sortNodes()
+	return nil
 }
 
 // assignRoles decides what each new node becomes, and whether the validators share a StatefulSet.
@@ -136,6 +142,8 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 		case v.role == Listed:
 		case v.staked():
 			v.role = Validator
+		case v.follows:
+			v.role = Follower
 		default:
 			v.role = Ignored
 		}
@@ -206,7 +214,7 @@ func (a *adoption) refuseConflicts() error {
 		}
 		if a.shared != nil && (v.set == nil || v.set.Name != a.shared.Name || v.cluster != a.sharedCluster()) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s, whose validators share StatefulSet %s", v.workload(), a.Network, a.shared.Name).
-				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector")
+				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector; two networks share no lock, so operate one at a time")
 		}
 		var listed []string
 		var entries []v1alpha1.RosterEntry

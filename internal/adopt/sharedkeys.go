@@ -81,8 +81,11 @@ func (a *adoption) refuseGroup(v *node, others []*node) error {
 	return nil
 }
 
-// managedNodes returns the nodes of the proposed network, each validator followed by its further nodes.
-func (a *adoption) managedNodes() (all []*node) {
+// managedNodes returns the nodes of the proposed network.
+func (a *adoption) managedNodes() []*node { return append(a.validatorNodes(), a.with(Follower)...) }
+
+// validatorNodes returns each validator of the proposed network, followed by its further nodes.
+func (a *adoption) validatorNodes() (all []*node) {
 	for _, v := range a.with(Validator, Spare, Listed) {
 		all = append(append(all, v), v.further...)
 	}

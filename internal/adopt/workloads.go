@@ -118,10 +118,21 @@ func (v *node) persistent() bool {
 	})
 }
 
-// ownsSet reports whether Rollcall can restart the node through a StatefulSet that runs only nodes
-// of its validator. Without a persistent volume, a restart would lose the signing state.
+// image returns the node's image as its workload specifies it. Admission may have rewritten the pod's.
+func (v *node) image() string {
+	t := corev1.PodTemplateSpec{ObjectMeta: v.pod.ObjectMeta, Spec: v.pod.Spec}
+	switch {
+	case v.set != nil:
+		t = v.set.Spec.Template
+	case v.deployment != nil:
+		t = v.deployment.Spec.Template
+	}
+	return workload.NodeContainer(&corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}).Image
+}
+
+// ownsSet reports whether the node's StatefulSet runs only nodes of its validator.
 func (v *node) ownsSet() bool {
-	if v.set == nil || !v.persistent() || int(v.replica()) >= workload.Replicas(v.set) {
+	if v.set == nil || int(v.replica()) >= workload.Replicas(v.set) {
 		return false
 	}
 	for replica := range workload.Replicas(v.set) {
@@ -197,7 +208,7 @@ func (in *inventory) selectorOf(v *node) (labels.Set, error) {
 	}
 	if !in.matchesOnly(selector, v.pod) {
 		return nil, fault.New(fault.Config, "no stable labels select only pod %s, so Rollcall could not find its successor", v.pod.Name).
-			Hint("give each validator's pod its own value of the label %s", instanceLabel)
+			Hint("give each node's pod its own value of the label %s, or run the nodes in a StatefulSet", instanceLabel)
 	}
 	return selector, nil
 }

@@ -121,6 +121,9 @@ func ForceUnlock(id string) Command { return plugin("force-unlock", id, "--reaso
 // Adopt adopts running validators.
 func Adopt() Command { return plugin("adopt") }
 
+// PauseRollouts pauses the rollouts of a network's StatefulSets, and adds no follower.
+func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-followers") }
+
 // AdoptSpare adopts a node that may be staked later.
 func AdoptSpare(name string) Command { return plugin("adopt", "--spare", name) }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/crds"
 )
 
 // adoptFlags are the flags of adopt, as the user has typed them.
@@ -40,10 +43,15 @@ stakes, and the chain's options. It prints what it found and the hazards, and as
 applies a ValidatorNetwork and its Role. It sends no transaction, restarts no pod, and sets
 the drift policy to report. The network is named after the chain ID, or by --network.
 
-A node without a stake becomes a candidate only if --spare names it. Operator keys are needed
-only to stake, unstake or unjail. Run the command again to add validators, spares or operator
-keys; it changes nothing else.`,
-		Example: `  kubectl rollcall adopt -n my-chain
+For each node, it prints whether roll, upgrade and resync will work, and otherwise the change
+that is needed. With --dry-run, that needs no installation of Rollcall.
+
+A node without a stake, such as a sentry, becomes a follower and a witness. It becomes a
+candidate only if --spare names it. Operator keys are needed only to stake, unstake or unjail.
+Run the command again to add nodes or operator keys, and to let Rollcall restart the nodes that
+it has only watched.`,
+		Example: `  kubectl rollcall adopt -n my-chain --dry-run
+  kubectl rollcall adopt -n my-chain --pause-rollouts
   kubectl rollcall adopt -n my-chain --dry-run -o yaml > network.yaml
   kubectl rollcall adopt -n my-chain --clusters east,west,north,south
   kubectl rollcall adopt -n my-chain --spare erin --operator-key erin=erin.mnemonic`,
@@ -58,6 +66,7 @@ keys; it changes nothing else.`,
 				return err
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "Querying the chain nodes of namespace %s...\n", c.Namespace)
+			f.inspectCRDs(cmd.Context(), c)
 			p, err := adopt.Propose(cmd.Context(), c, f.Options)
 			if err != nil {
 				return err
@@ -72,6 +81,9 @@ keys; it changes nothing else.`,
 	flags.StringVarP(&f.selector, "selector", "l", "", "label selector that limits the pods to query")
 	flags.Uint16Var(&f.rpcPort, "rpc-port", 0, "RPC port of every selected pod; by default 26657 or a port named rpc, if the pod declares one")
 	flags.StringSliceVar(&f.Spares, "spare", nil, "node without a stake that may be staked later, in the order of joining (repeatable)")
+	flags.BoolVar(&f.NoFollowers, "no-followers", false, "add no sentry, RPC node or seed, except those that --follower names")
+	flags.StringSliceVar(&f.Followers, "follower", nil, "node without a stake to add as a follower, even if it has another image (repeatable)")
+	flags.BoolVar(&f.PauseRollouts, "pause-rollouts", false, "pause the rollouts of the nodes' StatefulSets, so that only roll deploys a new pod template")
 	flags.StringArrayVar(&f.operatorKeys, "operator-key", nil, "NAME=FILE with a validator's mnemonic or hex key, stored in a Secret that no pod mounts (repeatable)")
 	flags.StringVar(&f.Stake, "stake", "", "stake of later validators; by default the smallest self-delegation of the adopted validators")
 	flags.StringArrayVar(&f.chainOptions, "chain-option", nil, "NAME=VALUE of a chain option that nodes do not report, such as coinType=529 (repeatable)")
@@ -102,14 +114,32 @@ func (o *options) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.
 	return contexts.Verified(cmd.Context(), clusters)
 }
 
+// inspectCRDs notes what the clusters can store. If that is unknown, the API server's strict validation
+// still keeps a field from being dropped.
+func (f *adoptFlags) inspectCRDs(ctx context.Context, c *kube.Clients) {
+	clusters := f.Clusters
+	if len(clusters) == 0 {
+		clusters = []string{""}
+	}
+	for _, cluster := range clusters {
+		if missing, _ := crds.Missing(c.In(cluster)); f.dryRun && slices.Contains(missing, v1alpha1.NetworkResource.Resource) {
+			f.WithoutCRDs = append(f.WithoutCRDs, cluster)
+		} else if unknown, _ := crds.UnknownFields(ctx, c.In(cluster)); slices.Contains(unknown, "ValidatorNetwork.spec.workload.followers") {
+			f.OlderCRDs = true
+		}
+	}
+}
+
 // parse fills the options from the flags' text.
 func (f *adoptFlags) parse() (err error) {
 	if f.Selector, err = labels.Parse(f.selector); err != nil {
 		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).Hint("use the form app.kubernetes.io/name=pocketd")
 	}
 	f.RPCPort, f.Stake, f.ChainOptions, f.OperatorKeys = int32(f.rpcPort), strings.TrimSpace(f.Stake), map[string]string{}, map[string]keys.Secret{}
-	for i, name := range f.Spares {
-		f.Spares[i] = strings.ToLower(strings.TrimSpace(name))
+	for _, names := range [][]string{f.Spares, f.Followers} {
+		for i, name := range names {
+			names[i] = strings.ToLower(strings.TrimSpace(name))
+		}
 	}
 	for _, text := range f.chainOptions {
 		name, value, ok := strings.Cut(text, "=")
@@ -160,6 +190,9 @@ func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
 		out = cmd.ErrOrStderr()
 	}
 	changes := p.Changes()
+	if f.PauseRollouts && p.Pauses() != "" {
+		changes = append(changes, p.Pauses())
+	}
 	if err := writeAdoption(out, callerOf(cmd), p, changes); err != nil {
 		return err
 	}
@@ -185,7 +218,7 @@ func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
 	return f.output.encode(cmd.OutOrStdout(), manifestList{APIVersion: "v1", Kind: "List", Items: items})
 }
 
-func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) error {
+func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) (err error) {
 	if err := p.Check(cmd.Context()); err != nil {
 		return err
 	}
@@ -198,7 +231,17 @@ func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) error {
 			return fault.New(fault.Refused, "the adoption was not confirmed, so nothing was applied")
 		}
 	}
-	return p.Apply(cmd.Context())
+	pause := f.PauseRollouts
+	// A script that answers the first question does not expect a second one.
+	if !pause && !f.yes && p.Pauses() != "" && interactive(cmd) {
+		if pause, err = confirm(cmd, "Also "+p.Pauses()+"?"); err != nil {
+			return err
+		}
+	}
+	if err := p.Apply(cmd.Context()); err != nil || !pause {
+		return err
+	}
+	return p.Pause(cmd.Context())
 }
 
 // manifestList is the output of adopt in JSON and YAML. kubectl apply and kustomize accept it.

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/adopt"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/census/capability"
 )
 
 // writeAdoption prints what adopt has found, and the changes that it proposes.
@@ -20,32 +21,25 @@ func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []s
 	for _, name := range slices.Sorted(maps.Keys(spec.Chain.Options)) {
 		options = append(options, name+"="+spec.Chain.Options[name])
 	}
-	stake, stakeless := spec.Stake.Amount+" for each later validator", adapters.Stakeless(spec.Chain)
-	if stakeless {
+	stake := spec.Stake.Amount+" for each later validator"
+	if adapters.Stakeless(spec.Chain) {
 		stake = "none; the validator set does not come from x/staking, so Rollcall sends no transaction"
 	}
 	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s\n\n", spec.Chain.ChainID, p.Height, strings.Join(options, " "), stake)
 
 	t := newTable(w)
 	fmt.Fprintln(t, "NAME"+column(spec.Clusters != nil, "CLUSTER")+"\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
-	var notes []string
 	for _, v := range p.Nodes {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n", v.Name+column(spec.Clusters != nil, v.Cluster), v.Role, v.Workload, v.Address, cmp.Or(v.Key, "-"), v.State, v.Power, cmp.Or(v.Operator, "-"), abilities(v))
-		switch {
-		case strings.Contains(v.Name, "@"): // it has a managed node's name, so it cannot be a spare
-		case v.Role == adopt.Ignored:
-			notes = append(notes, fmt.Sprintf("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name))
-		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline && !stakeless:
-			notes = append(notes, fmt.Sprintf("%s can be staked only with its operator key. Now or later, add: --operator-key %[1]s=FILE", v.Name))
-		case v.Operator == "" && v.Account != "":
-			notes = append(notes, fmt.Sprintf("%s would be staked from account %s.", v.Name, v.Account))
-		}
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if notes != nil {
+	if notes := adoptionNotes(p); notes != nil {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
+	}
+	if err := writeOperations(w, to, p.Nodes); err != nil {
+		return err
 	}
 	if len(p.Hazards) > 0 {
 		fmt.Fprintf(w, "\n%s\n", paint(w, yellow, "Hazards:"))
@@ -61,13 +55,36 @@ func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []s
 	return err
 }
 
+// adoptionNotes explains the nodes that are left out, and the candidates.
+func adoptionNotes(p *adopt.Proposal) (notes []string) {
+	spec := p.Network.Spec
+	for _, v := range p.Nodes {
+		switch {
+		case strings.Contains(v.Name, "@"): // it has a managed node's name, so it cannot be a spare
+		case v.Role == adopt.Ignored:
+			notes = append(notes, fmt.Sprintf("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name))
+		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline && !adapters.Stakeless(spec.Chain):
+			notes = append(notes, fmt.Sprintf("%s can be staked only with its operator key. Now or later, add: --operator-key %[1]s=FILE", v.Name))
+		case v.Operator == "" && v.Account != "":
+			notes = append(notes, fmt.Sprintf("%s would be staked from account %s.", v.Name, v.Account))
+		}
+	}
+	if len(spec.Workload.Followers) > 0 {
+		notes = append(notes, "A follower is never staked. To make it a candidate instead, add: --spare NAME")
+	}
+	for _, id := range slices.Sorted(maps.Keys(p.OtherChains)) {
+		notes = append(notes, fmt.Sprintf("Pods of chain %+q are left out: %s", id, strings.Join(p.OtherChains[id], ", ")))
+	}
+	return notes
+}
+
 // abilities lists what Rollcall can do with a node after the adoption.
 func abilities(v adopt.Node) string {
 	if v.Role == adopt.Ignored {
 		return "-"
 	}
 	all := []string{"watch"}
-	if v.Restartable {
+	if v.Operations != nil && v.Operations.Roll.Answer != capability.No {
 		all = append(all, "restart")
 	}
 	if v.Account != "" {

@@ -13,6 +13,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
@@ -41,9 +42,22 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 		return Finding{}, false
 	}
 	return Finding{
-		Message: fmt.Sprintf("a change of the pod template of StatefulSet %s restarts its pods without a quorum check", set.Name),
+		Message: Unpaused([]string{set.Name}),
 		Fix:     edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1000}}}}`).Advice(),
 	}, true
+}
+
+// Unpaused describes the hazard of Strategy for one or more StatefulSets.
+func Unpaused(sets []string) string {
+	if len(sets) == 1 {
+		return fmt.Sprintf("a change of the pod template of StatefulSet %s restarts its pods without a quorum check", sets[0])
+	}
+	return fmt.Sprintf("a change of the pod templates of StatefulSets %s restarts their pods without a quorum check", strings.Join(sets, ", "))
+}
+
+// Pausable reports whether a paused rollout would last. An operator or a GitOps tool may revert it.
+func Pausable(set *appsv1.StatefulSet) bool {
+	return metav1.GetControllerOf(set) == nil && fieldmanager.GitOps(set) == ""
 }
 
 // Claim reports a PersistentVolumeClaim that is deleted together with the validator's workload. set

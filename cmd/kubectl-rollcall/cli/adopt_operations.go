@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/adopt"
+	"github.com/rollcall-dev/rollcall/internal/census/capability"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+// footnote is a change that operations need, with the reasons of all nodes that need it.
+type footnote struct {
+	fix     remedy.Advice
+	reasons []string
+}
+
+type footnotes []footnote
+
+// mark returns the reference to the footnote of a fix; empty without a reason.
+func (all *footnotes) mark(reason string, fix remedy.Advice) string {
+	if reason == "" {
+		return ""
+	}
+	i := slices.IndexFunc(*all, func(f footnote) bool { return f.fix == fix })
+	if i < 0 {
+		i, *all = len(*all), append(*all, footnote{fix: fix})
+	}
+	if f := &(*all)[i]; !slices.Contains(f.reasons, reason) {
+		f.reasons = append(f.reasons, reason)
+	}
+	return fmt.Sprintf(" [%d]", i+1)
+}
+
+// writeOperations prints for each node whether roll, upgrade and resync will work, and what they need.
+func writeOperations(w io.Writer, to remedy.Caller, nodes []adopt.Node) error {
+	var notes footnotes
+	fmt.Fprintln(w)
+	t := newTable(w)
+	fmt.Fprintln(t, "NAME\tROLL\tUPGRADE\tRESYNC")
+	for _, v := range nodes {
+		o := v.Operations
+		if o == nil {
+			continue
+		}
+		fmt.Fprint(t, v.Name)
+		for _, verdict := range []capability.Verdict{o.Roll, o.Upgrade, o.Resync} {
+			fmt.Fprintf(t, "\t%s%s", verdict.Answer, notes.mark(verdict.Reason, verdict.Fix))
+		}
+		if o.ResyncByJob {
+			fmt.Fprint(t, notes.mark("without rollcall-node, a Job restores the data from an archive",
+				remedy.Text("set resyncJob.enabled=true in Rollcall's chart, and add --snapshot URL to the operation")))
+		}
+		fmt.Fprintln(t)
+	}
+	if err := t.Flush(); err != nil || len(notes) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	for i, f := range notes {
+		fmt.Fprintf(w, "[%d] %s\n", i+1, strings.Join(f.reasons, "\n    "))
+		if !f.fix.Empty() {
+			fmt.Fprintf(w, "    fix: %s\n", to.Render(f.fix))
+		}
+	}
+	return nil
+}

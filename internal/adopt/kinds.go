@@ -1,0 +1,147 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file decides how an entry names a node's workload.
+
+const olderCRDs = "the CRDs are older than this plugin"
+
+func updateCRDs() remedy.Advice {
+	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.CommandAgain)
+}
+
+// onlyWatched returns why a node is described by a selector; empty if its entry can name its workload.
+func (a *adoption) onlyWatched(v *node) (why string, fix remedy.Advice) {
+	switch missing := a.undescribedReplica(v); {
+	case !v.persistent():
+		return v.workload() + " has no persistent volume, so a restart would lose the chain data", remedy.New("store the node's data directory on a PersistentVolumeClaim, and %s", remedy.CommandAgain)
+	case v.set == nil && v.deployment == nil && workload.OwnerOf(v.pod).Kind != roster.OperatorPod:
+		return "no controller recreates pod " + v.pod.Name + " under its name", remedy.Text("run the node in a StatefulSet")
+	case v.deployment != nil && ptr.Deref(v.deployment.Spec.Replicas, 1) != 1:
+		return "Deployment " + v.deployment.Name + " does not have exactly one replica", remedy.New("set replicas: 1, and %s", remedy.CommandAgain)
+	case a.OlderCRDs && !v.ownsSet():
+		return olderCRDs, updateCRDs()
+	case v.deployment != nil && slices.ContainsFunc(a.managedNodes(), v.namesake):
+		return "another cluster also has a Deployment " + v.deployment.Name, remedy.Text("give each Deployment a name that is unique across the clusters")
+	case missing != "":
+		return fmt.Sprintf("StatefulSet %s also runs pod %s, which the network does not describe", v.set.Name, missing),
+			remedy.Text("adopt every pod of the StatefulSet: select it with --selector, and name a pod without a stake with --follower")
+	}
+	return "", remedy.None
+}
+
+// namesake reports whether another cluster runs a node in a workload with the same name.
+func (v *node) namesake(w *node) bool { return w.cluster != v.cluster && w.workload() == v.workload() }
+
+// undescribedReplica returns a pod of the node's StatefulSet that stays outside the network; empty if there
+// is none. A change of the pod template would reach that pod, which may be a validator.
+func (a *adoption) undescribedReplica(v *node) string {
+	if v.set == nil {
+		return ""
+	}
+	described := map[string]bool{v.pod.Name: true}
+	for _, w := range a.managedNodes() {
+		if w.set == v.set {
+			described[w.pod.Name] = true
+		}
+	}
+	if a.existing != nil {
+		order := roster.OrderOf(a.existing)
+		for _, o := range order.Separate() {
+			if order.StatefulSet(o) == v.set.Name {
+				described[order.Pod(o)] = true
+			}
+		}
+	}
+	for _, replica := range workload.UnitsOf(roster.Order{}, v.set).Asked() {
+		if pod := roster.PodName(v.set.Name, replica); !described[pod] {
+			return pod
+		}
+	}
+	return ""
+}
+
+// withWorkload returns an entry that names the node's workload.
+func (v *node) withWorkload(entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
+	switch entry.Selector = ""; {
+	case v.set != nil:
+		entry.StatefulSet, entry.Replica = v.set.Name, v.replica()
+	case v.deployment != nil:
+		entry.Deployment = v.deployment.Name
+	default:
+		entry.Pod = v.pod.Name
+	}
+	return entry
+}
+
+// describedAs returns the node that an ordinal of a network stands for; nil if it is not among nodes.
+func describedAs(order roster.Order, ordinal int, nodes []*node) *node {
+	matches := func(v *node) bool {
+		alone := v.set == nil || order.OwnsSet(ordinal) && workload.Replicas(v.set) == 1
+		return order.Workload(ordinal).Path() == v.workload() && alone || !order.PodNameVaries(ordinal) && v.pod.Name == order.Pod(ordinal)
+	}
+	if order.WatchOnly(ordinal) {
+		selector, err := labels.Parse(order.Node(ordinal).Selector) // listUnits reports an error
+		matches = func(v *node) bool { return err == nil && selector.Matches(labels.Set(v.pod.Labels)) }
+	}
+	for _, v := range nodes {
+		if v.inCluster(order.Cluster(ordinal)) && matches(v) {
+			return v
+		}
+	}
+	return nil
+}
+
+// replaceSelectors names the workloads of the nodes that the existing network only watches.
+func (a *adoption) replaceSelectors(context.Context) error {
+	for _, v := range a.managedNodes() {
+		order := a.order()
+		ordinal, _ := order.Ordinal(v.name)
+		if why, _ := a.onlyWatched(v); a.OlderCRDs || !order.WatchOnly(ordinal) || why != "" {
+			continue
+		}
+		if n, ok := withEntry(a.network, ordinal, v.withWorkload(order.Node(ordinal))); ok {
+			a.network = n
+			a.edits = append(a.edits, fmt.Sprintf("replace the selector of %s with %s, so that Rollcall can restart it", v.name, v.workload()))
+		}
+	}
+	return nil
+}
+
+// withEntry returns a copy of a network in which a node has another workload. That changes what {pod} stands
+// for, so the entry keeps the node's URL and Secret. ok is false if another name of its keys would change.
+func withEntry(n *v1alpha1.ValidatorNetwork, ordinal int, entry v1alpha1.NodeSpec) (next *v1alpha1.ValidatorNetwork, ok bool) {
+	next = n.DeepCopy()
+	store := func() {
+		if spec := next.Spec.Workload; roster.IsFollower(ordinal) {
+			spec.Followers[slices.IndexFunc(spec.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == entry.Name })] = followerOf(entry)
+		} else {
+			spec.Nodes[slices.IndexFunc(spec.Nodes, func(e v1alpha1.NodeSpec) bool { return e.Name == entry.Name })] = entry
+		}
+	}
+	store()
+	before, after, k := roster.OrderOf(n), roster.OrderOf(next), n.Spec.Keys
+	changes := func(template string) bool { return before.Expand(template, ordinal) != after.Expand(template, ordinal) }
+	if rpc := cmp.Or(entry.RPC, n.Spec.Chain.RPC); changes(rpc) {
+		entry.RPC = before.Expand(rpc, ordinal)
+	}
+	hasKeys := !roster.IsFurther(ordinal)
+	if usesSecret := entry.PublicKey == "" || entry.Secret != "" || k.OperatorSecret == ""; hasKeys && usesSecret && changes(cmp.Or(entry.Secret, k.Secret)) {
+		entry.Secret = before.Secret(ordinal)
+	}
+	store()
+	return next, !hasKeys || !slices.ContainsFunc([]string{entry.ConsensusEntry, k.ConsensusEntry, k.PublicEntry, k.OperatorSecret, k.OperatorEntry}, changes)
+}
