@@ -135,7 +135,7 @@ func (a *adoption) describeFollowers(context.Context) error {
 			return err
 		}
 		spec.Workload.Followers = append(spec.Workload.Followers, followerOf(entry))
-		if url := a.witnessOf(v); len(spec.Chain.Witnesses) < maxWitnesses && !slices.Contains(spec.Chain.Witnesses, url) && !v.status.CatchingUp {
+		if url := a.witnessOf(v); len(spec.Chain.Witnesses) < maxWitnesses && !slices.Contains(spec.Chain.Witnesses, url) {
 			spec.Chain.Witnesses, witnesses = append(spec.Chain.Witnesses, url), append(witnesses, v.name)
 		}
 	}

@@ -97,12 +97,12 @@ func (in *inventory) rpcPort(p *corev1.Pod) int32 {
 	if declares(defaultRPCPort) {
 		return defaultRPCPort
 	}
-	if port := resolvePort(p, intstr.FromString(rpcPortName)); port != 0 {
+	if port := kube.TargetPort(p, intstr.FromString(rpcPortName)); port != 0 {
 		return port
 	}
 	for _, s := range in.services {
 		for _, port := range s.Spec.Ports {
-			if target := resolvePort(p, port.TargetPort); target != 0 && selects(s.Spec.Selector, p) && (port.Port == defaultRPCPort || target == defaultRPCPort || port.Name == rpcPortName) {
+			if target := kube.TargetPort(p, port.TargetPort); target != 0 && selects(s.Spec.Selector, p) && (port.Port == defaultRPCPort || target == defaultRPCPort || port.Name == rpcPortName) {
 				return target
 			}
 		}
@@ -118,19 +118,6 @@ func containerPorts(p *corev1.Pod) (ports []corev1.ContainerPort) {
 		ports = append(ports, c.Ports...)
 	}
 	return ports
-}
-
-// resolvePort returns the number of a Service's target port in a pod; 0 if the pod lacks it.
-func resolvePort(p *corev1.Pod, target intstr.IntOrString) int32 {
-	if target.Type == intstr.Int {
-		return target.IntVal
-	}
-	for _, port := range containerPorts(p) {
-		if port.Name == target.StrVal {
-			return port.ContainerPort
-		}
-	}
-	return 0
 }
 
 // endpoint is the node's RPC as kube.ToPods takes it.

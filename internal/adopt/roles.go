@@ -77,6 +77,9 @@ func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	return nil
 }
 
+// Extends reports whether an existing network's adapter allows a further adoption.
+func Extends(c v1alpha1.ChainSpec) bool { return c.Adapter == cosmosAdapter || adapters.ConsensusOnly(c) }
+
 // chooseNetwork sets the network's name. same are the networks of the nodes' chain.
 func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 	switch {
@@ -96,7 +99,7 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 	case n == nil:
 	case !slices.Contains(same, n):
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).Hint("add --network with another name")
-	case n.Spec.Chain.Adapter != cosmosAdapter && !adapters.ConsensusOnly(n.Spec.Chain):
+	case !Extends(n.Spec.Chain):
 		return fault.New(fault.Config, "adopt extends only networks with the cosmos adapter, which %s does not use", n.Name).
 			Hint("add the validators manually: %s", edit.Network(a.existing))
 	case a.Stake != "" || len(a.ChainOptions) > 0:

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
 // adoptedLabel marks the objects that adoption creates. Its value is the name of the network.
@@ -62,7 +63,7 @@ func (a *adoption) addressOf(v *node) (address, error) {
 // because an external Service is more likely to lose its RPC port.
 func (in *inventory) ownService(v *node) (at address, ok bool) {
 	for _, s := range in.services {
-		i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return resolvePort(v.pod, p.TargetPort) == v.port })
+		i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return kube.TargetPort(v.pod, p.TargetPort) == v.port })
 		if i < 0 || s.Spec.Type == corev1.ServiceTypeExternalName || !s.Spec.PublishNotReadyAddresses || !in.matchesOnly(s.Spec.Selector, v.pod) {
 			continue
 		}

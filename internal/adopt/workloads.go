@@ -59,12 +59,7 @@ func (in *inventory) findOwner(v *node) {
 			v.set = &in.sets[i]
 		}
 	}
-	owner := metav1.GetControllerOf(v.pod)
-	if owner == nil || owner.Kind != "ReplicaSet" {
-		return
-	}
-	// The Deployment controller names its ReplicaSets NAME-HASH.
-	name := strings.TrimSuffix(owner.Name, "-"+v.pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
+	name := workload.DeploymentOf(v.pod)
 	if i := slices.IndexFunc(in.deployments, func(d appsv1.Deployment) bool { return d.Name == name }); i >= 0 {
 		v.deployment = &in.deployments[i]
 	}

@@ -121,6 +121,9 @@ func ForceUnlock(id string) Command { return plugin("force-unlock", id, "--reaso
 // Adopt adopts running validators.
 func Adopt() Command { return plugin("adopt") }
 
+// AdoptDryRun prints which operations work on each node.
+func AdoptDryRun() Command { return plugin("adopt", "--dry-run") }
+
 // PauseRollouts pauses the rollouts of a network's StatefulSets, and adds no follower.
 func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-followers") }
 

@@ -76,7 +76,7 @@ func TestAdoptRefusals(t *testing.T) {
 		refused(t, fault.Config, yes(), "has nodes of 2 chains", `"other-1" in oscar-node`, "add --chain-id")
 		out := s.run(t, fault.OK, "adopt", "--dry-run", "--chain-id="+s.namespace)
 		require.Contains(t, out, "Rollcall is not installed")
-		require.NotContains(t, out, "oscar")
+		require.Contains(t, out, `Pods of chain "other-1" are left out: oscar-node`)
 	})
 	t.Run("one key in two pods", func(t *testing.T) {
 		start(t, "original", "keys=copied-keys")
@@ -85,7 +85,7 @@ func TestAdoptRefusals(t *testing.T) {
 	})
 	t.Run("unreachable node", func(t *testing.T) {
 		start(t, "hidden", "keys=", "rpcHost=127.0.0.1")
-		refused(t, fault.Transient, yes("--chain-id="+s.namespace), "a node is unreachable", "pod hidden-node, port 26657", "--selector")
+		refused(t, fault.Transient, yes("--chain-id="+s.namespace), "a node is unreachable", "pod hidden-node, port 26657", "--selector", "rpc.laddr")
 	})
 	t.Run("the hints lead to an adoption", func(t *testing.T) {
 		execute(t, "yes\n", "kubectl-rollcall", "-n", s.namespace, "adopt", "--selector=app.kubernetes.io/instance=alice")

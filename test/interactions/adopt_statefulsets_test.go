@@ -40,8 +40,7 @@ func TestAdoptReleases(t *testing.T) {
 	s.awaitNodes(t, 4)
 
 	out := s.adopt(t)
-	require.Contains(t, out, "StatefulSet alice-chaind restarts its pods without a quorum check")
-	require.NotContains(t, out, "StatefulSet carol-chaind restarts")
+	require.Contains(t, out, "StatefulSets alice-chaind, bob-chaind restarts their pods without a quorum check")
 	spec := s.resource(t).Spec
 	require.Equal(t, v1alpha1.WorkloadSpec{
 		StatefulSet: "{name}-chaind", Names: []string{"alice", "bob", "carol", "dave"}, Nodes: []v1alpha1.NodeSpec{{Name: "dave", Secret: "migrated-2024"}},
@@ -67,8 +66,9 @@ func TestAdoptReleases(t *testing.T) {
 	s.deploy(t, adoptHelm3, "adam", "keys=adam-keys", "updateStrategy=OnDelete")
 	s.awaitNodes(t, 5)
 	before := s.resource(t)
-	require.Contains(t, s.adopt(t), "Nothing to add")
+	require.Contains(t, s.adopt(t, "--no-followers"), "Nothing to add")
 	require.Equal(t, before.Generation, s.resource(t).Generation)
+	require.Regexp(t, `adam +follower`, s.adopt(t))
 
 	require.Contains(t, s.run(t, fault.Refused, "adopt", "--yes", "--spare=adam", s.operatorKey(t, "adam", keys[0])), "has another consensus key")
 	s.adopt(t, "--spare=adam", s.operatorKey(t, "adam", keys[4]))

@@ -44,7 +44,8 @@ func TestAdoptDeployments(t *testing.T) {
 	require.Equal(t, []string{"alice", "carol", "dave", "bob", "erin"}, s.resource(t).Spec.Workload.Names)
 	s.awaitReady(t, metav1.ConditionTrue)
 	s.rollcall(t, "verify")
-	s.requireNoRestarts(t, "alice")
+	require.Equal(t, "alice-validator", s.resource(t).Spec.Workload.Nodes[0].Deployment)
+	s.rollcall(t, "roll", "alice", "--dry-run")
 
 	// The owner stops a validator until the chain jails it. Its next pod has another name.
 	s.audit.plannedJails = []string{keys[1].address(t)}

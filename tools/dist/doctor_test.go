@@ -184,7 +184,8 @@ func TestDoctorFindsWhatWouldFailNextAndItsCommandsFixIt(t *testing.T) {
 ---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, annotations: {meta.helm.sh/release-name: alice}},
   spec: {volumeName: %[1]s, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`, in.ns))
-	in.statefulSet("alice-node", "", plainPod+", volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]")
+	in.statefulSet("alice-node", "", `securityContext: {runAsUser: 1000}, volumes: [{name: data, persistentVolumeClaim: {claimName: data}}],
+  containers: [{name: node, image: none, args: [start, --home=/node], volumeMounts: [{name: data, mountPath: /node}]}]`)
 	alice := newKeys(t)
 	in.secret("alice-keys", alice)
 	in.says(in.ns, `update strategy +WRONG .*StatefulSet alice-node`, `volume claims +WRONG +helm uninstall alice deletes PersistentVolumeClaim data`,

@@ -2,7 +2,6 @@ package workload
 
 import (
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -49,12 +48,4 @@ func RefuseOwned(s *appsv1.StatefulSet) error {
 		return nil
 	}
 	return RefuseEdit(s.Name, controllerOf(s))
-}
-
-// UnitOfPod returns the unit of a StatefulSet's pod that belongs to no network yet.
-func UnitOfPod(s *appsv1.StatefulSet, p *corev1.Pod) Unit {
-	ordinal, _ := roster.Ordinal(s.Name, p.Name)
-	u := Units{Each: map[int]Unit{ordinal: unitOf(roster.Order{}, s, ordinal-start(s))}}
-	u.has(ordinal, p)
-	return u.Each[ordinal]
 }

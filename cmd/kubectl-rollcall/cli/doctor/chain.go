@@ -70,6 +70,7 @@ func (x *examination) nodes(ctx context.Context) {
 		}
 	}
 	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), x.fixNodes(), problems)
+	x.followers(c)
 	x.witnesses(c)
 	x.consensus(c)
 	x.readyButFailing(ctx, c)

@@ -14,6 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/adopt"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -36,21 +39,43 @@ func (x *examination) hazards(ctx context.Context) {
 		return
 	}
 	before := len(x.checks)
-	for _, name := range slices.Sorted(maps.Keys(sets)) {
-		if f, found := hazard.Strategy(sets[name]); found && x.n.Annotations[automaticRollouts] == "true" {
-			x.note(checkStrategy, Differs, "%s, which the annotation %s accepts", f.Message, automaticRollouts)
-		} else if found {
-			x.add(checkStrategy, Failed, commandIn(x.order.ClusterOfSet(name), f.Fix), "%s", f.Message)
-		}
-	}
+	x.strategies(sets)
 	if watched := slices.DeleteFunc(x.ordinals(), func(o int) bool { return !x.order.WatchOnly(o) }); len(watched) > 0 {
 		x.note(checkStrategy, Differs, "another tool restarts %d of the validators; update them one at a time", len(watched))
 	}
-	if len(x.checks) == before && len(sets) > 0 {
+	// The restart checks report a Deployment.
+	if len(x.checks) == before && len(sets) > 0 && !slices.ContainsFunc(x.ordinals(), func(o int) bool { return x.order.StatefulSet(o) == "" }) {
 		x.note(checkStrategy, OK, "a change of a pod template restarts no validator")
 	}
 	x.claims(ctx, sets)
 	x.emergencies(ctx, x.restarts(ctx))
+}
+
+// strategies reports the StatefulSets whose rollouts are not paused, with one command for several if adopt can pause them.
+func (x *examination) strategies(sets map[string]*appsv1.StatefulSet) {
+	unpaused := slices.DeleteFunc(slices.Sorted(maps.Keys(sets)), func(name string) bool {
+		_, found := hazard.Strategy(sets[name])
+		return !found
+	})
+	resultOf := func(names ...string) Result {
+		if slices.ContainsFunc(x.ordinals(), func(o int) bool { return slices.Contains(names, x.order.StatefulSet(o)) }) {
+			return Failed
+		}
+		return Warning
+	}
+	reverted := slices.ContainsFunc(unpaused, func(name string) bool { return !hazard.Pausable(sets[name]) })
+	switch {
+	case len(unpaused) == 0:
+	case x.n.Annotations[automaticRollouts] == "true":
+		x.note(checkStrategy, Differs, "%s, which the annotation %s accepts", hazard.Unpaused(unpaused), automaticRollouts)
+	case len(unpaused) > 1 && !reverted && x.n.Spec.Clusters == nil && adopt.Extends(x.n.Spec.Chain):
+		x.add(checkStrategy, resultOf(unpaused...), x.plugin(remedy.PauseRollouts()), "%s", hazard.Unpaused(unpaused))
+	default:
+		for _, name := range unpaused {
+			f, _ := hazard.Strategy(sets[name])
+			x.add(checkStrategy, resultOf(name), commandIn(x.order.ClusterOfSet(name), f.Fix), "%s", f.Message)
+		}
+	}
 }
 
 // restarts reports the restart checks, and returns whether they found a problem.
@@ -61,7 +86,8 @@ func (x *examination) restarts(ctx context.Context) (found bool) {
 			x.note(string(r.Check), OK, "%s", r.Message)
 			continue
 		}
-		if r.Check == restartcheck.Scheduling { // a cordon is routine, and a lost node fails the check of the pods
+		// A cordon is routine, and a lost node fails the check of the pods.
+		if r.Check == restartcheck.Scheduling || x.onlyFollowers(r.Nodes) {
 			r.Verdict = min(r.Verdict, restartcheck.Warning)
 		}
 		x.add(string(r.Check), results[r.Verdict], r.Fix, "%s", r.Text())
@@ -70,10 +96,11 @@ func (x *examination) restarts(ctx context.Context) (found bool) {
 	return found
 }
 
-// statefulSets returns those of the desired validators, by name, from the clusters that can be read.
+// statefulSets returns those of the desired validators and the followers, by name, from the clusters that can be read.
 func (x *examination) statefulSets(ctx context.Context) (map[string]*appsv1.StatefulSet, error) {
 	sets := map[string]*appsv1.StatefulSet{}
-	for cluster, ordinals := range x.order.ByCluster(x.readable(checkStrategy)) {
+	followers := slices.DeleteFunc(x.order.Followers(), func(o int) bool { return x.units.Each[o].Unknown != nil })
+	for cluster, ordinals := range x.order.ByCluster(followers.And(x.readable(checkStrategy))) {
 		l, err := x.d.Clients.In(cluster).Kube.AppsV1().StatefulSets(x.n.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return nil, kube.FailedIn(cluster, err)
@@ -112,7 +139,7 @@ func (x *examination) emergencies(ctx context.Context, hindered bool) {
 func (x *examination) claims(ctx context.Context, sets map[string]*appsv1.StatefulSet) {
 	pods := x.units.Pods()
 	before, checked := len(x.checks), 0
-	for _, o := range slices.Sorted(maps.Keys(pods)) {
+	for _, o := range roster.WithoutFollowers(slices.Sorted(maps.Keys(pods))) {
 		core := x.clientsOf(o).Kube.CoreV1()
 		pod, err := core.Pods(x.n.Namespace).Get(ctx, pods[o].Name, metav1.GetOptions{}) // a unit's pod has no volumes
 		if err != nil {

@@ -84,7 +84,7 @@ func (x *examination) helperShapes(ctx context.Context) ([]shape, error) {
 		return nil, nil
 	}
 	pods := x.units.Pods()
-	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(pods)), x.order.WatchOnly)
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(pods)), x.order.Uneditable)
 	if len(ordinals) == 0 {
 		return nil, nil
 	}

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"errors"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -12,10 +13,13 @@ import (
 
 const checkWitnesses = "witnesses"
 
-// witnesses reports the entries of spec.chain.witnesses, if there are any.
+// witnesses reports the entries of spec.chain.witnesses that are not followers.
 func (x *examination) witnesses(c *census.Census) {
 	var problems, unqueried []string
-	for _, w := range c.Witnesses {
+	others := slices.DeleteFunc(slices.Clone(c.Witnesses), func(w census.Witness) bool {
+		return slices.ContainsFunc(x.order.Followers(), func(o int) bool { return census.Endpoint(x.n, o) == w.Endpoint })
+	})
+	for _, w := range others {
 		switch problem := c.WitnessProblem(w); {
 		case problem == "":
 		case w.Endpoint == "" || errors.Is(w.Err, kube.ErrInsideOnly): // its credentials, or its address, work only in the cluster
@@ -25,11 +29,11 @@ func (x *examination) witnesses(c *census.Census) {
 		}
 	}
 	switch {
-	case len(c.Witnesses) == 0:
+	case len(others) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
 		x.note(checkWitnesses, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Several(unqueried))
 	default:
-		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(c.Witnesses), "witness node"), remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
+		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(others), "witness node"), remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
 			x.editNetwork()), problems)
 	}
 }

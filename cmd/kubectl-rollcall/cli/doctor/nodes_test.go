@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// withSentry examines alice, bob and the follower sentry. Their StatefulSets have no volume and are not paused.
+func withSentry(t *testing.T) *examination {
+	t.Helper()
+	n, api := &v1alpha1.ValidatorNetwork{}, fake.NewClientset()
+	n.Spec.Validators, n.Spec.Chain.Adapter = 2, "cosmos"
+	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"alice", "bob"}, Followers: []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}}}
+	u := &workload.Units{Order: roster.OrderOf(n), Each: map[int]workload.Unit{}}
+	for _, o := range u.Order.Separate() {
+		set := &appsv1.StatefulSet{}
+		set.Name, set.Spec.Template.Spec.Containers = u.Order.Name(o), []corev1.Container{{Name: "node", Args: []string{"start", "--home=/node"}}}
+		require.NoError(t, api.Tracker().Add(set))
+		u.Each[o] = workload.Unit{Asked: true}
+	}
+	return &examination{d: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: api}, Network: n}}, n: n, order: u.Order, units: u}
+}
+
+func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
+	t.Parallel()
+	x := withSentry(t)
+	x.resync(t.Context())
+	require.Len(t, x.checks, 1)
+	require.Equal(t, Warning, x.checks[0].Result)
+	require.Contains(t, x.checks[0].Message, "a resync of alice, bob, sentry would fail")
+	require.NotEmpty(t, x.checks[0].Fix)
+}
+
+func TestOneCommandPausesAllRollouts(t *testing.T) {
+	t.Parallel()
+	x := withSentry(t)
+	x.hazards(t.Context())
+	require.Equal(t, Failed, x.checks[0].Result)
+	require.Contains(t, x.checks[0].Message, "StatefulSets alice, bob, sentry")
+	require.Contains(t, x.checks[0].Fix, "adopt --pause-rollouts")
+	require.NotEqual(t, checkStrategy, x.checks[1].Name)
+}
+
+func TestOnlyAFollowerWithAStakeFailsTheCheck(t *testing.T) {
+	t.Parallel()
+	for want, node := range map[Result]*chain.Node{Warning: nil, Failed: {Address: "AA"}} {
+		x := withSentry(t)
+		x.followers(&census.Census{
+			Units: x.units, Set: chain.Set{Members: []chain.Member{{Address: "AA"}}}, Further: []census.Validator{{Ordinal: x.order.Followers()[0], Node: node}},
+		})
+		require.Len(t, x.checks, 1)
+		require.Equal(t, want, x.checks[0].Result)
+	}
+}
