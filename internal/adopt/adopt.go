@@ -18,14 +18,14 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 )
 
 // Options are the user's choices. All may be omitted.
@@ -69,7 +69,7 @@ const (
 	Spare     Role = "spare"     // has no stake, and is added as a candidate
 	Listed    Role = "listed"    // the network describes it already
 	Further   Role = "further"   // shares the remote signer of the node before it
-	Follower Role = "follower" // has no stake, and is never staked
+	Follower  Role = "follower"  // has no stake, and is never staked
 	Ignored   Role = "ignored"   // has no stake, and stays outside the network
 )
 
@@ -99,7 +99,7 @@ type node struct {
 	account string // of the operator key, if there is one
 	// newOperatorKey was given by the user.
 	newOperatorKey keys.Secret
-	operations *Operations
+	operations     *Operations
 }
 
 func (v *node) added() bool { return v.role == Validator || v.role == Spare }
@@ -126,14 +126,14 @@ type adoption struct {
 	newServices []*corev1.Service
 	newSecrets  []*corev1.Secret
 	hazards     []Hazard
-	edits []string // of the network, beside new validators
+	edits       []string // of the network, beside new validators
 	otherChains []*node
 
-	units *workload.Units // of the proposed network
-	checker restartcheck.Checker
+	units       *workload.Units // of the proposed network
+	checker     restartcheck.Checker
 	emergencies hazard.Report
-	totalPower int64
-	unpaused []int // one node of each StatefulSet whose rollout can be paused
+	totalPower  int64
+	unpaused    []int // one node of each StatefulSet whose rollout can be paused
 }
 
 // Propose examines the namespace and returns what adopting its nodes would apply.

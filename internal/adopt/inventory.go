@@ -75,8 +75,8 @@ func (in *inventory) read(ctx context.Context, c *kube.Clients, hasCRDs bool) er
 	}
 	var networks []*v1alpha1.ValidatorNetwork
 	if hasCRDs {
-	networks, err = network.Open(c, "").Others(ctx)
-}
+		networks, err = network.Open(c, "").Others(ctx)
+	}
 	if status := missingPermission(err); status != nil {
 		return explain(status, "list", networkResource, ns, "")
 	}

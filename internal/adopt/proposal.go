@@ -63,8 +63,8 @@ type Proposal struct {
 	services        []*corev1.Service
 	earlierServices []*corev1.Service
 	secrets         []*corev1.Secret
-	edits []string
-	unpaused []int
+	edits           []string
+	unpaused        []int
 }
 
 func (a *adoption) proposal() *Proposal {
@@ -260,7 +260,7 @@ func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
 	n, err := network.Open(p.clients.In(cluster), p.Network.Name).Get(ctx)
 	want := p.Network.Spec.Workload
 	return err == nil && slices.Equal(n.Spec.Workload.Names, want.Names) && slices.Equal(n.Spec.Workload.Nodes, want.Nodes) &&
- slices.Equal(n.Spec.Workload.Followers, want.Followers)
+		slices.Equal(n.Spec.Workload.Followers, want.Followers)
 }
 
 // patchNetwork writes only the changed fields, and only if the spec is still the one that was read.

@@ -78,7 +78,9 @@ func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork
 }
 
 // Extends reports whether an existing network's adapter allows a further adoption.
-func Extends(c v1alpha1.ChainSpec) bool { return c.Adapter == cosmosAdapter || adapters.ConsensusOnly(c) }
+func Extends(c v1alpha1.ChainSpec) bool {
+	return c.Adapter == cosmosAdapter || adapters.ConsensusOnly(c)
+}
 
 // chooseNetwork sets the network's name. same are the networks of the nodes' chain.
 func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {

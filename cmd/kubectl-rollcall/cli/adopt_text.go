@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
+	"github.com/rollcall-dev/rollcall/internal/census/capability"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/census/capability"
 )
 
 // writeAdoption prints what adopt has found, and the changes that it proposes.
@@ -21,7 +21,7 @@ func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []s
 	for _, name := range slices.Sorted(maps.Keys(spec.Chain.Options)) {
 		options = append(options, name+"="+spec.Chain.Options[name])
 	}
-	stake := spec.Stake.Amount+" for each later validator"
+	stake := spec.Stake.Amount + " for each later validator"
 	if adapters.Stakeless(spec.Chain) {
 		stake = "none; the validator set does not come from x/staking, so Rollcall sends no transaction"
 	}

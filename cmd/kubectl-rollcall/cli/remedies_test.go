@@ -27,7 +27,7 @@ var constructed = map[string]remedy.Command{
 	"Follow": remedy.Follow("job/a"), "AwaitLock": remedy.AwaitLock(), "ForceUnlock": remedy.ForceUnlock("demo-3"),
 	"ShowTx": remedy.ShowTx("a"), "ShowOnlyTx": remedy.ShowOnlyTx(), "SubmitTx": remedy.SubmitTx("signed tx.json"),
 	"Adopt": remedy.Adopt(), "AdoptDryRun": remedy.AdoptDryRun(), "PauseRollouts": remedy.PauseRollouts(),
-"AdoptSpare": remedy.AdoptSpare("a"), "ApplyRBAC": remedy.ApplyRBAC(), "AddCluster": remedy.AddCluster("west"),
+	"AdoptSpare": remedy.AdoptSpare("a"), "ApplyRBAC": remedy.ApplyRBAC(), "AddCluster": remedy.AddCluster("west"),
 	"UpdateCRDs": remedy.UpdateCRDs(), "ForceCRDs": remedy.ForceCRDs(), "NewDevnet": remedy.NewDevnet(), "NewNode": remedy.NewNode(),
 	"AddClusterAt": remedy.AddClusterAt("west", "URL"), "Lock": remedy.Lock(), "Backup": remedy.Backup(),
 	"ListProfiles": remedy.ListProfiles(), "ShowProfile": remedy.ShowProfile("pocket"),

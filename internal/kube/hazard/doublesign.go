@@ -24,6 +24,9 @@ const DoubleSignAdvice = "remove consensus.double_sign_check_height from the nod
 // many of the latest commits for the node's key, and a halted chain has no newer commits.
 func (s *search) doubleSignCheck(ctx context.Context) {
 	for _, n := range s.nodes {
+		if n.Follower {
+			continue
+		}
 		if from, value := s.doubleSignHeight(ctx, n.Pod); value != "" {
 			s.add(s.doubleSignFinding(n, from, value))
 		} else if n.Running != nil {

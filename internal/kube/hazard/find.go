@@ -39,6 +39,8 @@ type Node struct {
 	RPC string
 	// Cluster is the member that runs the node; empty for the cluster of the clients.
 	Cluster string
+	// Follower is true for a node that never signs.
+	Follower bool
 }
 
 // Report is the result of Find.

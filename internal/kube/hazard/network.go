@@ -51,7 +51,7 @@ func readNodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwor
 		if set != nil || pod != nil {
 			node := NodeOf(order.Pod(o), set, pod)
 			node.RPC = order.Expand(cmp.Or(order.Node(o).RPC, n.Spec.Chain.RPC), o)
-			node.Cluster = unit.Cluster
+			node.Cluster, node.Follower = unit.Cluster, roster.IsFollower(o)
 			nodes = append(nodes, node)
 		}
 	}

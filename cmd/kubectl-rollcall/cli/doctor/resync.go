@@ -1,13 +1,13 @@
 package doctor
 
 import (
-	"strings"
 	"context"
+	"strings"
 
+	"github.com/rollcall-dev/rollcall/internal/census/capability"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/census/capability"
 )
 
 const checkResync = "resync"

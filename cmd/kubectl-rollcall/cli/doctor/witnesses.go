@@ -1,8 +1,8 @@
 package doctor
 
 import (
-	"slices"
 	"errors"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
