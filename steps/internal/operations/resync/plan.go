@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -72,6 +73,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 
 // checkRequest refuses invalid parameters before the run has any effect.
 func checkRequest(s *step.Session, source Source, confirmed bool) (request v1alpha1.ResyncRequest, err error) {
+	if err := adapters.RefuseUnknownApplication(s.Network.Spec.Chain, "resync"); err != nil {
+		return request, err
+	}
 	if len(s.Common.Names) != 1 {
 		return request, fault.New(fault.Config, "a resync takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
 	}
