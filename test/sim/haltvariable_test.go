@@ -51,11 +51,13 @@ func init() {
 func TestAHaltHeightWithoutRollcallNode(t *testing.T) {
 	const upgraded, forked = "event Upgraded", "created: chain:v1-fork"
 	plain, each := history.Setup{Unguarded: true, Watcher: true}, history.Setup{Unguarded: true, Watcher: true, Each: true, DriftReport: true}
-	ok, refused, bothRefused := []fault.Code{fault.OK}, []fault.Code{fault.Refused}, []fault.Code{fault.Refused, fault.Refused}
-	run, dryRun := action{Kind: history.UpgradeAtHeight, N: 300}, action{Kind: history.UpgradeAtHeight, N: 300, DryRun: true}
+	ok, refused := []fault.Code{fault.OK}, []fault.Code{fault.Refused}
+	run, deployments := action{Kind: history.UpgradeAtHeight, N: 300}, deployed
+	deployments.Watcher = true
 	cases := map[string]upgradeOutcome{
-		"one StatefulSet":        {history: scenario(plain, dryRun, run), codes: []fault.Code{fault.OK, fault.OK}, shows: upgraded},
+		"one StatefulSet":        {history: scenario(plain, run), codes: ok, shows: upgraded},
 		"a StatefulSet for each": {history: scenario(each, run), codes: ok, shows: upgraded},
+		"Deployments":            {history: scenario(deployments, run), codes: ok, shows: upgraded},
 		"nodes that exit":        {history: scenario(history.Setup{Unguarded: true, ExitsAtHalt: true, OnDelete: true, Sidecar: true}, run), codes: ok},
 		"nodes that halt late":   {history: scenario(history.Setup{Unguarded: true, LateHalt: true}, run), codes: ok},
 		"failing queries":        {history: scenario(history.Setup{Unguarded: true, World: history.World{FailedQueries: 5}}, run), codes: ok},
@@ -63,10 +65,7 @@ func TestAHaltHeightWithoutRollcallNode(t *testing.T) {
 			history: scenario(plain, action{Kind: history.DeclareHaltHeight, N: 400}, on(history.WithdrawUpgrades, 0).after(2*time.Minute), on(reportEntries, 0).after(6*time.Minute)),
 			shows:   `halt height \d+\n`, lacks: "ChainHalted",
 		},
-		"no name":             {history: scenario(plain, on(unnameBinary, 0), dryRun, run), codes: bothRefused, shows: "haltHeightVariable", lacks: "is created"},
-		"no node service":     {history: scenario(plain, on(disableServers, 3), dryRun, run), codes: bothRefused, shows: "validator-3 .*could not confirm", lacks: "is created"},
-		"its own halt height": {history: scenario(plain, action{Kind: setOwnHalt, N: 90000}, dryRun, run), codes: bothRefused, shows: "in its own settings", lacks: "is created"},
-		"a named variable":    {history: scenario(plain, on(unnameBinary, 0), on(nameVariable, 0), run), codes: ok},
+		"a named variable": {history: scenario(plain, on(unnameBinary, 0), on(nameVariable, 0), run), codes: ok},
 		"a wrong name costs one restart": {
 			history: scenario(plain, on(renameBinary, 0), run), codes: refused,
 			shows: "UpgradeUnprepared.*validator-0 did not confirm.*OTHERD_HALT_HEIGHT", lacks: "validator-1 is created",
@@ -75,14 +74,31 @@ func TestAHaltHeightWithoutRollcallNode(t *testing.T) {
 		"a corrected start script": {history: scenario(plain, on(overrideHalt, 2), run, on(fixScript, 2), on(history.RollOne, 2)), codes: []fault.Code{fault.Refused, fault.OK}, shows: upgraded},
 	}
 	for _, ordinal := range []int{2, 4} {
-		for name, setup := range map[string]history.Setup{"shared": plain, "own": each} {
-			cases[fmt.Sprintf("node %d in its %s StatefulSet ignores the variable", ordinal, name)] = upgradeOutcome{
+		for name, setup := range map[string]history.Setup{"a shared StatefulSet": plain, "its own StatefulSet": each, "a Deployment": deployments} {
+			cases[fmt.Sprintf("node %d in %s ignores the variable", ordinal, name)] = upgradeOutcome{
 				history: scenario(setup, on(overrideHalt, ordinal), run), codes: refused,
 				shows: fmt.Sprintf(`UpgradeUnprepared.*validator-%d did not confirm.* %[1]d other nodes would stop(?s:.*)HaltHeightAbandoned`, ordinal), lacks: forked + "|ChainHalted",
 			}
 		}
 	}
 	requireUpgradeOutcomes(t, cases)
+}
+
+func TestADryRunAgreesAboutTheHaltVariable(t *testing.T) {
+	for refusal, before := range map[string]action{
+		"set the chain option haltHeightVariable": on(unnameBinary, 0),
+		"could not confirm a halt height":         on(disableServers, 3),
+		"in its own settings":                     {Kind: setOwnHalt, N: 90000},
+		"has a pending change":                    on(history.EditTemplate, 0),
+	} {
+		for _, dryRun := range []bool{true, false} {
+			r := playWith(t, scenario(history.Setup{Unguarded: true}, before, action{Kind: history.UpgradeAtHeight, N: 300, DryRun: dryRun}), Options{Unsettled: true})
+			require.Nil(t, r.Violation)
+			require.ErrorContains(t, r.LastErr, refusal)
+			require.Equal(t, fault.Refused, fault.CodeOf(r.LastErr))
+			require.NotContains(t, strings.Join(r.Trace, "\n"), "is created")
+		}
+	}
 }
 
 func TestAKilledRunSpreadsNoUnconfirmedHaltHeight(t *testing.T) {

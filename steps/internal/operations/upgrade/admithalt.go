@@ -114,6 +114,9 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 // checkTemplate refuses a pod template to which Rollcall cannot add only the halt height.
 func checkTemplate(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
 	unit, title := c.Units.Each[ordinal], c.Title(ordinal)
+	if err := c.Units.Order.RefuseEdit(ordinal); err != nil {
+		return err
+	}
 	if unit.Obstacle != nil {
 		return unit.Obstacle
 	}
