@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Cause is the likely cause of a halt.
@@ -30,6 +31,7 @@ const (
 	CauseDiskFull        Cause = "DiskFull"
 	CauseTooLittlePower  Cause = "TooLittlePower"
 	CauseNoPeers         Cause = "NoPeers"
+	CausePeersFailed     Cause = "PeersFailed" // the validators work, but their sentries or other peers do not
 	CauseStuckRound      Cause = "StuckRound"
 	CauseDoubleSignCheck Cause = "DoubleSignCheck"
 	CauseStarting        Cause = "Starting" // the nodes run, but do not serve RPC yet
@@ -49,6 +51,10 @@ type Diagnosis struct {
 	Total  int64 // voting power of the consensus set
 	// Stuck are the pods whose nodes cannot leave the current round; see chain.Inspection.
 	Stuck []types.UID `json:"-"`
+	// FailedFollowers are the followers that relay no votes. On a halted chain they may still have the last block.
+	FailedFollowers []string `json:"-"`
+	// MayPass is true if the validators lack peers that are starting, or that other operators may still repair.
+	MayPass bool `json:"-"`
 
 	blamed finding // the validators in Message
 }
@@ -110,7 +116,7 @@ func missedUpgrade(log string) string {
 }
 
 // problem returns why a node cannot vote for the next block; no cause if it seems able to.
-// responding is how many nodes of the network respond.
+// responding is how many nodes of validators respond.
 func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 	if cause, detail := r.symptom(); cause != "" {
 		return cause, detail
@@ -168,16 +174,13 @@ type finding struct {
 // diagnose groups the nodes, and blames the problem that takes away the most voting power.
 func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	d := &Diagnosis{Total: total}
-	responding := 0
+	responding := countResponding(reports)
 	for _, r := range reports {
 		i := slices.IndexFunc(d.Groups, func(g Group) bool { return g.NodeState == r.state() })
 		if i < 0 {
 			i, d.Groups = len(d.Groups), append(d.Groups, Group{NodeState: r.state()})
 		}
 		d.Groups[i].Names, d.Groups[i].Power = append(d.Groups[i].Names, r.name), d.Groups[i].Power+r.power
-		if r.node != nil {
-			responding++
-		}
 	}
 	slices.SortStableFunc(d.Groups, func(a, b Group) int { return cmp.Compare(b.Power, a.Power) })
 
@@ -211,14 +214,36 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)
 	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:
-		d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text("contact the operators of the other validators")
-		d.Message = fmt.Sprintf("this network's nodes show no fault, but have only %d of %d voting power", ours, total)
+		d.explainMinority(reports, ours)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
 		d.Remedy, d.Command = remedy.Text("read the nodes' logs, revert a pod template that has not produced a block yet, then restart the nodes together"), remedy.Recover()
 	}
 	return d
 }
+
+func countResponding(reports []nodeReport) (count int) {
+	for _, r := range reports {
+		if r.node != nil && !roster.IsFollower(r.ordinal) {
+			count++
+		}
+	}
+	return count
+}
+
+// explainMinority is the diagnosis of working validators that need those of other operators for a quorum.
+func (d *Diagnosis) explainMinority(reports []nodeReport, ours int64) {
+	const contact = "contact the operators of the other validators"
+	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.power > 0 && r.node != nil && r.node.Peers == 0 }); i >= 0 {
+		d.explain(CauseNoPeers, finding{names: []string{reports[i].name}, power: reports[i].power})
+		d.Remedy, d.Command, d.MayPass = remedy.Text(checkPeers+", or "+contact), remedy.Command{}, true
+		return
+	}
+	d.Cause, d.Remedy = CauseTooLittlePower, remedy.Text(contact)
+	d.Message = fmt.Sprintf("this network's validators show no fault, but have only %d of %d voting power", ours, d.Total)
+}
+
+const checkPeers = "check the sentries (if any), the NetworkPolicies and the peer settings"
 
 func (d *Diagnosis) explain(cause Cause, f finding) {
 	what, detail := "", fault.Clip(f.detail, 500)
@@ -258,7 +283,7 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()
 	case CauseNoPeers:
 		what = "no peer is connected"
-		d.Remedy, d.Command = remedy.Text("check the NetworkPolicies and the peer settings, then restart the nodes together"), remedy.Recover()
+		d.Remedy, d.Command = remedy.Text(checkPeers+", then restart the nodes together"), remedy.Recover()
 	}
 	d.Message = strings.TrimSuffix(fmt.Sprintf("%s on %s (power %d of %d): %s", what, listNames(f.names), f.power, d.Total, detail), ": ")
 }

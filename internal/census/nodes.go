@@ -123,14 +123,22 @@ func (c *Census) Synced(v *Validator) (bool, string) {
 		return false, fmt.Sprintf("runs with consensus key %s instead of %s", v.Node.Address, v.Identity.Address)
 	case c.isolated(v): // such a node also reports that it is catching up
 		return false, "has no peers"
-	case v.Node.Height == 0:
-		return false, "has no block yet"
-	case v.Node.CatchingUp:
-		return false, fmt.Sprintf("is catching up, at height %d of %d", v.Node.Height, c.Height)
-	case c.Height-v.Node.Height > maxLag:
-		return false, fmt.Sprintf("is %d blocks behind, at height %d of %d", c.Height-v.Node.Height, v.Node.Height, c.Height)
 	}
-	return true, ""
+	why := WhyBehind(*v.Node, c.Height)
+	return why == "", why
+}
+
+// WhyBehind returns how a node lags behind a chain at a height; empty if it has caught up.
+func WhyBehind(n chain.Node, height int64) string {
+	switch {
+	case n.Height == 0:
+		return "has no block yet"
+	case n.CatchingUp:
+		return fmt.Sprintf("is catching up, at height %d of %d", n.Height, height)
+	case height-n.Height > maxLag:
+		return fmt.Sprintf("is %d blocks behind, at height %d of %d", height-n.Height, n.Height, height)
+	}
+	return ""
 }
 
 // isolated reports whether a validator's node responds, needs peers and has none.

@@ -16,8 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// nodeReport is what a diagnosis knows about one validator.
+// nodeReport is what a diagnosis knows about one node.
 type nodeReport struct {
+	ordinal    int
 	name       string
 	power      int64
 	pod        *corev1.Pod
@@ -30,9 +31,37 @@ type nodeReport struct {
 	log        string        // its end, and the last termination message
 }
 
+// survey is the state of all nodes.
+type survey struct {
+	units    *workload.Units
+	ordinals roster.Ordinals // of the reports
+	reports  []nodeReport
+	total    int64 // voting power of the consensus set
+}
+
 // Diagnose finds the likely cause of a halt. Unlike a census it needs no synced node and no Secret.
 // It does not check that the chain is halted.
 func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
+	s, err := t.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := diagnose(s.reports, s.total)
+	t.addFailures(ctx, d, s.reports)
+	for _, r := range s.reports {
+		if r.inspection.Stuck && r.power > 0 && r.pod != nil {
+			d.Stuck = append(d.Stuck, r.pod.UID)
+		}
+	}
+	d.admit(t.Network, s.units.Order, roster.WithoutFollowers(s.ordinals), s.reports)
+	t.addPeers(ctx, d, s)
+	if nodes := s.units.Unknown(); len(nodes) > 0 && !d.Command.Is(remedy.Upgrade()) { // any other command would stop
+		d.Remedy, d.Command = remedy.Text("restore access to cluster "+s.units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again"), remedy.Command{}
+	}
+	return d, nil
+}
+
+func (t *Taker) survey(ctx context.Context) (*survey, error) {
 	units, err := t.Workload.List(ctx)
 	if err != nil {
 		return nil, err
@@ -44,11 +73,11 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 	power, total := t.votingPower(ctx, nodes, witnesses)
 	inspected := t.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
 	diverged := t.divergences(ctx, t.references(nodes, witnesses), inspected, power)
-	ordinals := running.And(slices.Collect(maps.Keys(power)))
+	ordinals := running.And(slices.Collect(maps.Keys(power))).And(units.Order.Followers())
 	found, _ := askEach(ordinals, func(o int) (nodeReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		r := nodeReport{name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
+		r := nodeReport{ordinal: o, name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
 		if n, responds := nodes[o]; responds {
 			r.node = &n
 		}
@@ -66,18 +95,7 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 	for _, o := range ordinals {
 		reports = append(reports, found[o])
 	}
-	d := diagnose(reports, total)
-	t.addFailures(ctx, d, reports)
-	for _, r := range reports {
-		if r.inspection.Stuck && r.power > 0 && r.pod != nil {
-			d.Stuck = append(d.Stuck, r.pod.UID)
-		}
-	}
-	d.admit(t.Network, units.Order, ordinals, reports)
-	if nodes := units.Unknown(); len(nodes) > 0 && !d.Command.Is(remedy.Upgrade()) { // any other command would stop
-		d.Remedy, d.Command = remedy.Text("restore access to cluster "+units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again"), remedy.Command{}
-	}
-	return d, nil
+	return &survey{units: units, ordinals: ordinals, reports: reports, total: total}, nil
 }
 
 // startMargin is how much longer than its predecessor a container must run to count as starting.

@@ -33,3 +33,16 @@ func (n Node) Head() Head { return Head{Height: n.Height, Time: n.BlockTime, Cat
 type Linked interface {
 	Links(ctx context.Context, e Endpoint) (Links, error)
 }
+
+// PeerState is what a peer has announced to a node. Nothing in it is verified.
+type PeerState struct {
+	Peer
+	Moniker string
+	// Deciding is the height on which the peer's consensus works; 0 while the peer syncs.
+	Deciding int64
+}
+
+// PeerInspector is a Linked whose nodes report how far their peers are. The response may be large.
+type PeerInspector interface {
+	PeerStates(ctx context.Context, e Endpoint) ([]PeerState, error)
+}

@@ -32,9 +32,10 @@ func (c *Client) TxIndex(ctx context.Context, e chain.Endpoint) (says string, er
 
 // peer is a node as it introduces itself to others.
 type peer struct {
-	ID     string `json:"id"`
-	Listen string `json:"listen_addr"`
-	Other  struct {
+	ID      string `json:"id"`
+	Moniker string `json:"moniker"`
+	Listen  string `json:"listen_addr"`
+	Other   struct {
 		TxIndex string `json:"tx_index"`
 	} `json:"other"`
 }

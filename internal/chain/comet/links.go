@@ -22,13 +22,16 @@ func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, erro
 	return links, err
 }
 
+// connection is an entry of net_info.
+type connection struct {
+	Node peer   `json:"node_info"`
+	IP   string `json:"remote_ip"`
+}
+
 func parsePeers(raw []byte) (peers []chain.Peer, err error) {
 	var r struct {
-		Count *natural `json:"n_peers"`
-		Peers []struct {
-			Node peer   `json:"node_info"`
-			IP   string `json:"remote_ip"`
-		} `json:"peers"`
+		Count *natural     `json:"n_peers"`
+		Peers []connection `json:"peers"`
 	}
 	if err := decode(raw, &r); err != nil {
 		return nil, err

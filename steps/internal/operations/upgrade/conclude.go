@@ -71,7 +71,8 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 	case t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled != "" && t.MinSigningHeight == 0:
 		hint = remedy.New("its node has no signer until its handover continues: %s", network.Advice(d.s.Network, t.Stalled))
 	case last.stuck.Has(first):
-		hint = remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s", remedy.Resync(d.s.Order.Name(first)))
+		hint = cmp.Or(d.cutOffHint(ctx),
+			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s", remedy.Resync(d.s.Order.Name(first))))
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
 		hint = remedy.New("its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: %s", remedy.Resync(d.s.Order.Name(first)))
 	case d.pending(first):
@@ -110,8 +111,12 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 		hint = remedy.New("suspend that tool, or %s; then run: %s", hazard.SelfHealAdvice, remedy.Upgrade())
 	case d.doubleSignCheck:
 		hint = remedy.New("set double_sign_check_height to 0 in the nodes' settings, then run: %s", remedy.Upgrade())
+	case d.haltCause.Cause == census.CausePeersFailed:
+		hint = d.haltCause.Next()
 	case d.haltedLater():
 		hint = cmp.Or(d.keyHint(ctx, d.scope), remedy.New("the chain has passed the upgrade and halted later; find the cause with: %s", remedy.Doctor()))
+	case d.haltCause.Cause == census.CauseNoPeers:
+		hint = cmp.Or(d.keyHint(ctx, d.scope), remedy.New("if the validators have sentries, those need the new binary too; %s", hint))
 	default:
 		hint = cmp.Or(d.keyHint(ctx, d.scope), hint)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -108,6 +109,8 @@ type deployment struct {
 	warnedAt  time.Time       // when that was last checked
 	// doubleSignCheck is true once a node has failed to start because it found its own signature.
 	doubleSignCheck bool
+	// haltCause is the last diagnosis of the current halt; zero if there is none.
+	haltCause census.Diagnosis
 }
 
 func (d *deployment) upgrade() chain.Upgrade {

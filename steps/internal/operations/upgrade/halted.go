@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -39,16 +40,30 @@ func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordi
 	}
 	w.stuck = time.Now()
 	d, err := w.s.Diagnose(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return waiting
-	case len(roster.WithoutFollowers(crashing)) == 0 && slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting}, d.Cause):
-		w.diagnosis = waiting + ": " + d.Message // other operators may still be upgrading
+	}
+	if w.haltCause = *d; len(roster.WithoutFollowers(crashing)) == 0 && mayResume(d) {
+		w.diagnosis = waiting + ": " + d.Message
 		return w.diagnosis
 	}
 	w.doubleSignCheck = w.doubleSignCheck || d.Cause == census.CauseDoubleSignCheck
 	w.failure = fault.New(fault.TimedOut, "the chain did not resume: %s", fault.Several(append([]string{d.Message}, troubles...)))
 	return waiting
+}
+
+// mayResume reports whether a halt may end without this network's user: other operators may still be upgrading.
+func mayResume(d *census.Diagnosis) bool {
+	return d.MayPass || slices.Contains([]census.Cause{census.CauseUnknown, census.CauseTooLittlePower, census.CauseStarting}, d.Cause)
+}
+
+// cutOffHint names the failed peers that keep validators from a chain that has resumed; empty if none is known.
+func (d *deployment) cutOffHint(ctx context.Context) remedy.Advice {
+	found, err := d.s.DiagnoseCutOff(ctx)
+	if err != nil || found == nil {
+		return remedy.None
+	}
+	return remedy.New("%s; %s", found.Message, found.Next())
 }
 
 // classifyPods returns the validators that are starting, those that crash or have no key, and the troubles of their pods.

@@ -34,7 +34,7 @@ func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (d
 		w.failure = cmp.Or(stuck, w.failure)
 		return false, joinNotes(waiting, note), nil
 	}
-	w.stuck = time.Time{}
+	w.stuck, w.haltCause = time.Time{}, census.Diagnosis{}
 	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.handovers.AwaitsRelease(o, f.Units.Each[o]) })
 	if len(w.next.release) > 0 {
 		return true, "", nil

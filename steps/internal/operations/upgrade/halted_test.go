@@ -1,0 +1,49 @@
+package upgrade
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+// behindStuckPeer is a chain whose nodes have one peer, which has not executed the last block.
+type behindStuckPeer struct{ chain.Adapter }
+
+func (behindStuckPeer) Links(_ context.Context, e chain.Endpoint) (chain.Links, error) {
+	return chain.Links{ID: string(e), Peers: []chain.Peer{{ID: "s"}}}, nil
+}
+
+func (behindStuckPeer) PeerStates(context.Context, chain.Endpoint) ([]chain.PeerState, error) {
+	return []chain.PeerState{{Peer: chain.Peer{ID: "s"}, Moniker: "sentry", Deciding: steptest.LongAgo}}, nil
+}
+
+func TestStuckPeersEndTheWaitUnlessOtherOperatorsAreNeeded(t *testing.T) {
+	t.Parallel()
+	for name, external := range map[string]int64{"a private chain": 0, "a public chain": 100 * steptest.Power} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			record := v1alpha1.UpgradeStatus{Name: "v2", Height: steptest.LongAgo}
+			f.LastBlock, f.External, f.Network.Status.Upgrades = record.Height, external, []v1alpha1.UpgradeStatus{record}
+			s := f.Session(t)
+			s.Adapter = behindStuckPeer{s.Adapter}
+			w := waiter{deployment: &deployment{s: s, gate: restart.New(s, steptest.Patience), record: record, started: true}, stuck: time.Now().Add(-time.Hour)}
+			waiting := w.whileHalted(t.Context(), &Facts{}, nil, false)
+			if external > 0 {
+				require.NoError(t, w.failure)
+				require.Contains(t, waiting, `unmanaged peer "sentry" is stuck`)
+				return
+			}
+			var failure *fault.Error
+			require.ErrorAs(t, w.fail(t.Context(), w.failure), &failure)
+			require.ErrorContains(t, failure, `unmanaged peer "sentry" is stuck`)
+			require.Contains(t, failure.Advice.String(), "give those peers the new binary")
+		})
+	}
+}
