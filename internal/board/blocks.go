@@ -37,6 +37,13 @@ type statused interface {
 	Status(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 }
 
+func statusOf(ctx context.Context, nodes chain.Observer, e chain.Endpoint) (chain.Node, error) {
+	if s, ok := nodes.(statused); ok {
+		return s.Status(ctx, e)
+	}
+	return nodes.Node(ctx, e)
+}
+
 // blocks follows a chain by the nodes of its validators. It isn't safe for concurrent use.
 type blocks struct {
 	chainID   string
@@ -165,11 +172,7 @@ func (b *blocks) ask(ctx context.Context) (chain.Node, error) {
 // node asks one, which must be of this chain and at its head.
 func (b *blocks) node(ctx context.Context, at int) (n chain.Node, err error) {
 	e := b.endpoints[at]
-	if s, ok := b.nodes.(statused); ok {
-		n, err = s.Status(ctx, e)
-	} else {
-		n, err = b.nodes.Node(ctx, e)
-	}
+	n, err = statusOf(ctx, b.nodes, e)
 	switch {
 	case err != nil:
 		return n, err

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -42,6 +43,9 @@ type Board struct {
 	asked  []int
 	where  []string // the clusters of asked
 	unable string
+	listed []v1alpha1.FollowerSpec
+
+	followers followerRoute // of the loop that checks the followers
 
 	located time.Time // when the loop that reads the cluster last noted the pods' locations
 }
@@ -66,6 +70,7 @@ func (b *Board) Run(ctx context.Context) {
 	wg.Go(func() { b.loop(ctx, b.record) })
 	wg.Go(func() { b.loop(ctx, b.follow) })
 	wg.Go(func() { b.loop(ctx, b.diagnose) })
+	wg.Go(func() { b.loop(ctx, b.checkFollowers) })
 	wg.Wait()
 }
 
@@ -184,7 +189,8 @@ func (b *Board) follow(ctx context.Context) time.Duration {
 // validators.
 func (b *Board) reach(n *v1alpha1.ValidatorNetwork) error {
 	ordinals := ordinals(n)
-	if b.asked != nil && slices.Equal(ordinals, b.asked) && slices.Equal(clustersOf(n, ordinals), b.where) && reflect.DeepEqual(n.Spec.Chain, b.spec) {
+	if b.asked != nil && slices.Equal(ordinals, b.asked) && slices.Equal(clustersOf(n, ordinals), b.where) && reflect.DeepEqual(n.Spec.Chain, b.spec) &&
+		slices.Equal(n.Spec.Workload.Followers, b.listed) {
 		return nil
 	}
 	if len(ordinals) == 0 {
@@ -203,11 +209,11 @@ func (b *Board) reach(n *v1alpha1.ValidatorNetwork) error {
 			b.chain.found, b.chain.seen, b.chain.past = before.found, before.seen, before.past
 		}
 	}
-	b.asked, b.where, b.spec = ordinals, clustersOf(n, ordinals), *n.Spec.Chain.DeepCopy()
+	b.asked, b.where, b.spec, b.listed = ordinals, clustersOf(n, ordinals), *n.Spec.Chain.DeepCopy(), n.Spec.Workload.Followers
 	return nil
 }
 
-// ordinals are those of the validators whose nodes are asked: in consensus, if there are any.
+// ordinals returns the nodes that are queried for blocks: validators, preferably in consensus, and then followers.
 func ordinals(n *v1alpha1.ValidatorNetwork) (in []int) {
 	var all []int
 	for _, e := range n.Status.Roster {
@@ -218,6 +224,9 @@ func ordinals(n *v1alpha1.ValidatorNetwork) (in []int) {
 	}
 	if len(in) == 0 {
 		in = all
+	}
+	if len(in) > 0 {
+		in = append(in, roster.FollowersOf(n)...)
 	}
 	return in[:min(len(in), witnesses)]
 }

@@ -40,6 +40,8 @@ type Facts struct {
 	Locations map[int]domains.Location
 
 	Chain Chain
+	// Followers has the problem of each queried follower by name; empty for one that follows the chain.
+	Followers map[string]string
 	// Diagnosis is nil unless the chain is halted or no node responds.
 	Diagnosis *census.Diagnosis
 	// Caller renders the commands that the page shows.

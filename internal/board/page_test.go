@@ -76,8 +76,11 @@ func scenes() map[string]*Facts {
 	unheard.Chain = Chain{Errs: []error{fault.New(fault.Chain, `http://validator-0:8080 returned an invalid response to a CometBFT RPC request (status): invalid character '<'; the response begins with "<html><head><title>404 Not Found</title>"`)}}
 	unrecorded := facts(many(5))
 	unrecorded.Network.Status, unrecorded.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
+	sentries := facts(many(5)).withFollowers("sentry-0", "sentry-1", "rpc").sixty().lived()
+	sentries.Followers = map[string]string{"sentry-0": "", "sentry-1": "", "rpc": "is 2500 blocks behind, at height 12000000 of 12002500"}
 	return map[string]*Facts{
-		"all sign": facts(many(5, "SSSSSSSSSSSSASSSSSSS")).sixty().lived(), "one joins": facts(many(5, newer)).sixty().at("verify-consensus", "scale-up", 4, 5).lived(),
+		"followers": sentries,
+		"all sign":  facts(many(5, "SSSSSSSSSSSSASSSSSSS")).sixty().lived(), "one joins": facts(many(5, newer)).sixty().at("verify-consensus", "scale-up", 4, 5).lived(),
 		"no margin": silent.sixty(), "halted": halted.sixty(), "one too strong": facts(many(4), 40, 25, 20, 15).sixty().lived(),
 		"old": away.sixty(), "nobody tells": unheard, "nothing yet": unrecorded, "odd": odd.sixty(),
 		"150": facts(many(150, gone, "SSSSSSSSSSSSASSSSSSS", "AAAAAAAAAAAAAAAAAAAA")).sixty().lived(), "our three": facts(many(3)).others(147, all).sixty().lived(),

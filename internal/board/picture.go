@@ -25,7 +25,8 @@ type Picture struct {
 	More   string `json:"more,omitempty"`
 	Others string `json:"others,omitempty"`
 
-	Domains []Domains `json:"domains,omitempty"`
+	Followers []Follower `json:"followers,omitempty"`
+	Domains   []Domains  `json:"domains,omitempty"`
 
 	Work       Work        `json:"work"`
 	Conditions []Condition `json:"conditions,omitempty"`
@@ -85,6 +86,14 @@ type Validator struct {
 	Told  string `json:"told,omitempty"`
 	Note  string `json:"note,omitempty"` // the news of it; without any it signs
 	Wrong bool   `json:"wrong,omitempty"`
+}
+
+// Follower is a sentry, an RPC node or a seed.
+type Follower struct {
+	Name    string `json:"name"`
+	Cluster string `json:"cluster,omitempty"`
+	Note    string `json:"note"`
+	Wrong   bool   `json:"wrong,omitempty"`
 }
 
 // Work is what is being done to the network. Without a Who there is only Said.

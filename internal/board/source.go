@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,7 +31,7 @@ type Source struct {
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
 	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
-	// Nodes makes the way to the nodes of the ordinals. If this process has none it says why.
+	// Nodes makes the way to the nodes of the ordinals, whose endpoints come first. If this process has none it says why.
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
@@ -88,6 +89,11 @@ func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []
 		es = append(es, e)
 	}
 	witnesses, usable := census.WitnessesOf(n)
+	for _, o := range roster.FollowersOf(n) { // a witness that is a follower is reached like any node of the network
+		if i := slices.IndexFunc(witnesses, func(w census.Witness) bool { return w.Endpoint == census.Endpoint(n, o) }); i >= 0 {
+			witnesses[i].Endpoint, witnesses[i].Err = throughPod(n, o)
+		}
+	}
 	way := outsideWay{nodes: workload.ToNodes(c, n), others: kube.FromOutside{Clients: c}, witnesses: usable}
 	a, err := adapters.New(n.Spec.Chain, append(es, usable...), comet.Through(way), comet.Witnesses(usable...))
 	if err != nil {

@@ -51,13 +51,14 @@ func Say(f *Facts) Picture {
 	p.Title = p.Headline + " · " + n.Name
 	p.Power, p.Domains = r.bar(f, s), failureDomains(f, r, s)
 	register(&p, f, r, s)
+	p.addFollowers(f, s)
 	return p
 }
 
 // Of makes the picture of a census, for a caller that shows more of the same census beside it.
 func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
 	return Say(&Facts{
-		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(),
+		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(), Followers: followersOf(c),
 		Chain: Chain{
 			HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Interval: c.Interval,
 			Stands: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,

@@ -21,6 +21,8 @@ type Command struct {
 	Example string
 	// Exclusive are flags that cannot be combined.
 	Exclusive []string
+	// Followers is true if the argument may also name followers.
+	Followers bool
 	// PlanInCluster is true if a dry run is always submitted to the cluster, because its plan
 	// needs Secrets that the user may not have permission to read.
 	PlanInCluster bool

@@ -9,7 +9,8 @@ var resyncOperation = Operation{
 from another validator, and verifies that it signs again. The previous data is deleted once
 the node has executed new blocks; if the new data fails, the node returns to it. The signing
 state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
-is unjailed if spec.safety.unjail is set.`,
+is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
+sentry or an RPC node, unless a validator has no other connection to the chain.`,
 	Activity: "replaces a validator's chain data",
 	Steps:    slices.Concat(begin, []Step{{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"}}, end),
 	Own: []Parameter{
@@ -26,7 +27,7 @@ is unjailed if spec.safety.unjail is set.`,
 		readyTimeout.with("10m", "How long the replacement may make no progress, and how long the synced validator may take to sign."),
 	},
 	Command: Command{
-		Name: Resync, Argument: ParamNames, Args: "NAME", PlanInCluster: true,
+		Name: Resync, Argument: ParamNames, Args: "NAME", Followers: true, PlanInCluster: true,
 		Confirm: &Confirmation{
 			Always: true, Unless: ParamKeepOld,
 			Consequence: `This deletes the chain data of TARGET, and any data that --keep-old has set aside before.

@@ -189,12 +189,13 @@ validators, so the validator set never shrinks.`,
 		Name:  Roll,
 		Title: "Restart validators, waiting for each to sign again",
 		Description: `Deploys the pod template to each validator that lacks it, or restarts all validators if
-none does. With names, only those validators are restarted. Each validator must sign again
-before the next one restarts. A validator that does not sign with a new template is rolled back.`,
+none does. With names, only those nodes are restarted. Each validator must sign again
+before the next one restarts. A validator that does not sign with a new template is rolled back.
+Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.`,
 		Activity: "restarts the validators in turn",
 		Steps:    slices.Concat(begin, []Step{{Name: "roll", Summary: "restart the validators and verify that each signs again"}}, end),
 		Own: []Parameter{
-			{Name: ParamNames, Description: "Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet."},
+			{Name: ParamNames, Description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet."},
 			{
 				Name: "atOnce", Kind: Concurrency, Default: "1", AlwaysSent: true,
 				Description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.",
@@ -207,11 +208,12 @@ before the next one restarts. A validator that does not sign with a new template
 			readyTimeout.with("10m", "How long a restarted validator may take to sign again."),
 		},
 		Command: Command{
-			Name: Roll, Argument: ParamNames, Args: "[NAME...]",
+			Name: Roll, Argument: ParamNames, Args: "[NAME...]", Followers: true,
 			Example: `  kubectl rollcall roll --reason "new image"
   kubectl rollcall roll --at-once auto
   kubectl rollcall roll --allow-pause   # up to three validators, or unequal stake
-  kubectl rollcall roll validator-2`,
+  kubectl rollcall roll validator-2
+  kubectl rollcall roll sentry-0`,
 		},
 		Retry:    RetryRestarted,
 		Restarts: true, SelectsPods: true, RollsBack: true, Resumes: true, Repairs: true,

@@ -393,7 +393,7 @@ func (p *Plan) batch(c *census.Census, vs []census.Validator, before, during, af
 	b := Batch{Before: before, During: during, After: after}
 	for _, v := range vs {
 		b.Ordinals = append(b.Ordinals, v.Ordinal)
-		if c.Units.Order.Named() || len(c.Further) > 0 {
+		if c.Units.Order.Named() || len(c.Units.Order.Further()) > 0 {
 			b.Names = append(b.Names, c.Units.Order.Name(v.Ordinal))
 		}
 	}

@@ -24,7 +24,7 @@ var (
 	witnessUp          = describe("witness_up", "1 while the witness at this position of spec.chain.witnesses follows the chain, 0 otherwise.", "witness")
 )
 
-// validatorMetrics exports the state of each validator and witness, as of the scrape.
+// validatorMetrics exports the state of each validator, follower and witness, as of the scrape.
 type validatorMetrics struct {
 	current func() *sample // nil until the watcher has a session
 }
@@ -33,7 +33,7 @@ type validatorMetrics struct {
 func (*validatorMetrics) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		validatorSigning, validatorMissed, validatorUntilJail, validatorLag, validatorStuck, lastBlockAge, blockInterval, chainIdle, witnessUp,
-		domainPower, domainHalts, domainUnlocated, surviveMet,
+		domainPower, domainHalts, domainUnlocated, surviveMet, followerUp, followerLag,
 	} {
 		to <- d
 	}
@@ -57,6 +57,7 @@ func (m *validatorMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 	gauge(chainIdle, one(s.Progress == census.AwaitingTx))
 	s.collectDomains(gauge)
+	s.collectFollowers(gauge)
 	for _, w := range s.Witnesses {
 		gauge(witnessUp, one(s.Follows(w)), strconv.Itoa(w.Number))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -21,6 +22,7 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 	t.Parallel()
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
+	n.Spec.Workload.Followers = []v1alpha1.FollowerSpec{{Name: "sentry"}, {Name: "rpc"}}
 	now := time.Now()
 	c := &census.Census{
 		Units: &workload.Units{Order: roster.OrderOf(n)}, Height: 200, Taken: now, BlockTime: now.Add(-2 * time.Second), Interval: time.Second,
@@ -30,6 +32,9 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 			{Identity: chain.Identity{Address: "A"}, Member: &chain.Member{Power: 1}, Node: &chain.Node{Height: 160, BlockTime: now.Add(-42 * time.Second)}},
 			{Ordinal: 1}, // neither staked nor running
 		},
+	}
+	for i, height := range []int64{200, 160} {
+		c.Further = append(c.Further, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: &corev1.Pod{}, Node: &chain.Node{Height: height, Peers: 1}})
 	}
 	m := newMetrics()
 	m.validators.current = func() *sample {
@@ -53,6 +58,7 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 		"rollcall_validator_signing validator-0": 0, "rollcall_validator_missed_blocks validator-0": 40, "rollcall_validator_blocks_until_jail validator-0": 10,
 		"rollcall_validator_lag_blocks validator-0": 40, "rollcall_validator_node_stuck validator-0": 1,
 		"rollcall_chain_last_block_age_seconds": 2, "rollcall_witness_up 1": 1, "rollcall_witness_up 2": 0,
+		"rollcall_follower_up sentry": 1, "rollcall_follower_up rpc": 0, "rollcall_follower_lag_blocks rpc": 40,
 	})
 	require.NotContains(t, values, "rollcall_validator_signing validator-1")
 }

@@ -82,7 +82,7 @@ func (o *options) completeValidatorArgs(commands []*cobra.Command) {
 		case cmd.Name() == "reinstate":
 			cmd.ValidArgsFunction = completeArgs(o.retiredValidators)
 		case len(operations) > 0 && operations[0].Command.Argument == operation.ParamNames:
-			cmd.ValidArgsFunction = completeArgs(o.desiredValidators)
+			cmd.ValidArgsFunction = completeArgs(o.nodeNames(operations[0].Command.Followers))
 		default:
 			cmd.ValidArgsFunction = cobra.NoFileCompletions
 		}
@@ -105,21 +105,23 @@ func (o *options) networks(cmd *cobra.Command) ([]string, error) {
 	return names, nil
 }
 
-func (o *options) desiredValidators(cmd *cobra.Command) ([]string, error) {
-	s, n, err := o.readOwnCopy(cmd)
-	if err != nil {
-		return nil, err
+// nodeNames lists the desired validators, and optionally the followers.
+func (o *options) nodeNames(followers bool) lister {
+	return func(cmd *cobra.Command) ([]string, error) {
+		s, n, err := o.readOwnCopy(cmd)
+		if err != nil {
+			return nil, err
+		}
+		order, err := workload.New(s.Clients, n).Order(cmd.Context())
+		if err != nil {
+			order = roster.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
+		}
+		ordinals, _ := order.First(int(network.Target(n, network.Facts{Runs: n.Status.Validators}))) // too few names are still names
+		if followers {
+			ordinals = slices.Concat(ordinals, order.Followers())
+		}
+		return order.Names(ordinals), nil
 	}
-	order, err := workload.New(s.Clients, n).Order(cmd.Context())
-	if err != nil {
-		order = roster.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
-	}
-	ordinals, _ := order.First(int(network.Target(n, network.Facts{Runs: n.Status.Validators}))) // too few names are still names
-	var names []string
-	for _, ordinal := range ordinals {
-		names = append(names, order.Name(ordinal))
-	}
-	return names, nil
 }
 
 func (o *options) retiredValidators(cmd *cobra.Command) ([]string, error) {

@@ -5,17 +5,20 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
 func TestCompletion(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	n.Spec.Workload.StatefulSet, n.Spec.Workload.Names, n.Spec.Retired = "{name}-node", []string{"alice", "bob", "carol", "dave"}, []string{"bob"}
-	n.Status.Roster = nil
+	n.Status.Roster, n.Spec.Workload.Followers = nil, []v1alpha1.FollowerSpec{{Name: "sentry", StatefulSet: "sentry"}}
 	up, down := cluster(t, withNetwork(t, n)), nowhere(t)
 	for name, c := range map[string]struct{ kubeconfig, line, want string }{
 		"networks":                          {up, "status --network ", "demo"},
-		"the desired validators":            {up, "roll ", "alice carol"},
+		"validators and followers":          {up, "roll ", "alice carol sentry"},
+		"a follower for a resync":           {up, "resync s", "sentry"},
 		"a prefix":                          {up, "remove c", "carol"},
 		"each validator once":               {up, "replace alice ", "carol"},
 		"a command for one validator":       {up, "rotate ", "alice carol"},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,6 +51,9 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 	}
 	// The name is random, because a hash would let a viewer test guesses of a password.
 	prefix := fmt.Sprintf("%s%d_", nodepod.SnapshotPrefix, ordinal)
+	if i := slices.Index(order.Followers(), ordinal); i >= 0 {
+		prefix = fmt.Sprintf("%sFOLLOWER%d_", nodepod.SnapshotPrefix, i)
+	}
 	u := &secretURL{c, prefix + strings.ToUpper(rand.String(8)), address}
 	for _, node := range []corev1.Container{running, workload.TemplateNode(set)} {
 		if nodepod.Runs(node) && !nodepod.MayHave(node, u.entry) {

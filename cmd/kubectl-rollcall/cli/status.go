@@ -30,7 +30,7 @@ type picture struct {
 	// Live is nil if the nodes could not be queried. NotLive then has the reason.
 	Live    *liveStatus `json:"live,omitempty"`
 	NotLive string      `json:"notLive,omitempty"`
-	// Diagnosis is set while the chain is halted, or its nodes are down.
+	// Diagnosis is set while the chain is halted, its nodes are down, or failed peers cut off a validator.
 	Diagnosis *haltCause `json:"diagnosis,omitempty"`
 	// Failures explain the first few pods whose nodes do not work.
 	Failures []podFailure `json:"failures,omitempty"`
@@ -40,7 +40,7 @@ type picture struct {
 	// census has the live facts; nil when none could be taken, for the reason in unread.
 	census *census.Census
 	unread error
-	// diagnosis is nil unless the chain is halted, or its nodes are down.
+	// diagnosis is the source of Diagnosis.
 	diagnosis *census.Diagnosis
 	caller    remedy.Caller
 	wide      bool // adds columns to the text
@@ -56,7 +56,8 @@ func (o *options) status() *cobra.Command {
 or zone the chain cannot lose. The lock, the last operation, drift, transitions and upgrades
 come from the ValidatorNetwork's status. The json and yaml formats have the stored
 ValidatorNetwork in network, the lock in lock, and the nodes' answers in live. If the nodes
-cannot be queried, live is absent and notLive has the reason. A halted chain adds diagnosis.
+cannot be queried, live is absent and notLive has the reason. A halted chain adds diagnosis,
+and so does a validator whose sentries have failed. live.followers has the sentries and RPC nodes.
 remedies has the commands that the conditions and the diagnosis advise.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
@@ -84,7 +85,7 @@ remedies has the commands that the conditions and the diagnosis advise.`,
 					}
 				}
 				p.census, p.unread = live.Census(ctx, d, n)
-				p.diagnosis = live.Diagnose(ctx, d, n, p.census, p.unread)
+				p.diagnosis = cmp.Or(live.Diagnose(ctx, d, n, p.census, p.unread), live.DiagnoseCutOff(ctx, d, n, p.census))
 				p.Failures = p.readFailures(ctx, explainer)
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p.withLiveValues())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,6 +51,9 @@ func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failu
 func jailing(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	e, deadline := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
 	switch {
+	case e == nil && deadline > n.Status.Height: // a follower
+		return remedy.New("; %s is jailed at height %d unless it signs", strings.Join(network.Transition(n, ordinal).Dependents, " or "), deadline)
+	case e == nil:
 	case e.State == v1alpha1.BondTombstoned:
 		return remedy.Text("; the validator is tombstoned")
 	case e.State == v1alpha1.BondJailed:

@@ -16,6 +16,7 @@ type liveStatus struct {
 	Halted     bool            `json:"halted"`
 	Health     census.Verdict  `json:"health"`
 	Validators []liveValidator `json:"validators"`
+	Followers  []liveFollower  `json:"followers,omitempty"`
 }
 
 type liveValidator struct {
@@ -62,6 +63,9 @@ func (p picture) withLiveValues() picture {
 			omitCredentials(&e.FurtherNodes[i].Transition)
 		}
 	}
+	for _, f := range p.Network.Status.Followers {
+		omitCredentials(f.Transition)
+	}
 	for _, r := range network.Remedies(p.Network) {
 		p.Remedies = append(p.Remedies, p.caller.Remedies(r.Reason, remedy.Command(r.RemedyAction).Advice())...)
 	}
@@ -74,7 +78,7 @@ func (p picture) withLiveValues() picture {
 		p.NotLive = p.whyNotLive()
 		return p
 	}
-	p.Live = &liveStatus{Height: c.Height, Halted: c.Halted(), Health: c.ChainHealth(), Validators: []liveValidator{}}
+	p.Live = &liveStatus{Height: c.Height, Halted: c.Halted(), Health: c.ChainHealth(), Validators: []liveValidator{}, Followers: p.liveFollowers()}
 	order := roster.OrderOf(p.shown())
 	for _, v := range c.Validators {
 		p.Live.Validators = append(p.Live.Validators, liveValidator{

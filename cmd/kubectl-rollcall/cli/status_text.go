@@ -58,6 +58,7 @@ func (p picture) writeText(w io.Writer) error {
 		row("Not live", paint(w, yellow, p.whyNotLive()))
 	}
 	p.validatorRows(w, n, row)
+	p.followerRows(w, row)
 	for _, f := range p.Failures {
 		row("Failure", paint(w, red, "pod "+f.Pod+", "+f.Message))
 	}
@@ -76,6 +77,9 @@ func (p picture) writeText(w io.Writer) error {
 		return err
 	}
 	if err := p.writeRoster(w, n); err != nil {
+		return err
+	}
+	if err := p.writeFollowers(w); err != nil {
 		return err
 	}
 	return p.writeDomains(w)

@@ -123,6 +123,10 @@ function domains(kind) {
   return [el('dt', {}, kind.title), el('dd', {}, el('p', {class: 'quiet'}, said(kind.verdict)), el('ul', {}, ...each))]
 }
 
+function follower(f) {
+  return el('li', {}, said([f.name, f.cluster].filter(Boolean).join(', ')), el('span', {class: f.wrong ? 'wrong' : 'quiet'}, f.note))
+}
+
 function headline(p) {
   $('top').className = p.mood
   document.title = p.title
@@ -141,6 +145,8 @@ function draw(p) {
   power(p.power)
   register(p)
   part('work', p.work, () => work(p.work))
+  $('following').hidden = !p.followers
+  part('followers', p.followers, () => (p.followers ?? []).map(follower))
   $('spread').hidden = !p.domains
   part('domains', p.domains, () => (p.domains ?? []).flatMap(domains))
   $('record').hidden = !p.conditions

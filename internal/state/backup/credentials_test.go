@@ -16,6 +16,8 @@ func TestABackupHasNoCredentialsOfASnapshot(t *testing.T) {
 		{},
 		{Transition: &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{Snapshot: "https://ann:s3cret@example.com/s3cret.tar?token=s3cret"}}},
 		{Transition: &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{Snapshot: "{ROLLCALL_RPC_SNAPSHOT}"}}},
+	}, Followers: []v1alpha1.FollowerStatus{
+		{Transition: &v1alpha1.Transition{Resync: &v1alpha1.ResyncRequest{Snapshot: "https://example.com/a.tar?token=s3cret"}}},
 	}})
 	require.NoError(t, err)
 	omitCredentials(status)

@@ -135,6 +135,14 @@ groups:
         annotations:
           summary: "The last known block is {{ $value | humanizeDuration }} old."
           runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
+      - alert: RollcallFollowerDown
+        # The loss of a validator's last sentry raises a critical alert on the validator or the chain.
+        expr: rollcall_follower_up == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Follower {{ $labels.follower }} does not follow the chain."
+          runbook: kubectl rollcall status; docs/guides/followers.md
       - alert: RollcallWitnessDown
         expr: rollcall_witness_up == 0
         for: 15m

@@ -140,3 +140,17 @@ tests:
       - eval_time: 1h
         expr: *filling
         exp_samples: [{labels: '{persistentvolumeclaim="full"}', value: 1}, {labels: '{persistentvolumeclaim="growing"}', value: 1}]
+  - name: a follower that stays down raises an alert, and a restart does not
+    interval: 1m
+    input_series:
+      - {series: 'rollcall_follower_up{follower="rpc"}', values: 0x15}
+      - {series: 'rollcall_follower_up{follower="sentry"}', values: 1x6 0x5 1x3}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: RollcallFollowerDown, exp_alerts: []}
+      - eval_time: 11m
+        alertname: RollcallFollowerDown
+        exp_alerts:
+          - exp_labels: {follower: rpc, severity: warning}
+            exp_annotations:
+              summary: Follower rpc does not follow the chain.
+              runbook: kubectl rollcall status; docs/guides/followers.md

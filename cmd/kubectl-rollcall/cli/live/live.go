@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -33,9 +34,9 @@ func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (
 	if err != nil {
 		return nil, err
 	}
-	var ready, others []int // the adapter tries them in order
+	var ready, others []int // the adapter tries them in order, and followers last
 	for o, pod := range units.Pods() {
-		if workload.Ready(pod) {
+		if workload.Ready(pod) && !roster.IsFollower(o) {
 			ready = append(ready, o)
 		} else {
 			others = append(others, o)

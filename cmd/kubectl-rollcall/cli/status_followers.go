@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// liveFollower is a sentry, an RPC node or a seed.
+type liveFollower struct {
+	Name      string         `json:"name"`
+	Cluster   string         `json:"cluster,omitempty"`
+	Following bool           `json:"following"`
+	Height    int64          `json:"height,omitempty"` // absent if the node does not respond
+	Peers     *int           `json:"peers,omitempty"`
+	Health    census.Verdict `json:"health"`
+}
+
+// liveFollowers is empty without a census.
+func (p picture) liveFollowers() (all []liveFollower) {
+	c := p.census
+	if c == nil {
+		return nil
+	}
+	for _, v := range c.Followers() {
+		f := liveFollower{Name: c.Units.Order.Name(v.Ordinal), Cluster: c.Units.Order.Cluster(v.Ordinal), Health: c.Health(v)}
+		if f.Health.State != census.Down && p.diagnosis != nil && slices.Contains(p.diagnosis.FailedFollowers, f.Name) {
+			f.Health = census.Verdict{State: census.Down, Reason: census.ReasonStuck, Message: "the node has the last block, but cannot continue"}
+		}
+		if f.Following = f.Health.State != census.Down; v.Node != nil {
+			f.Height, f.Peers = v.Node.Height, &v.Node.Peers
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// followerRows lists the followers that need attention.
+func (p picture) followerRows(w io.Writer, row func(label, text string)) {
+	for _, f := range p.liveFollowers() {
+		if f.Health.State != census.Healthy {
+			row("Follower", paint(w, yellow, f.Name+": "+f.Health.Message))
+		}
+	}
+}
+
+func (p picture) writeFollowers(w io.Writer) error {
+	order := roster.OrderOf(p.Network)
+	if len(order.Followers()) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w)
+	t, answer := newTable(w), map[bool]string{true: "yes", false: "no"}
+	row := func(name, cluster, rest string) { fmt.Fprintln(t, name+column(order.Spread(), cluster)+"\t"+rest) }
+	if p.census == nil {
+		row("FOLLOWER", "CLUSTER", "FOLLOWED")
+		for _, o := range order.Followers() {
+			followed := "-"
+			if f := network.Follower(p.Network, o); f != nil {
+				followed = answer[f.Following]
+			}
+			row(order.Name(o), order.Cluster(o), followed)
+		}
+		return t.Flush()
+	}
+	row("FOLLOWER", "CLUSTER", "FOLLOWS\tHEIGHT\tPEERS")
+	for _, f := range p.liveFollowers() {
+		peers := "-"
+		if f.Peers != nil {
+			peers = fmt.Sprint(*f.Peers)
+		}
+		row(f.Name, f.Cluster, answer[f.Following]+"\t"+dash(f.Height)+"\t"+peers)
+	}
+	return t.Flush()
+}
