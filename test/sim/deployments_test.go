@@ -87,15 +87,16 @@ func TestDeploymentOperations(t *testing.T) {
 	})
 }
 
-func TestDeploymentsWithAFaultAtEachEffect(t *testing.T) {
+func TestDeploymentsWithKilledRunsAndLostPods(t *testing.T) {
 	for name, c := range deploymentOperations {
 		t.Run(name, func(t *testing.T) {
 			r, _ := playLayout(t, c.History)
-			for effect := 1; effect < r.Commands[0].Effects; effect++ {
+			stride := 1 + r.Commands[0].Effects/30 // a long operation repeats its effects for each node
+			for effect := 1; effect < r.Commands[0].Effects; effect += stride {
 				killed, disturbed, last := c.History, c.History, len(c.Actions)-1
 				killed.Actions = append(slices.Clone(c.Actions[:last]), history.Action(action(c.Actions[last]).killedAfter(effect)))
 				playLayout(t, killed)
-				disturbance := []action{{Kind: history.LoseNode, Validator: 2, N: 100}, on(history.DeletePod, 2)}[effect%2]
+				disturbance := []action{{Kind: history.LoseNode, Validator: 2, N: 100}, on(history.DeletePod, 2)}[effect/stride%2]
 				disturbed.Actions = append(slices.Clone(c.Actions), history.Action(disturbance.during(effect, 0)))
 				playLayout(t, disturbed)
 			}

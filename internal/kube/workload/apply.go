@@ -39,7 +39,7 @@ const (
 	Keep Strategy = iota
 	// Pause gives a lost pod the current revision. A pin stays until every pod has its template.
 	Pause
-	// Pin gives a lost pod the template.
+	// Pin gives a lost pod the template. In a Deployment, that holds only for a pod that is lost already.
 	Pin
 )
 

@@ -69,17 +69,18 @@ func (w deployment) planned(ctx context.Context, d *appsv1.Deployment, p SetPlan
 	return view.Spec.Template, nil
 }
 
-// recreate replaces a pod, and returns once that pod is terminating. A successor that exists already stays.
+// recreate replaces a pod, and returns once that pod is terminating. A successor that exists already stays,
+// unless it lacks the requested change: a lost pod never gets a staged one.
 func (w deployment) recreate(ctx context.Context, r Replacement, c Change) error {
 	err := w.write(ctx, "restart", c, r.Deadline, func(d *appsv1.Deployment, u Unit) (deploymentWrite, error) {
 		switch change, _ := stagedOn(d); {
-		case stays(u) && u.Pod.UID != r.Pod.UID, !stays(u) && r.Revision == u.Current:
+		case r.Revision == u.Current && (!stays(u) || u.Pod.UID != r.Pod.UID):
 			return deploymentWrite{}, nil
 		case r.Revision == u.Current:
 			return deploymentWrite{restart: true}, nil
 		case r.Revision == u.Template:
 			return deploymentWrite{change: &change, restart: true}, nil
-		case !stays(u): // another writer's template has replaced the pod
+		case !stays(u) || u.Pod.UID != r.Pod.UID: // another writer's template has replaced the pod
 			return deploymentWrite{}, nil
 		}
 		return deploymentWrite{}, fault.New(fault.Refused, "Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, r.Revision, u.Template).

@@ -46,14 +46,13 @@ func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTempla
 // viewOf returns the paused StatefulSet that behaves like a Deployment: the staged change is its pending
 // template, and a lost pod gets the Deployment's own.
 func viewOf(d *appsv1.Deployment) *appsv1.StatefulSet {
-	_, template := stagedOn(d)
+	change, template := stagedOn(d)
 	s := newView(roster.Deployment, d.ObjectMeta, template)
 	s.Spec.Replicas, s.Spec.Selector = d.Spec.Replicas, d.Spec.Selector
 	s.Spec.MinReadySeconds, s.Spec.RevisionHistoryLimit = d.Spec.MinReadySeconds, d.Spec.RevisionHistoryLimit
 	s.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
 	s.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(pausePartition))}
-	s.Status = appsv1.StatefulSetStatus{
-		ObservedGeneration: d.Generation, CurrentRevision: revisionOf(d.Name, d.Spec.Template), UpdateRevision: revisionOf(d.Name, template),
-	}
+	revision := revisionOf(d.Name, template)
+	s.Status = appsv1.StatefulSetStatus{ObservedGeneration: d.Generation, CurrentRevision: cmp.Or(change.From, revision), UpdateRevision: revision}
 	return s
 }

@@ -33,11 +33,18 @@ type Order struct {
 	ByUpgrade bool
 }
 
+// Due reports whether a transition has yet to replace a pod. The successor of a Deployment's lost pod
+// counts too, because only the restart gives it the image of a recovery.
+func Due(u workload.Unit, t *v1alpha1.Transition) bool {
+	staged := workload.DeploymentOf(u.Pod) != "" && u.Next != u.Template
+	return Untouched(u, t) || staged && t.Kind == v1alpha1.TransitionRecover && t.ToRevision == u.Template
+}
+
 // Orders returns the deletions that the nodes' transitions have yet to make.
 func (g *Gate) Orders(u *workload.Units, ordinals roster.Ordinals, deadline time.Time) (orders []Order) {
 	for _, o := range ordinals {
 		t, unit := g.Pending(o), u.Each[o]
-		if !Untouched(unit, t) {
+		if !Due(unit, t) {
 			continue
 		}
 		revision := t.ToRevision

@@ -163,6 +163,10 @@ type (
 		appsclient.StatefulSetInterface
 		c *connection
 	}
+	deploymentClient struct {
+		appsclient.DeploymentInterface
+		c *connection
+	}
 	dynamicClient struct {
 		dynamic.Interface
 		c *connection
@@ -258,6 +262,17 @@ func (s setClient) Get(ctx context.Context, name string, _ metav1.GetOptions) (*
 func (s setClient) List(ctx context.Context, opts metav1.ListOptions) (*appsv1.StatefulSetList, error) {
 	list, err := items[appsv1.StatefulSet](ctx, s.c, StatefulSets, opts)
 	return &appsv1.StatefulSetList{Items: list}, err
+}
+
+// Deployments implements AppsV1Interface.
+func (g appsGroup) Deployments(namespace string) appsclient.DeploymentInterface {
+	return deploymentClient{g.AppsV1Interface.Deployments(namespace), g.c}
+}
+
+// List implements DeploymentInterface.
+func (d deploymentClient) List(ctx context.Context, opts metav1.ListOptions) (*appsv1.DeploymentList, error) {
+	list, err := items[appsv1.Deployment](ctx, d.c, Deployments, opts)
+	return &appsv1.DeploymentList{Items: list}, err
 }
 
 // Resource implements dynamic.Interface.

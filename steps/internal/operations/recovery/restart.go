@@ -110,7 +110,7 @@ func (r *recovery) stallOnLoss(ctx context.Context, batch roster.Ordinals, cause
 // Finish continues the recovery of an earlier run. That run's proof of the halt is out of date.
 func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	r := &recovery{g, s}
-	unfinished := func(o int) bool { return !u.Each[o].Asked || gate.Untouched(u.Each[o], r.Pending(o)) }
+	unfinished := func(o int) bool { return !u.Each[o].Asked || gate.Due(u.Each[o], r.Pending(o)) }
 	if r.prepared(batch) && !slices.ContainsFunc(batch, unfinished) {
 		// No node has reported the height of the halt. Without one, no later block would end the recovery.
 		if c := g.Last; c != nil && r.Pending(batch[0]).Height == 0 {
@@ -214,7 +214,7 @@ func (r *recovery) recheck(ctx context.Context, u *workload.Units, batch roster.
 		return r.Stall(ctx, batch, err)
 	}
 	for _, o := range batch {
-		if !gate.Untouched(u.Each[o], r.Pending(o)) || control.Disabled("resumed-recovery-key") {
+		if !gate.Due(u.Each[o], r.Pending(o)) || control.Disabled("resumed-recovery-key") {
 			continue
 		}
 		switch err := gate.IntendRecordedKey(ctx, r.s, u, o, r.Pending(o)); {
@@ -244,7 +244,7 @@ func (r *recovery) spareRunning(ctx context.Context, batch roster.Ordinals) (res
 	prepared := r.prepared(batch)
 	rest = slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
 		unit, t := u.Each[o], r.Pending(o)
-		return !prepared || !unit.Asked || gate.Untouched(unit, t) && mayVote(c, o, unit, t.Height)
+		return !prepared || !unit.Asked || gate.Due(unit, t) && mayVote(c, o, unit, t.Height)
 	})
 	spared := batch.Without(rest)
 	if len(spared) == 0 {
