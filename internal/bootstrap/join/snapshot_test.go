@@ -213,7 +213,7 @@ func TestAnArchiveIsWrittenOnlyAsFarAsThereIsRoom(t *testing.T) {
 
 	files, x, err := extract(t, a, Room{Free: 64 << 10, Most: 2 << 20})
 	require.NoError(t, err)
-	require.Equal(t, Extracted{Size: 1<<20 + 3*blockSize, HasState: true}, x)
+	require.Equal(t, Extracted{Size: 1<<20 + 3*blockSize, HasState: true, Beside: "wasm"}, x)
 	require.Equal(t, map[string]string{"data/state.db/1": "c"}, files, "the state database identifies the chain")
 
 	files, x, err = extract(t, a, Room{Most: 2 << 20})

@@ -168,7 +168,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 // setLimits protects what a validator has to lose: data that may work gets a jail deadline, and is deleted first only with consent.
 func setLimits(t *v1alpha1.Transition, c *census.Census, v census.Validator, mayMiss int64, silent bool) {
 	mayWork := plan.DataMayWork(c, v)
-	t.Resync.DeleteFirst = t.Resync.DeleteFirst || c.Halted() || silent && !mayWork
+	t.Resync.DeleteFirst = t.Resync.DeleteFirst || (c.Halted() || silent) && !mayWork
 	if silent {
 		t.MinSigningHeight = c.Height
 	}
