@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/proxy"
@@ -32,17 +33,17 @@ func (t FromOutside) RoundTrip(r *http.Request) (*http.Response, error) {
 	return direct.RoundTrip(r)
 }
 
-// Internal reports whether a URL names a Service or its pod, and so resolves only inside its cluster.
+// Internal reports whether a node's URL names a Service or its pod, and so resolves only inside its cluster.
 func Internal(u *url.URL, namespace string) bool {
 	_, internal := clusterName(u.Scheme, u.Hostname(), namespace)
-	return internal
+	return internal && !seemsPublic(strings.Split(strings.TrimSuffix(u.Hostname(), "."), "."), namespace)
 }
 
 // proxyTarget is a pod or a Service to which the API server forwards requests.
 type proxyTarget struct{ namespace, resource, name string }
 
 // clusterName returns what a host name means to a pod in a namespace. A name without the suffix
-// .svc may also be a public one, which HTTPS or its form indicates.
+// .svc may also be a public one, which HTTPS is taken to indicate.
 func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
 	host, qualified := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
 	_, notIP := netip.ParseAddr(host)
@@ -53,7 +54,6 @@ func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
 	case !qualified && scheme == "https":
 	case len(labels) == 2 && !qualified && strings.HasPrefix(labels[0], labels[1]+"-"): // sentry-0.sentry
 		return proxyTarget{namespace, "pods", labels[0]}, true
-	case !qualified && seemsPublic(labels, namespace):
 	case len(labels) == 2:
 		return proxyTarget{labels[1], "services", labels[0]}, true
 	case len(labels) == 3:
@@ -71,7 +71,7 @@ var (
 // seemsPublic distinguishes bob.example.com from SERVICE.NAMESPACE and POD.SERVICE.NAMESPACE.
 func seemsPublic(labels []string, namespace string) bool {
 	last := labels[len(labels)-1]
-	if last == namespace || strings.HasPrefix(labels[0], labels[1]+"-") {
+	if len(labels) == 1 || last == namespace || slices.Contains(labels, "svc") || strings.HasPrefix(labels[0], labels[1]+"-") {
 		return false
 	}
 	isCountry := len(last) == 2

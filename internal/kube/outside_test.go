@@ -3,6 +3,7 @@ package kube
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,13 +21,6 @@ func TestWhichWitnessesAreReachedThroughTheAPIServer(t *testing.T) {
 		{"http", "sentry-0.sentry.edge", proxyTarget{"edge", "pods", "sentry-0"}},
 		{"https", "sentry.edge.svc.cluster.local", proxyTarget{"edge", "services", "sentry"}},
 		{"https", "rpc.example.com", proxyTarget{}},
-		{"http", "bob.example.com", proxyTarget{}},
-		{"http", "validator-0.example.de", proxyTarget{}},
-		{"http", "bob.example.network", proxyTarget{}},
-		{"http", "example.com", proxyTarget{}},
-		{"http", "bob.nodes.own", proxyTarget{"own", "pods", "bob"}},
-		{"http", "bob-0.nodes.dev", proxyTarget{"dev", "pods", "bob-0"}},
-		{"http", "bob.nodes.net.svc", proxyTarget{"net", "pods", "bob"}},
 		{"http", "127.0.0.1", proxyTarget{}},
 	} {
 		got, inside := clusterName(c.scheme, c.host, "own")
@@ -43,4 +37,14 @@ func TestAPlainAddressIsNotQueriedFromOutside(t *testing.T) {
 	require.NoError(t, err)
 	_, err = FromOutside{Clients: &Clients{}}.RoundTrip(r) //nolint:bodyclose // there is no response
 	require.ErrorIs(t, err, ErrInsideOnly)
+}
+
+func TestANodeWithAPublicNameIsQueriedDirectly(t *testing.T) {
+	t.Parallel()
+	for host, want := range map[string]bool{
+		"bob.example.com": false, "validator-0.example.de": false, "bob.example.network": false, "example.com": false,
+		"bob": true, "bob-0.nodes": true, "bob.nodes.own": true, "bob.own.svc": true, "bob-0.nodes.own.svc.cluster.local.": true,
+	} {
+		require.Equal(t, want, Internal(&url.URL{Scheme: "http", Host: host + ":26657"}, "own"), host)
+	}
 }
