@@ -40,6 +40,7 @@
 //	minSelfDelegation        1        minimum self-delegation of a new validator, in tokens
 //	txTimeoutBlocks          20       number of blocks in which a transaction can be included, 2 to 10000
 //	validatorSet             staking  consensus for a chain whose set does not come from x/staking; no transaction is sent then
+//	haltHeightVariable                environment variable that sets halt-height; empty: derived from the name that a node reports
 //	haltAfter                1m       a wait fails after this long without a block, but at least ten block times; 1s to 24h
 //	createEmptyBlocks        true     set to false if the chain produces blocks only for transactions and its nodes do not serve consensus_state, from which the adapter detects that
 package cosmos
