@@ -159,7 +159,7 @@ func (p *Plan) KeepsPods() bool { return p.Operation == operation.Upgrade && p.R
 
 func stagingAdvice(order roster.Order) string {
 	if order.HasDeployments() {
-		return "and do not put it in a Deployment, which would start it at once"
+		return "and do not put it in a Deployment, which would start it immediately"
 	}
 	return "or put it in the pod template, which is not deployed before the height"
 }

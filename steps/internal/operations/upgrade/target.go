@@ -62,7 +62,7 @@ func adviseSignalling(ctx context.Context, s *step.Session, f *Facts, cause erro
 	signal, err := signaller.SignalledUpgrade(ctx, f.Witness)
 	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
 	if s.Order.HasDeployments() {
-		advice = remedy.New("%s; an edit restarts a Deployment at once, so edit one at a time, and after each run: %s", advice, remedy.Verify())
+		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s", advice, remedy.Verify())
 	}
 	switch {
 	case err != nil:
