@@ -133,8 +133,10 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 
 // submit creates a Job, unless it exists.
 func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []string) error {
-	if err := r.s.Held.Check(ctx); err != nil {
-		return err
+	if len(dryRun) == 0 { // a dry run has no lock
+		if err := r.s.Held.Check(ctx); err != nil {
+			return err
+		}
 	}
 	ns := r.s.Clients.Namespace
 	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})

@@ -234,8 +234,10 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 	}
 	ns := r.s.Clients.Namespace
 	return kube.Repeat(ctx, func() error {
-		if err := r.s.Held.Check(ctx); err != nil {
-			return err
+		if len(dryRun) == 0 { // a dry run has no lock
+			if err := r.s.Held.Check(ctx); err != nil {
+				return err
+			}
 		}
 		_, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 		return kube.Explain(err, "patch", "configmaps", ns, name)
