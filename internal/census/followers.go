@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
@@ -78,4 +80,12 @@ func (c *Census) followerHealth(v Validator) Verdict {
 	}
 	reason, message := c.silence(v)
 	return Verdict{Down, reason, message}
+}
+
+// FollowerEndpoints returns the RPC endpoints of a network's followers.
+func FollowerEndpoints(n *v1alpha1.ValidatorNetwork) (all []chain.Endpoint) {
+	for _, o := range roster.FollowersOf(n) {
+		all = append(all, Endpoint(n, o))
+	}
+	return all
 }

@@ -49,9 +49,10 @@ func (c *Census) Stuck(v Validator) bool {
 // haltDoubt qualifies a halt that only this network's nodes report, if the other validators could
 // continue without them.
 func (c *Census) haltDoubt() string {
+	independent := func(w Witness) bool { return !w.follower && c.Follows(w) } // sentries get stuck with their validators
 	others := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.Others}.Power()}
 	switch {
-	case c.Witnessed() || len(c.Others) == 0 || !others.OK():
+	case slices.ContainsFunc(c.Witnesses, independent) || len(c.Others) == 0 || !others.OK():
 		return ""
 	case len(c.Witnesses) > 0:
 		return "; no witness confirms this, so this network's nodes may be stuck instead"

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // Mesh asks the nodes of the ordinals for their peers. It needs no synced node, and does not query those
@@ -45,6 +46,14 @@ func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
 		}
 	}
 	c.Mesh = t.Mesh(ctx, c, responsive)
+}
+
+// ReadMeshFor is ReadMesh for a plan that restarts some nodes, if a follower is among them. Only the mesh shows
+// whether the chain can spare a sentry.
+func (t *Taker) ReadMeshFor(ctx context.Context, c *Census, restarted roster.Ordinals) {
+	if slices.ContainsFunc(restarted, roster.IsFollower) {
+		t.ReadMesh(ctx, c)
+	}
 }
 
 // explainIsolation reads the mesh only if a node has no peers, so that a healthy network pays nothing.

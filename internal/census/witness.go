@@ -16,7 +16,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 const (
@@ -59,7 +58,7 @@ func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.En
 			_, err = comet.URL(chain.Endpoint(filled))
 		}
 		w := Witness{Number: i + 1, Err: err}
-		w.follower = slices.ContainsFunc(roster.FollowersOf(n), func(o int) bool { return Endpoint(n, o) == chain.Endpoint(filled) })
+		w.follower = slices.Contains(FollowerEndpoints(n), chain.Endpoint(filled))
 		if err == nil {
 			w.Endpoint = chain.Endpoint(filled)
 		}

@@ -175,7 +175,7 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 		es = append(es, census.Endpoint(n, o))
 	}
 	witnesses, usable := census.WitnessesOf(n)
-	client := []comet.Option{comet.Witnesses(usable...)}
+	client := []comet.Option{comet.Witnesses(usable...), comet.Followers(census.FollowerEndpoints(n)...)}
 	if s.Way != nil {
 		client = append(client, comet.Through(s.Way))
 	} else {
@@ -213,8 +213,8 @@ func speakers(n *v1alpha1.ValidatorNetwork, wanted int) (some []int) {
 			some = append(some, o)
 		}
 	}
-	some = append(some, roster.OrderOf(n).Further()...)
-	return some[:min(len(some), enough)]
+	some, followers := append(some, roster.WithoutFollowers(roster.OrderOf(n).Further())...), roster.FollowersOf(n)
+	return append(some[:min(len(some), enough)], followers[:min(len(followers), enough/2)]...)
 }
 
 // within opens the session as far as a step needs it, does the step's work, and closes it.

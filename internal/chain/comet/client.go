@@ -60,6 +60,7 @@ type Client struct {
 	timeout time.Duration
 	// witnesses are as in Witnesses. chainID, if set, is the only chain whose commits they may return.
 	witnesses []chain.Endpoint
+	followers []chain.Endpoint
 	chainID   string
 	sets      *cache[string, []member]                // by their Merkle root, which no two sets share
 	commits   *cache[commitOf, chain.Commit]          // canonical ones, as their node told them

@@ -197,6 +197,8 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 		err := n.verify(ctx, e, true)
 		if err == nil {
 			err = f(ctx, e)
+		} else if slices.Contains(n.followers, e) {
+			err = fault.New(fault.Transient, "%w", err)
 		}
 		switch {
 		case err == nil:

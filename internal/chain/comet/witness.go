@@ -29,6 +29,11 @@ func Witnesses(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.witnesses = slices.Clone(endpoints) }
 }
 
+// Followers marks endpoints as nodes without a validator. A query for any node skips one that is on another chain.
+func Followers(endpoints ...chain.Endpoint) Option {
+	return func(c *Client) { c.followers = slices.Clone(endpoints) }
+}
+
 func (c *Client) isWitness(e chain.Endpoint) bool { return slices.Contains(c.witnesses, e) }
 
 // retrying runs a request, and repeats it if the endpoint is a witness that has failed with cause.

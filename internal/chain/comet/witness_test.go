@@ -79,3 +79,12 @@ func TestQueriesAvoidAnOutdatedNode(t *testing.T) {
 	require.ErrorContains(t, err, "is behind the chain", "no answer is better than an outdated one")
 	require.Zero(t, frozen.asked.Load())
 }
+
+func TestQueriesSkipAFollowerOnAnotherChain(t *testing.T) {
+	t.Parallel()
+	other := newFakeNode(t, map[string]string{"status": strings.ReplaceAll(recorded(t, "status"), "recorded-1", "other-1")})
+	own := newFakeNode(t, map[string]string{"status": recorded(t, "status")})
+	n, err := NewNodes("recorded-1", []chain.Endpoint{other.Endpoint, own.Endpoint}, 0, Followers(other.Endpoint))
+	require.NoError(t, err)
+	require.NoError(t, n.round(t.Context(), func(context.Context, chain.Endpoint) error { return nil }))
+}

@@ -126,7 +126,7 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 		if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
 			return false, "", restart.ErrStrayed
 		}
-		if len(c.Observers()) == 0 && !control.Disabled("witness-lag") {
+		if len(roster.WithoutFollowers(c.Observers())) == 0 && !control.Disabled("witness-lag") {
 			q.discountLag(c.Commits, c.Height, h.s.Now())
 		}
 		q.observe(c.Commits, v.Identity.Address, c.Height)

@@ -46,7 +46,7 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 		return u, nil
 	case err == nil && haltHeightOf(s, u.Name) > 0 && restartsIgnoring(s, c):
 		return u, nil
-	case err == nil && sources[0].Witness > 0 && hasBrokenNode(c):
+	case err == nil && len(roster.WithoutFollowers(c.Observers())) == 0 && hasBrokenNode(c):
 		return u, nil
 	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || Away(u.Height, c.Height, c.Interval) > Near:
 		return u, err
@@ -81,7 +81,8 @@ func refuseDue(c *census.Census, u chain.Upgrade) error {
 
 // hasBrokenNode reports whether a node needs a restart to reach an upgrade's height at all.
 func hasBrokenNode(c *census.Census) bool {
-	return slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" })
+	broken := func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" }
+	return slices.ContainsFunc(c.Validators, broken) || slices.ContainsFunc(c.Followers(), broken)
 }
 
 // AdmitKeyRestart checks that a validator's pod can be restarted with the key in its Secret, in time
