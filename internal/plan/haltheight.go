@@ -121,6 +121,12 @@ func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordi
 			h.Pods = append(h.Pods, o)
 		}
 	}
+	// A failed follower keeps its pod, but no restart would help while its template has a withdrawn height.
+	for _, o := range c.Units.Order.Followers() {
+		if height == 0 && wrong(c.Units.Each[o].HaltHeight) {
+			h.Templates = h.Templates.And(roster.Ordinals{o})
+		}
+	}
 	return h
 }
 

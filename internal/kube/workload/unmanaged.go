@@ -29,8 +29,7 @@ func UnmanagedPods(ctx context.Context, c *kube.Clients, u *Units) (names []stri
 	}
 	for _, cluster := range u.Order.Clusters() {
 		err := eachPod(ctx, c.In(cluster), "", func(p *corev1.Pod) {
-			owner := metav1.GetControllerOf(p)
-			if repositories[Repository(NodeContainer(p).Image)] && !managed[p.Name] && p.Status.Phase == corev1.PodRunning && (owner == nil || owner.Kind != "Job") {
+			if repositories[Repository(NodeContainer(p).Image)] && !managed[p.Name] && keepsRunning(p) {
 				names = append(names, p.Name)
 			}
 		})
@@ -40,4 +39,10 @@ func UnmanagedPods(ctx context.Context, c *kube.Clients, u *Units) (names []stri
 	}
 	slices.Sort(names)
 	return names, nil
+}
+
+// keepsRunning is false for a pod that only does a task with an image, such as its pull or its trial before an upgrade.
+func keepsRunning(p *corev1.Pod) bool {
+	task := func(o metav1.OwnerReference) bool { return o.Kind == "Job" || o.Kind == "Workflow" || o.Kind == "Pod" }
+	return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && !slices.ContainsFunc(p.OwnerReferences, task)
 }

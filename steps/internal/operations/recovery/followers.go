@@ -17,9 +17,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// recoveredFollowers returns the followers that restart with the validators, and a warning for each other follower.
+// recoveredFollowers returns the followers that restart with the validators, and warnings for the others and for stakes.
 func recoveredFollowers(ctx context.Context, s *step.Session, u *workload.Units, image string) (fit roster.Ordinals, warnings []string) {
-	_, failures := s.Nodes(ctx, plan.RunningFollowers(u))
+	nodes, failures := s.Nodes(ctx, plan.RunningFollowers(u))
 	for _, o := range u.Order.Followers() {
 		err := failures[o] // a node of another chain
 		if !fault.Is(err, fault.Config) {
@@ -27,8 +27,8 @@ func recoveredFollowers(ctx context.Context, s *step.Session, u *workload.Units,
 		}
 		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 			warnings = append(warnings, u.Order.Title(o)+" is left behind: "+step.Line(err))
-		} else {
-			fit = append(fit, o)
+		} else if fit = append(fit, o); nodes[o].VotingPower > 0 { // the chain may need it
+			warnings = append(warnings, u.Order.Title(o)+" is restarted, although its key is in the consensus set")
 		}
 	}
 	return fit, warnings

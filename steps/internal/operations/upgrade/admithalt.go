@@ -34,9 +34,7 @@ func (r haltRefusal) Unwrap() error { return r.error }
 func AdmitHaltHeight(ctx context.Context, s *step.Session, c *census.Census) (plan.HaltHeightChange, error) {
 	s.ReadHaltHeights(ctx, c)
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
-	if slices.ContainsFunc(h.Pods, roster.IsFollower) { // only the mesh shows that a sentry is indispensable
-		s.ReadMesh(ctx, c)
-	}
+	s.ReadMeshFor(ctx, c, h.Pods)
 	err := cmp.Or(h.RefuseLate(s.Network, c), refuseUncorrected(s.Network, c, h))
 	if err == nil && h.Height > 0 && !s.MayPause() {
 		err = plan.RefuseIndispensable(c, h.Pods, withConsent(s.Network, h.Height))
@@ -74,6 +72,11 @@ func withConsent(n *v1alpha1.ValidatorNetwork, height int64) remedy.Command {
 func checkNodes(ctx context.Context, s *step.Session, c *census.Census, h plan.HaltHeightChange) (map[int]string, error) {
 	for _, o := range plan.HaltingNodes(s.Network, c, s.Wanted, h.Height) {
 		if err := checkNode(ctx, s, c, o, h); err != nil {
+			return nil, err
+		}
+	}
+	for _, v := range c.Followers() { // a stake that passes the height could split the chain
+		if err := plan.RefuseMisfit(s.Network, c, v); err != nil && h.Pods.Has(v.Ordinal) {
 			return nil, err
 		}
 	}

@@ -106,6 +106,7 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 	if f.Units.Unobserved() {
 		return false, "the StatefulSet controller", nil
 	}
+	w.reachable = slices.DeleteFunc(w.reachable, f.onOtherChain) // a later query may fail
 	w.then.HeldBack, w.scope = f.Units, f.included(w.reachable, w.record.Image)
 	returned, _ := deferred(w.record, f.Units)
 	w.next, w.unknown = action{units: f.Units, returned: len(returned) > 0}, f.Units.Unknown()
@@ -128,6 +129,7 @@ func (w *waiter) pollAfterStart(ctx context.Context, pulse *step.Pulse, f *Facts
 		w.head, w.failure = later.Height, fault.New(fault.TimedOut, "the chain has halted again, for upgrade %q", later.Name)
 		return true, "", nil
 	}
+	w.noteAddedFollowers(ctx, f)
 	behind := w.sortOut(ctx, f)
 	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.next.returned || w.reverted(f.Units) {
 		return true, "", nil

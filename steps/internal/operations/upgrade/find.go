@@ -205,7 +205,9 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 		return nil, err
 	}
 	if haltHeightOf(s, next.Name) > 0 {
-		p.Pause = plan.PauseOf(s.Network, c, plan.PendingHaltHeight(s.Network, c, s.Wanted).Pods)
+		pods := plan.PendingHaltHeight(s.Network, c, s.Wanted).Pods
+		s.ReadMeshFor(ctx, c, pods)
+		p.Pause = plan.PauseOf(s.Network, c, pods)
 	}
 	p.Rolling.Upgrade.LockSeconds = lockSeconds(ctx, s, c, scope)
 	if !s.Common.Resume {

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
@@ -22,10 +23,14 @@ import (
 
 // leftOut returns why a follower is no part of an upgrade with an image; empty for any other node.
 func (f *Facts) leftOut(ordinal int, image string) string {
-	if err := f.failures[ordinal]; roster.IsFollower(ordinal) && fault.Is(err, fault.Config) {
-		return err.Error()
+	if f.onOtherChain(ordinal) {
+		return f.failures[ordinal].Error()
 	}
 	return plan.LeftBehind(f.s.Network, f.Units, ordinal, image)
+}
+
+func (f *Facts) onOtherChain(ordinal int) bool {
+	return roster.IsFollower(ordinal) && fault.Is(f.failures[ordinal], fault.Config)
 }
 
 // included returns those of some nodes that are part of an upgrade with an image.
@@ -87,11 +92,14 @@ func refuseStranding(ctx context.Context, s *step.Session, u *workload.Units, im
 // leftBehindWarnings names the nodes that keep the previous binary, and the validators that depend on them.
 func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *plan.Upgrading) (all []string) {
 	s, obstacles := f.s, f.obstacles(ctx, up.Requested)
+	for _, o := range withoutHaltHeight(s, c, haltHeightOf(s, up.Name)) {
+		obstacles[o] = cmp.Or(obstacles[o], remedy.New("it has failed, and gets the halt height only if it works again in time; otherwise run after the upgrade: %s", remedy.Resync(s.Order.Name(o))))
+	}
 	for _, o := range s.Order.Followers() {
 		if why, left := obstacles[o]; left {
 			all = append(all, remedy.New("%s is left behind: %s", s.Order.Title(o), why).String())
 		} else if note := unusual(c, o, up); note != "" {
-			all = append(all, s.Order.Title(o)+" is upgraded, although "+note)
+			all = append(all, s.Order.Title(o)+" "+note)
 		}
 	}
 	if pods, err := workload.UnmanagedPods(ctx, s.Clients, f.Units); err != nil {
@@ -109,13 +117,35 @@ func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *pl
 	return all
 }
 
+// withoutHaltHeight returns the followers that would execute the block at a halt height with the previous binary.
+func withoutHaltHeight(s *step.Session, c *census.Census, height int64) roster.Ordinals {
+	return slices.DeleteFunc(s.Order.Followers().Without(plan.HaltingNodes(s.Network, c, s.Wanted, height)), func(o int) bool {
+		return height == 0 || workload.HaltHeight(workload.NodeContainer(c.Units.Each[o].Pod)) == height
+	})
+}
+
+// noteAddedFollowers records the revisions of halted followers that a user has listed since the upgrade started.
+// Their image need not be one that the validators had.
+func (d *deployment) noteAddedFollowers(ctx context.Context, f *Facts) {
+	for _, o := range d.scope.Without(roster.WithoutFollowers(d.scope)) {
+		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.Switches && !d.pending(o) && !d.onTarget(unit) && !d.needs(o, unit) && f.halted(ctx, o, d.upgrade()) {
+			d.record.PreviousRevisions = append(d.record.PreviousRevisions, unit.Revision)
+		}
+	}
+}
+
 // unusual returns how a follower that gets the new binary differs from what a user may expect.
 func unusual(c *census.Census, follower int, up *plan.Upgrading) string {
-	if v := c.Get(follower); v != nil && c.Health(*v).State != census.Healthy && c.Height < up.Height {
-		return c.Health(*v).Message
+	if v := c.Get(follower); v != nil {
+		switch h := c.Health(*v); {
+		case h.Reason == census.ReasonHasStake:
+			return "is upgraded, although " + h.Message
+		case h.State != census.Healthy && c.Height < up.Height:
+			return "is not healthy, and is upgraded only once it reaches the height: " + h.Message
+		}
 	}
 	if image := c.Units.Each[follower].Image; up.Image != "" && image != up.From && image != up.Image {
-		return "it has image " + image + ", unlike the validators"
+		return "is upgraded, although it has image " + image + ", unlike the validators"
 	}
 	return ""
 }

@@ -114,9 +114,17 @@ func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts
 		w.rest, w.restAt = time.Now(), c.Height
 	}
 	overdue := !hopeful && w.waitedEnough(c)
-	// A follower that has not halted by now is far behind or down. Reconcile upgrades it later.
-	w.next.done = overdue || len(all) == len(behind) && (w.late || len(roster.WithoutFollowers(behind)) == 0)
+	w.next.done = overdue || len(all) == len(behind) && !w.awaitsAny(f, behind)
 	return w.next.done, fault.Several(all)
+}
+
+// awaitsAny reports whether a node below the height is worth a short wait. A follower that has missed the last
+// block halts once it has dialed its restarted peers. Reconcile upgrades one that is down or far behind.
+func (w *waiter) awaitsAny(f *Facts, behind roster.Ordinals) bool {
+	return !w.late && slices.ContainsFunc(behind, func(o int) bool {
+		lacks := w.record.Height - f.Nodes[o].Height
+		return !roster.IsFollower(o) || 0 < lacks && lacks <= census.Window
+	})
 }
 
 // othersSign reports whether upgraded validators have just been seen to sign on a running chain.

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -21,10 +22,11 @@ func (d *deployment) planTemplates(next action, bases map[string]string) []workl
 	if declared := haltHeightOf(d.s, d.record.Name); declared > 0 || d.record.Image != "" && slices.Contains(facts.HaltHeights(), d.record.Height) {
 		spent = []int64{d.record.Height, cmp.Or(declared, d.record.Height)}
 	}
+	behind := slices.DeleteFunc(d.scope.Without(next.halted), func(o int) bool { return !d.awaitsHeight(o, next.units.Each[o]) })
+	nodes := slices.DeleteFunc(slices.Clone(d.scope), func(o int) bool { return setIsBehind(next.units, o, behind.Has) })
 	return facts.Deploy(rollout.Deployment{
 		Image: d.record.Image, Bases: bases, Applied: d.record.Applied, Requested: d.retry, Late: d.late, SpentHeights: spent,
-		Nodes: d.scope, Halted: next.halted, Following: d.following,
-		Behind: slices.DeleteFunc(d.scope.Without(next.halted), func(o int) bool { return !d.awaitsHeight(o, next.units.Each[o]) }),
+		Nodes: nodes, Halted: next.halted, Following: d.following, Behind: behind,
 	})
 }
 
@@ -59,5 +61,11 @@ func (d *deployment) writeTemplates(ctx context.Context, next action) error {
 
 // awaitsHeight reports whether a validator's current or next pod still runs the previous binary.
 func (d *deployment) awaitsHeight(ordinal int, unit workload.Unit) bool {
-	return (unit.Asked || d.stoppedForResync(ordinal, unit)) && !d.pending(ordinal) && (unit.Pod == nil || d.needs(ordinal, unit))
+	return (unit.Asked || roster.IsFollower(ordinal) || d.stoppedForResync(ordinal, unit)) && !d.pending(ordinal) && (unit.Pod == nil || d.needs(ordinal, unit))
+}
+
+// setIsBehind reports whether all nodes of a shared StatefulSet are below the height. It then keeps its template: sentries
+// may halt before their validators, or the reverse, and a lost pod still needs the previous binary.
+func setIsBehind(u *workload.Units, ordinal int, behind func(int) bool) bool {
+	return len(u.Order.Followers()) > 0 && u.Shared(ordinal) && !slices.ContainsFunc(u.AskedNodes(), func(o int) bool { return u.SameSet(o, ordinal) && !behind(o) })
 }

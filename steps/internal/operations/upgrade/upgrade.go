@@ -79,7 +79,7 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 // leave a dead end: recover refuses an upgrade that is not applied, and upgrade replaces no pod without a transition.
 func markApplied(ctx context.Context, s *step.Session, g *restart.Runner, proven roster.Ordinals) error {
 	started := s.Network.Status.Upgrades
-	if len(started) == 0 || len(transitions(s.Network).Without(proven)) > 0 || g.Last.Height <= started[0].Height+1 {
+	if len(started) == 0 || len(roster.WithoutFollowers(transitions(s.Network)).Without(proven)) > 0 || g.Last.Height <= started[0].Height+1 {
 		return nil
 	}
 	record := started[0].DeepCopy()

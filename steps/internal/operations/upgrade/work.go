@@ -46,8 +46,8 @@ func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
 	if !n.Status.Upgrades[0].Applied || len(transitions(n))+len(returned)+len(unknown) > 0 {
 		return true
 	}
-	for _, unit := range u.Each {
-		if unit.Asked && (rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
+	for o, unit := range u.Each {
+		if unit.Asked && plan.LeftBehind(n, u, o, n.Status.Upgrades[0].Image) == "" && (rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
 			return true
 		}
 	}
@@ -137,7 +137,7 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 			return what, true
 		}
 		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
-	case rollout.NextPredates(n, unit) != nil && (f.Units.Shared(o) || rollout.PodPredates(n, unit) == nil):
+	case rollout.NextPredates(n, unit) != nil && f.needsNewTemplate(o):
 		if what = "a lost pod of " + f.Units.Order.Workload(o).String() + " would get the previous binary"; fixable(n, record, unit) {
 			return what, true
 		}
@@ -145,6 +145,15 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 		what = fmt.Sprintf("%s keeps the previous binary until its node reaches height %d", title, record.Height)
 	}
 	return what, false
+}
+
+// needsNewTemplate reports whether a lost pod of a node's workload must get the new binary.
+func (f *Facts) needsNewTemplate(ordinal int) bool {
+	u, n := f.Units, f.s.Network
+	if !u.Shared(ordinal) {
+		return rollout.PodPredates(n, u.Each[ordinal]) == nil
+	}
+	return !setIsBehind(u, ordinal, func(o int) bool { return u.Each[o].Pod == nil || rollout.PodPredates(n, u.Each[o]) != nil })
 }
 
 // wouldLoseBinary reports whether an upgraded pod would come back with the previous binary, and a run can correct that.
