@@ -128,3 +128,19 @@ func withoutSilentSentries(c *census.Census) mesh.Mesh {
 	}
 	return known
 }
+
+// In returns a recorded roll, which may be nil, with the present ordinals of its followers.
+func (r *Rolling) In(order roster.Order) *Rolling {
+	if r == nil {
+		return nil
+	}
+	now := *r
+	now.Ordinals = slices.Clone(roster.WithoutFollowers(r.Ordinals))
+	for _, o := range order.Followers() {
+		// A plan that is too long for the status has no names.
+		if slices.Contains(r.Followers, order.Name(o)) || len(r.Followers) == 0 && r.Ordinals.Has(o) {
+			now.Ordinals = append(now.Ordinals, o)
+		}
+	}
+	return &now
+}

@@ -82,6 +82,9 @@ func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals, command rem
 	if len(needed) == 0 {
 		return nil
 	}
+	if needed[0].Follower() {
+		return refusePause(c, needed[0]).Hint("repair or add another sentry first; or, to accept that blocks pause during its restart, run: %s", command)
+	}
 	return refusePause(c, needed[0]).Hint("to accept that blocks pause during its restart, run: %s", command)
 }
 

@@ -24,6 +24,8 @@ import (
 // one leaves out who has been restarted already.
 type Rolling struct {
 	Ordinals roster.Ordinals `json:"ordinals"`
+	// Followers names the followers among Ordinals, whose ordinals change with an edit of spec.workload.followers.
+	Followers []string `json:"followers,omitempty"`
 	// Fresh: the pods are to get the present template. Otherwise they are only restarted.
 	Fresh bool `json:"fresh"`
 	// NoRollback keeps the template on a validator that does not sign with it.
@@ -311,7 +313,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 			p.change(c, v, what, v.Power())
 		}
 	}
-	r.Revisions = r.pending(c, left)
+	r.Revisions, r.Followers = r.pending(c, left), c.Units.Order.Names(r.Ordinals.Without(roster.WithoutFollowers(r.Ordinals)))
 	if c.Halted() && len(left) > 0 {
 		batch, err := RestartsWhileHalted(c, left)
 		if err != nil {

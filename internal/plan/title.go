@@ -61,7 +61,9 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order ros
 	case operation.RetryChanged, operation.RetryUnstaked:
 		var names []string
 		for _, c := range p.Changes {
-			if source == operation.RetryChanged || c.Transaction == "unstake" {
+			if roster.IsFollower(c.Ordinal) {
+				names = append(names, c.Pod)
+			} else if source == operation.RetryChanged || c.Transaction == "unstake" {
 				names = append(names, order.Name(c.Ordinal))
 			}
 		}
@@ -80,8 +82,10 @@ func (p *Plan) rollValues(order roster.Order) operation.Values {
 		names = p.Asked.Names
 	case p.Rolling == nil:
 		return nil
-	case len(p.Rolling.Ordinals) < p.Wanted:
-		names = order.Names(p.Rolling.Ordinals)
+	case len(roster.WithoutFollowers(p.Rolling.Ordinals)) < p.Wanted:
+		if names = order.Names(p.Rolling.In(order).Ordinals); len(names) == 0 && len(p.Rolling.Ordinals) > 0 {
+			return nil // its followers are gone
+		}
 	}
 	return operation.Values{
 		operation.ParamNames: strings.Join(names, ","), operation.ParamNoRollback: strconv.FormatBool(p.noRollback()),

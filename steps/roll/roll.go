@@ -48,7 +48,7 @@ type restarter func(context.Context, *step.Session, Config, *restart.Runner, pla
 // restarters has an entry for each operation that includes this step.
 var restarters = map[string]restarter{
 	operation.Roll: func(ctx context.Context, s *step.Session, c Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
-		return roll.Run(ctx, s, g, *p.Rolling, roll.Limits{AtOnce: c.AtOnce, Settle: c.SettleTimeout})
+		return roll.Run(ctx, s, g, *p.Rolling.In(s.Order), roll.Limits{AtOnce: c.AtOnce, Settle: c.SettleTimeout})
 	},
 	operation.Upgrade: func(ctx context.Context, s *step.Session, c Config, g *restart.Runner, p plan.Plan) (step.Result, error) {
 		return upgrade.Run(ctx, s, g, handover.New(s, g), p.Rolling.Upgrade.Upgrade, c.SettleTimeout)

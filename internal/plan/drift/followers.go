@@ -3,11 +3,14 @@ package drift
 import (
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // FollowerDown is the difference of a follower that does not follow the chain, or is no follower.
@@ -20,14 +23,28 @@ func (f *finder) followers() {
 		switch misfit, _ := f.c.Misfit(v); {
 		case misfit != "":
 			f.add(FollowerDown, name, "is no follower of this chain: "+h.Message, remedy.New("not repaired: %s", plan.MisfitAdvice(f.n)))
-		case h.State != census.Down:
-		case v.Pod == nil:
-			f.add(FollowerDown, name, "is not running: "+h.Message, remedy.New("not repaired: start it, or remove it from spec.workload.followers: %s", edit.Network(f.n)))
-		default:
-			f.add(FollowerDown, name, "does not follow the chain: "+h.Message, remedy.New("not repaired: check the log (%s); if the data is damaged, run %s",
-				remedy.Kubectl("logs %s", v.Pod.Name).InCluster(f.order.Cluster(v.Ordinal)), remedy.Resync(name)))
+		case h.State == census.Down:
+			f.add(FollowerDown, name, "does not follow the chain: "+h.Message, f.followerAnswer(v))
 		}
 	}
+}
+
+// followerAnswer is the answer for a follower that is down.
+func (f *finder) followerAnswer(v census.Validator) remedy.Advice {
+	cluster := f.order.Cluster(v.Ordinal)
+	switch t := network.Transition(f.n, v.Ordinal); {
+	case t != nil:
+		return remedy.Text("none: its " + plan.Noun(t.Kind) + " is unfinished")
+	case f.unknown(v.Ordinal):
+		return remedy.Text("deferred while " + f.c.Units.Each[v.Ordinal].Lacks)
+	case v.Pod == nil:
+		return remedy.New("not repaired: start it, or remove it from spec.workload.followers: %s", edit.Network(f.n))
+	case v.Node != nil && v.Node.CatchingUp && v.Node.Peers > 0 && v.Divergence == "":
+		return remedy.Text("none: its node is catching up")
+	case v.Pod.Status.Phase == corev1.PodPending:
+		return remedy.New("not repaired: find the cause with %s", remedy.Kubectl("describe pod %s", v.Pod.Name).InCluster(cluster))
+	}
+	return remedy.New("not repaired: check the log (%s); if the data is damaged, run %s", remedy.Kubectl("logs %s", v.Pod.Name).InCluster(cluster), remedy.Resync(f.order.Name(v.Ordinal)))
 }
 
 // rolled returns the nodes whose pending templates come next: the validators', or else those of the working followers.

@@ -91,11 +91,11 @@ func (f *Facts) FailedBefore(nodes ...int) bool {
 }
 
 // Change returns the revisions that fail together with a node's: the pending templates of the other
-// StatefulSets usually have the same edit. Followers and validators fail separately.
+// StatefulSets usually have the same edit. A follower's failure holds up no validator.
 func (f *Facts) Change(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, o := range f.u.AskedNodes() {
-		if o != node && f.u.Each[o].Old && roster.IsFollower(o) == roster.IsFollower(node) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
+		if o != node && f.u.Each[o].Old && (roster.IsFollower(o) || !roster.IsFollower(node)) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
 			revisions = append(revisions, f.u.Each[o].Template)
 		}
 	}

@@ -74,7 +74,10 @@ func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		b, err = json.Marshal(short)
 	}
 	if err == nil && len(b) > plan.MaxRecord {
-		short.Added, short.Removed = nil, nil
+		if short.Added, short.Removed = nil, nil; p.Rolling != nil {
+			short.Rolling = new(*p.Rolling)
+			short.Rolling.Followers = nil
+		}
 		b, err = json.Marshal(short)
 	}
 	if err != nil {

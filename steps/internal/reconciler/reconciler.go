@@ -124,6 +124,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	if err != nil {
 		return o, err
 	}
+	s.ReadMeshFor(ctx, o.found, outdatedFollowers(o.found.Units))
 	restarts := checkRestarts(ctx, s, o.found.Units)
 	// A run that worked meanwhile makes what was read a mixture of two states.
 	after, err := lockStanding(ctx, s, s.Network)

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -33,4 +34,9 @@ func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drif
 		return slices.DeleteFunc(s.Checks(u).Report(ctx, restarts), func(r restartcheck.Result) bool { return r.Verdict != restartcheck.Refused })
 	}
 	return drift.Restarts{Lost: refusals(lost), Roll: refusals(rolled)}
+}
+
+// outdatedFollowers returns the followers that have a pending pod template.
+func outdatedFollowers(u *workload.Units) roster.Ordinals {
+	return slices.DeleteFunc(plan.RunningFollowers(u), func(o int) bool { return !u.Each[o].Old })
 }

@@ -80,6 +80,9 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 	}
 	m := g.s.Mesh(ctx, samePoll, slices.Sorted(maps.Keys(pods)))
 	groups := slices.DeleteFunc(g.cutOff(m, halted), func(group roster.Ordinals) bool { return !halted && slices.ContainsFunc(group, g.signsNow) })
+	if g.awaitsLastSentry(m, restarted) {
+		groups = nil
+	}
 	r.noteCutOff(u, m, slices.Concat(groups...))
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return ""
@@ -103,6 +106,15 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 		g.s.Event(ctx, network.Warning, "Reconnecting", g.s.Order.Name(victim)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note
+}
+
+// awaitsLastSentry reports whether a restarted sentry does not respond, so that the validators behind it have no peer to dial.
+func (g *Runner) awaitsLastSentry(m mesh.Mesh, restarted roster.Ordinals) bool {
+	return slices.ContainsFunc(restarted, func(o int) bool {
+		_, responds := m[o]
+		t := g.Pending(o)
+		return roster.IsFollower(o) && !responds && t != nil && (t.Pause || len(t.Dependents) > 0)
+	})
 }
 
 // mayRedial returns the test for the validators that Reconnect may restart. While a template on trial

@@ -61,7 +61,13 @@ func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 // repairs the validators that the restart has cut off. more may be nil; it extends the proof of the
 // batch, and not that of a rollback.
 func (g *Runner) Conclude(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
-	err := g.proveOrRevert(ctx, ordinals, more)
+	var err error
+	validators := roster.WithoutFollowers(ordinals)
+	for _, group := range []roster.Ordinals{validators, ordinals.Without(validators)} { // a failed follower must not roll back a validator
+		if len(group) > 0 && (err == nil || fault.Is(err, fault.TimedOut)) {
+			err = cmp.Or(err, g.proveOrRevert(ctx, group, more))
+		}
+	}
 	if err != nil && !errors.Is(err, ErrRolledBack) {
 		return err
 	}

@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -16,7 +17,7 @@ import (
 
 // withoutUnfitFollowers returns a roll of all nodes without the followers that would hold up the others, and a warning
 // for each. A roll of nothing else keeps them, and so reports their refusal or failure.
-func withoutUnfitFollowers(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []string) {
+func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []string) {
 	left := r.Left(c)
 	followers := left.Without(roster.WithoutFollowers(left))
 	if len(followers) == 0 {
@@ -29,7 +30,7 @@ func withoutUnfitFollowers(ctx context.Context, s *step.Session, c *census.Censu
 	for _, o := range followers.Without(halt.Pods) {
 		why := remedy.Text("it does not get the halt height")
 		if len(halt.Pods) == 0 {
-			why = whyUnfit(ctx, s, c, r, o)
+			why = whyUnfit(ctx, s, g, c, r, o)
 		}
 		if !why.Empty() {
 			unfit, warnings = append(unfit, o), append(warnings, remedy.New("%s is left out: %s", c.Title(o), why).String())
@@ -44,14 +45,15 @@ func withoutUnfitFollowers(ctx context.Context, s *step.Session, c *census.Censu
 	return r, warnings
 }
 
-func whyUnfit(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, ordinal int) remedy.Advice {
+func whyUnfit(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, ordinal int) remedy.Advice {
 	v, byName := c.Get(ordinal), remedy.Roll(s.Order.Name(ordinal))
-	if v == nil {
-		return remedy.Text("the spec no longer lists it")
-	}
-	_, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback})
+	t, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback})
 	if err == nil && !r.AllowPause {
 		err = plan.RefuseIndispensable(c, roster.Ordinals{ordinal}, byName.With(operation.ParamAllowPause, true))
+	}
+	if err == nil && !c.Halted() {
+		_, _, err = r.Next(s.Network, c, roster.Ordinals{ordinal}, 1)
+		err = cmp.Or(err, g.PreviewJailRisk(ctx, c, *v, t))
 	}
 	switch h := c.Health(*v); {
 	case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):

@@ -42,6 +42,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if err != nil {
 		return step.Result{}, err
 	}
+	before.Rolling = before.Rolling.In(s.Order)
 	continued := s.Common.Resume || before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
 	if continued && reverted != nil {
 		return step.Result{}, reverted
@@ -60,7 +61,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		r.Run = s.Common.RunUID
 	}
 	r.AllowPause = s.MayPause()
-	r, leftOut := withoutUnfitFollowers(ctx, s, c, r, halt)
+	r, leftOut := withoutUnfitFollowers(ctx, s, gate.New(s, opts.Patience), c, r, halt)
 	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
 			Hint("fix the pod template, then run: %s", remedy.Roll()))

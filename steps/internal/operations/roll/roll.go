@@ -301,6 +301,9 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 // chooseWhileHalted returns the next batch on a halted chain. A node that is just starting may end the
 // halt, and a new template then gets a trial with all checks.
 func (r *roller) chooseWhileHalted(c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
+	if len(r.times) > 0 { // a halt in the middle of a roll is no reason to give all sentries an untried template
+		left = roster.WithoutFollowers(left)
+	}
 	batch, err := plan.RestartsWhileHalted(c, left)
 	failing := func(v census.Validator) bool { return !gate.Returning(c, v.Pod, plan.RestartTime(r.s.Network)) }
 	if err != nil || slices.ContainsFunc(batch, failing) {

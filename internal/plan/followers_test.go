@@ -1,0 +1,30 @@
+package plan_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+func TestTheRetryOfARollNamesItsFollower(t *testing.T) {
+	t.Parallel()
+	orderOf := func(followers ...string) roster.Order {
+		n := &v1alpha1.ValidatorNetwork{}
+		for _, name := range followers {
+			n.Spec.Workload.Followers = append(n.Spec.Workload.Followers, v1alpha1.FollowerSpec{Name: name, StatefulSet: name})
+		}
+		return roster.OrderOf(n)
+	}
+	recorded, err := json.Marshal(plan.Plan{Wanted: 1, Rolling: &plan.Rolling{Ordinals: orderOf("sentry").Followers(), Followers: []string{"sentry"}}})
+	require.NoError(t, err)
+	op := &v1alpha1.Operation{Type: operation.Roll, Plan: string(recorded)}
+	require.Equal(t, "sentry", plan.Retry(op, orderOf("sentry")).Values[operation.ParamNames])
+	require.Equal(t, "sentry", plan.Retry(op, orderOf("rpc", "sentry")).Values[operation.ParamNames])
+	require.Zero(t, plan.Retry(op, orderOf("rpc")), "a roll without names would restart every node")
+}
