@@ -87,6 +87,8 @@ func (s *Setup) set(property string) bool {
 		s.Storage = Storage(property)
 	case string(SentriesTogether), string(SentriesApart), string(SentriesAsReplicas):
 		s.Sentries = Sentries(property)
+	case string(FollowersTogether), string(FollowersApart):
+		s.Followers = Followers(property)
 	default:
 		return false
 	}

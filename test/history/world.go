@@ -25,10 +25,11 @@ const (
 
 // World holds the quantities of a Setup. A field with the zero value is as in the demo.
 type World struct {
-	Stakes   Stakes // five times 100 by default
-	Topology Topology
-	Sentries Sentries
-	Storage  Storage
+	Stakes    Stakes // five times 100 by default
+	Topology  Topology
+	Sentries  Sentries
+	Followers Followers
+	Storage   Storage
 	// Clusters is the number of member clusters. By default the network has no spec.clusters.
 	Clusters int
 	// StartSeconds is how long a node loads its data before it opens its ports.
@@ -99,6 +100,9 @@ func (w World) describe() string {
 	}
 	if w.Sentries != "" {
 		text += ", " + string(w.Sentries)
+	}
+	if w.Followers != "" {
+		text += ", " + string(w.Followers)
 	}
 	for _, q := range w.Quantities() {
 		if *q.Value != 0 {

@@ -215,7 +215,7 @@ func (w *world) upgradeAccepted() bool { return slices.Contains(w.upgrades, w.ch
 // blameStart records whether a container that cannot sign is the user's doing.
 func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool) {
 	record, upgrade := w.chain.Validator(v.operator), w.chain.Upgraded().Height
-	ownKey := key == record.Key && (private || v.signerKey != "")
+	ownKey := w.isFollower(v.index) || key == record.Key && (private || v.signerKey != "")
 	behind := upgrade > 0 && v.disk.Executed > 0 && v.disk.Executed < upgrade-1
 	switch {
 	// The documentation requires that nothing restarts a pod between the edit of its Secret and the
@@ -258,6 +258,7 @@ func (w *world) account(produced bool) {
 	if !produced {
 		return
 	}
+	w.creditFollowers()
 	commit := w.chain.Commit(w.chain.Height())
 	attended := !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
 	// The lock's TTL delays the successor of a lost process, except in an upgrade.

@@ -142,6 +142,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 	if undisturbed {
 		w.checkSurvival(j, a)
 	}
+	w.checkFollowers(j, began)
 	w.checkOperatorSuccess(j, began)
 	w.checkRecovered(j, a, began)
 	if problem := w.unmet(j, a, began); problem != "" && !undisturbed {
@@ -223,7 +224,7 @@ func (w *world) unrolled(j *job, began time.Time) string {
 		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && !slices.Contains(j.common.Names, v.name) {
 			continue
 		}
-		if w.Each && w.chain.Validator(v.operator).Power == 0 {
+		if w.spared(v) || w.Each && !w.isFollower(v.index) && w.chain.Validator(v.operator).Power == 0 {
 			continue // without a stake, and its revision affects no other pod
 		}
 		if set := v.cluster.StatefulSet(w.setName(v.index)); set != nil && p.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision && v.lastFault.Before(began) {
@@ -316,7 +317,7 @@ func (w *world) checkNextImages(settled bool) {
 		}
 		for ordinal := range int(*set.Spec.Replicas) {
 			v := w.owner(roster.PodName(set.Name, ordinal))
-			if t := v.cluster.NextTemplate(set, ordinal); t != nil && !w.fits(v, version(&t.Spec)) {
+			if t := v.cluster.NextTemplate(set, ordinal); t != nil && !v.excluded && !w.fits(v, version(&t.Spec)) {
 				w.violate(Restartable, "pod %s would come back with %s at height %d", v.pod, cluster.Main(&t.Spec).Image, w.chain.Height())
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -129,6 +130,7 @@ func (w *world) startPod(j *job) {
 	clients, config := p.connect()
 	substitutes := &step.Substitutes{Clients: clients, Adapter: p.adapter, Load: j.load}
 	session := substitutes.Open("run", j.common, config, w.log)
+	session.Out = planWriter{w}
 	go func() {
 		err := j.work(ctx, session)
 		cancel()
@@ -333,7 +335,7 @@ func (p *process) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoi
 		}
 		return p.query(ctx, e, q)
 	}
-	return &chainmodel.Adapter{ID: n.Spec.Chain.ChainID, Nodes: endpoints, Transport: transport, Poll: 510 * time.Millisecond}, nil
+	return &chainmodel.Adapter{ID: n.Spec.Chain.ChainID, Nodes: endpoints, Followers: census.FollowerEndpoints(n), Transport: transport, Poll: 510 * time.Millisecond}, nil
 }
 
 // query sends a query to a node.
@@ -361,6 +363,9 @@ func (w *world) serve(e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, 
 	a, listens := w.chain.Serve(strings.TrimPrefix(string(e), "http://"), q)
 	if !listens {
 		return a, errRefused
+	}
+	if slices.ContainsFunc(w.followers(), func(v *validator) bool { return v.otherChain && string(e) == "http://"+v.pod }) {
+		a.Node.ChainID = "other-1"
 	}
 	return a, nil
 }

@@ -31,7 +31,7 @@ func (w *world) refuseKey(v *validator, key string) (code int32, cause string) {
 	signed, hasPeer := v.disk.Signed, w.hasSyncedNode()
 	returning := v.diskKey == key && v.released.key == key
 	switch {
-	case w.Unguarded:
+	case w.Unguarded, w.isFollower(v.index):
 		return 0, ""
 	case v.diskKey != key && v.diskKey != "" && signed > 0 && (!hasPeer || w.chain.Validator(v.operator).Key != key):
 		return exitRefused, "the volume belongs to another consensus key"

@@ -110,7 +110,7 @@ func (w *world) secret(i int, entry string, key []byte) *corev1.Secret {
 }
 
 func (w *world) setName(i int) string {
-	if w.isSentry(i) {
+	if w.isSentry(i) || w.isFollower(i) {
 		set, _ := w.sentryPlace(i)
 		return set
 	}
@@ -162,10 +162,13 @@ func (w *world) containers(set string, t template) []corev1.Container {
 func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 	labels := map[string]string{"app": sharedSet}
 	keysVolume := corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{}}
-	if w.Each || w.isSentry(i) {
+	switch {
+	case w.isFollower(i):
+		labels["app"] = w.setName(i)
+	case w.Each || w.isSentry(i):
 		labels[workload.ValidatorLabel] = validatorName(i)
 		keysVolume = corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secretName(w.principal(i))}}
-	} else {
+	default:
 		for o := range w.maxValidators() {
 			source := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: secretName(o)}}
 			keysVolume.Projected.Sources = append(keysVolume.Projected.Sources, corev1.VolumeProjection{Secret: source})
@@ -253,6 +256,7 @@ func (w *world) networkManifest(names []string) *unstructured.Unstructured {
 	n.SetName(networkName)
 	w.describeWorkloads(n)
 	w.describeSentries(n)
+	w.describeFollowers(n)
 	w.describeClusters(n)
 	n.SetAnnotations(map[string]string{"rollcall.dev/own-sync": "true"}) // a new node of the model needs no snapshot
 	return n

@@ -75,6 +75,12 @@ func (w *world) noteCommand(j *job) (ended func()) {
 func (w *world) noteEnd() {
 	w.Outcome.Final, w.Outcome.Nodes = w.state(), w.describeNodes()
 	w.Outcome.Exemptions = slices.Sorted(maps.Keys(w.Statistics[exemptionTable]))
+	w.Conditions = w.network().Status.Conditions
+	for _, v := range w.followers() {
+		if !w.follows(v) {
+			w.Down = append(w.Down, v.name)
+		}
+	}
 	if w.Violation != nil {
 		w.Outcome.Violated = w.Violation.Invariant
 	}

@@ -7,10 +7,13 @@ import (
 )
 
 // mayPause reports whether a user has accepted that the chain pauses for the stop of a validator by the
-// current writer or its StatefulSet. The consent covers only a validator with a third of the power, and lasts until its
-// restart is proven or rolled back. checkGap still bounds the pause.
+// current writer or its StatefulSet. The consent covers only a validator with a third of the power, or its last
+// sentry, and lasts until the restart is proven or rolled back. checkGap still bounds the pause.
 func (w *world) mayPause(v *validator) bool {
-	if w.pauseAccepted(v) && !w.quorum(w.chain.Validators(), func(other *validator, _ string) bool { return other.operator != v.operator }) {
+	stays := func(other *validator, _ string) bool {
+		return other.operator != v.operator && !(w.isFollower(v.index) && w.cutOffBy(v, other))
+	}
+	if w.pauseAccepted(v) && !w.quorum(w.chain.Validators(), stays) {
 		v.paused = true
 	}
 	if v.paused {

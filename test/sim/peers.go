@@ -21,6 +21,8 @@ func (w *world) resolved(v, peer *validator) bool {
 func (w *world) connect() {
 	if w.Topology != "" {
 		w.chain.Linked = w.linked
+	} else if w.Followers != "" {
+		w.chain.Linked = w.linkedBySentries
 	}
 }
 
@@ -41,6 +43,6 @@ func (w *world) linked(a, b *chainmodel.Node) bool {
 
 // cutOffBy reports whether the stop of one validator's node separates another from the strongest group.
 func (w *world) cutOffBy(stopped, other *validator) bool {
-	return w.Topology != "" && other.elsewhere == nil && other.container.running() && slices.Contains(w.chain.Core(nil), &other.container.node) &&
+	return w.chain.Linked != nil && other.elsewhere == nil && other.container.running() && slices.Contains(w.chain.Core(nil), &other.container.node) &&
 		!slices.Contains(w.chain.Core(&stopped.container.node), &other.container.node)
 }

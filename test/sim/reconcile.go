@@ -87,8 +87,9 @@ type adoption struct{ network, lock cluster.Object }
 func manifestOptions(s history.Setup) history.Setup {
 	return history.Setup{Each: s.Each, DriftRoll: s.DriftRoll, DriftReport: s.DriftReport, Unjail: s.Unjail, ByOrdinal: s.ByOrdinal, Sole: s.Sole, Witnesses: s.Witnesses,
 		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, Survive: s.Survive, Arriving: s.Arriving, Restores: s.Restores, NoBudget: s.NoBudget,
+		Deployments: s.Deployments, Listed: s.Listed,
 		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones, Sentries: s.Sentries, Clusters: s.Clusters,
-			SignedBlocks: s.SignedBlocks, LockSeconds: s.LockSeconds}}
+			Followers: s.Followers, SignedBlocks: s.SignedBlocks, LockSeconds: s.LockSeconds}}
 }
 
 // Prepare lets reconcile adopt a network with the setup, once for all histories that start from

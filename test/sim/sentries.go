@@ -35,8 +35,11 @@ func (w *world) nodesOf(v *validator) []*validator {
 	return slices.Concat(w.validators[:1], w.validators[history.FirstSentry:])
 }
 
-// sentryPlace returns the StatefulSet and the ordinal of a further node's pod.
+// sentryPlace returns the StatefulSet and the ordinal of the pod of a further node or a follower.
 func (w *world) sentryPlace(i int) (set string, replica int) {
+	if w.isFollower(i) {
+		return w.followerPlace(i)
+	}
 	switch i -= history.FirstSentry; w.Sentries {
 	case history.SentriesAsReplicas:
 		return w.setName(0), i + 1
@@ -65,7 +68,7 @@ func (w *world) addSentries() {
 
 // sentrySets returns one further node for each StatefulSet that runs no validator's first node.
 func (w *world) sentrySets() (indexes []int) {
-	for _, v := range w.nodesOf(w.validators[0])[1:] {
+	for _, v := range w.validators[w.maxValidators():] {
 		if _, replica := w.sentryPlace(v.index); replica == 0 {
 			indexes = append(indexes, v.index)
 		}
@@ -75,7 +78,7 @@ func (w *world) sentrySets() (indexes []int) {
 
 // sentryReplicas returns the replicas of a StatefulSet with further nodes; nil for any other.
 func (w *world) sentryReplicas(name string) (replicas *int32) {
-	for _, v := range w.nodesOf(w.validators[0])[1:] {
+	for _, v := range w.validators[w.maxValidators():] {
 		if set, replica := w.sentryPlace(v.index); set == name {
 			replicas = new(int32(replica + 1))
 		}

@@ -138,6 +138,7 @@ func (w *world) checkSettled() {
 
 // checkNoTransition checks a settled network that is not stalled.
 func (w *world) checkNoTransition() {
+	w.checkFollowersSettled()
 	for _, e := range w.network().Status.Roster {
 		if len(e.FurtherNodes) > 0 {
 			w.violate(Finished, "%s has a pending transition, and Stalled is not set", e.FurtherNodes[0].Name)

@@ -172,7 +172,7 @@ func (w *world) checkForkImages(set *appsv1.StatefulSet) {
 	for ordinal := range int(*set.Spec.Replicas) {
 		// A node without a stake in a StatefulSet of its own gets no halt height, and the upgrade reports it.
 		v := w.owner(roster.PodName(set.Name, ordinal))
-		if w.Each && w.chain.Validator(v.operator).Power == 0 {
+		if w.spared(v) || w.Each && !w.isFollower(v.index) && w.chain.Validator(v.operator).Power == 0 {
 			continue
 		}
 		t := w.setOwner(set.Name).cluster.NextTemplate(set, ordinal)

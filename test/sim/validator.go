@@ -72,6 +72,7 @@ type validator struct {
 	// signatures counts the blocks that it has signed since its last stake or unjail.
 	signatures int
 
+	follower
 	volume
 	blame
 }
@@ -91,6 +92,9 @@ func (w *world) owner(pod string) *validator {
 
 // entry returns a validator's roster entry, with a further node's own transition; the zero value if it has none.
 func (w *world) entry(v *validator) v1alpha1.RosterEntry {
+	if w.isFollower(v.index) && w.network() != nil {
+		return v1alpha1.RosterEntry{Transition: w.followerTransition(v)}
+	}
 	if n := w.network(); n != nil {
 		if i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return w.hasEntry(v, e) }); i >= 0 {
 			e := n.Status.Roster[i]
@@ -180,7 +184,9 @@ func (w *world) delay(milliseconds int) time.Duration {
 // run starts the container of a node.
 func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secret) cluster.Container {
 	secret := secrets[secretName(w.principal(v.index))]
-	if w.Each {
+	if w.isFollower(v.index) {
+		secret = w.secret(v.index, privateEntry, followerKey(v.index).private)
+	} else if w.Each {
 		secret = secrets[cluster.SecretNames(p)[0]]
 	}
 	key, private := keyIn(secret)

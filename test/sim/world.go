@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -39,10 +40,13 @@ type Result struct {
 	Trace []string
 	// Commands are the commands that ran, in order.
 	Commands   []Command
-	LastErr    error          // of the last command, also of a dry run
-	Duration   time.Duration  // of virtual time
-	Ready      bool           // the condition at the end
-	Missed     map[string]int // blocks, by validator
+	LastErr    error              // of the last command, also of a dry run
+	Duration   time.Duration      // of virtual time
+	Ready      bool               // the condition at the end
+	Missed     map[string]int     // blocks, by validator
+	Down       []string           // the followers that lack the last block
+	Conditions []metav1.Condition // at the end
+	Printed    []byte             // the plans
 	Statistics Statistics
 	Outcome    Outcome
 }
@@ -233,6 +237,7 @@ func (w *world) install() {
 		v.cluster.Put(cluster.Secrets, w.secret(i, privateEntry, key.private))
 	}
 	w.addSentries()
+	w.addFollowers()
 	w.chain = chainmodel.New(chainID, genesis, initialHeight, w.began, w.blockTime())
 	w.chain.Jailed, w.chain.DoubleSigned = w.jailed, w.doubleSigned
 	w.chain.Window = cmp.Or(int64(w.Window), w.chain.Window)
@@ -381,6 +386,15 @@ type traceWriter struct{ w *world }
 func (t traceWriter) Write(line []byte) (int, error) {
 	t.w.do(func() { t.w.tracef("    %s", strings.TrimSpace(string(line))) })
 	return len(line), nil
+}
+
+// planWriter collects what the steps print.
+type planWriter struct{ w *world }
+
+// Write implements io.Writer.
+func (p planWriter) Write(text []byte) (int, error) {
+	p.w.do(func() { p.w.Printed = append(p.w.Printed, text...) })
+	return len(text), nil
 }
 
 func withoutTime(_ []string, a slog.Attr) slog.Attr {

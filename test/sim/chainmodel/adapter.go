@@ -27,6 +27,7 @@ type Transport func(context.Context, chain.Endpoint, Query) (Answer, error)
 type Adapter struct {
 	ID        string
 	Nodes     []chain.Endpoint
+	Followers []chain.Endpoint // as for comet.Followers
 	Transport Transport
 	// Poll is the pause between two queries while a transaction is pending.
 	Poll time.Duration

@@ -1,12 +1,14 @@
 package chainmodel
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // Witness answers a query as a node without a stake does that has the blocks from earliest to height.
@@ -62,4 +64,13 @@ func (s steered) Endpoints() []chain.Endpoint {
 	return slices.DeleteFunc(slices.Concat(s.Nodes[first:], s.Nodes[:first]), func(e chain.Endpoint) bool {
 		return slices.Contains(s.outdated, e) && time.Since(s.at) < steeringLasts
 	})
+}
+
+// Node implements chain.Nodes.
+func (s steered) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
+	n, err := s.Adapter.Node(ctx, e)
+	if err != nil && slices.Contains(s.Followers, e) {
+		err = fault.New(fault.Transient, "%w", err)
+	}
+	return n, err
 }
