@@ -149,7 +149,7 @@ test-foreign: ## operations and common mistakes on plain StatefulSets without ro
 	$(call say,networks that others built on the embedded cluster)
 	@test/interactions/run.sh foreign '$(ONLY)'
 
-test-layouts: ### small and unequal networks, a chain without x/staking, and Horcrux, on the embedded cluster; ONLY=REGEXP selects tests
+test-layouts: ### small and unequal networks, sentries, a chain without x/staking, and Horcrux, on the embedded cluster; ONLY=REGEXP selects tests
 	$(call say,other layouts on the embedded cluster)
 	@test/interactions/run.sh layouts '$(ONLY)'
 

@@ -3,6 +3,7 @@
 package interactions
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,4 +58,21 @@ func TestLayoutsSoleValidatorBehindSentries(t *testing.T) {
 	s.until(t, "the end of sentry-1", func() bool { return len(s.listPods(t, "app=sentry")) == 1 })
 	t.Log(s.run(t, fault.OK, "roll", "sentry-0"))
 	s.awaitHealthy(t)
+}
+
+func TestLayoutsUnmanagedSentries(t *testing.T) {
+	t.Parallel()
+	s := newSentrySite(t, "unmanaged")
+	defer s.close(t)
+	voted := s.release(t, "voted", "v2")
+	s.start(t, s.release(t, "first"), fourBehindSentries[:2], "--no-followers")
+	s.vote(t, "v2")
+	out := s.run(t, fault.TimedOut, "upgrade", voted, "--trouble-after=10s")
+	t.Log(out)
+	require.Regexp(t, `does not manage them: sentry-0, sentry-1.*cannot sign after the height.*unmanaged peer "sentry-." at \S+ is stuck at height`, strings.Join(strings.Fields(out), " "))
+
+	t.Log(s.run(t, fault.OK, "adopt", "--yes"))
+	t.Log(s.run(t, fault.OK, "upgrade"))
+	s.requireImage(t, voted)
+	s.requireSettled(t)
 }

@@ -54,7 +54,7 @@ func (s *sentrySite) release(t *testing.T, tag string, upgrades ...string) strin
 }
 
 // start runs the StatefulSets, and adopts ownPods. The first validator votes on proposals.
-func (s *sentrySite) start(t *testing.T, image string, sets []sentrySet) {
+func (s *sentrySite) start(t *testing.T, image string, sets []sentrySet, adoptFlags ...string) {
 	t.Helper()
 	keys, addresses, pods := s.createGenesis(t, sets), map[string][]string{}, 0
 	for _, set := range sets {
@@ -83,8 +83,7 @@ func (s *sentrySite) start(t *testing.T, image string, sets []sentrySet) {
 	execute(t, manifest.String(), "kubectl", "-n", s.namespace, "apply", "-f", "-")
 	s.installRollcall(t, adoptHelm4, false)
 	s.awaitNodes(t, pods)
-	s.adopt(t, "--selector", ownPods)
-	require.Len(t, s.resource(t).Spec.Workload.Followers, len(s.listPods(t, "app in (sentry,rpc)")))
+	s.adopt(t, append(adoptFlags, "--selector", ownPods)...)
 	s.patchResource(t, `{"spec": {"safety": {"signedBlocks": 3}}}`) // a test proves up to 28 restarts
 	s.requireSettled(t)
 }
