@@ -13,7 +13,8 @@ metadata:
       from another validator, and verifies that it signs again. The previous data is deleted once
       the node has executed new blocks; if the new data fails, the node returns to it. The signing
       state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
-      is unjailed if spec.safety.unjail is set.
+      is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
+      sentry or an RPC node, unless a validator has no other connection to the chain.
 spec:
   entrypoint: resync
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -58,6 +59,9 @@ spec:
       - name: home
         value: ""
         description: "Home directory of a node that does not run rollcall-node, if its command has no --home."
+      - name: runAs
+        value: ""
+        description: "User ID of a node that does not run rollcall-node, if its pod does not show it."
       - name: "yes"
         value: "false"
         enum: ["false", "true"]
@@ -164,6 +168,7 @@ spec:
               - {name: ROLLCALL_DELETE_FIRST, value: "{{workflow.parameters.deleteFirst}}"}
               - {name: ROLLCALL_KEEP_OLD, value: "{{workflow.parameters.keepOld}}"}
               - {name: ROLLCALL_HOME, value: "{{workflow.parameters.home}}"}
+              - {name: ROLLCALL_RUN_AS, value: "{{workflow.parameters.runAs}}"}
               - {name: ROLLCALL_YES, value: "{{workflow.parameters.yes}}"}
               - {name: ROLLCALL_ALLOW_PAUSE, value: "{{workflow.parameters.allowPause}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}

@@ -10,8 +10,9 @@ metadata:
     workflows.argoproj.io/title: "Restart validators, waiting for each to sign again"
     workflows.argoproj.io/description: |
       Deploys the pod template to each validator that lacks it, or restarts all validators if
-      none does. With names, only those validators are restarted. Each validator must sign again
+      none does. With names, only those nodes are restarted. Each validator must sign again
       before the next one restarts. A validator that does not sign with a new template is rolled back.
+      Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.
 spec:
   entrypoint: roll
   # Cleans up after a failed run. Correctness does not depend on it: a terminated workflow runs no
@@ -36,7 +37,7 @@ spec:
     parameters:
       - name: names
         value: ""
-        description: "Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet."
+        description: "Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet."
       - name: atOnce
         value: "1"
         description: "Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone."

@@ -508,6 +508,85 @@ spec:
                       Cosmovisor specifies whether Cosmovisor switches the nodes' binary at an upgrade. If absent, it
                       is detected by the node container's command and arguments. Set it if a script file starts Cosmovisor.
                     type: boolean
+                  followers:
+                    description: |-
+                      Followers lists the nodes without a validator: sentries, RPC nodes and seeds. Rollcall restarts,
+                      upgrades and resyncs them, and never stakes them.
+                    items:
+                      description: 'FollowerSpec describes a node without a validator:
+                        a sentry, an RPC node or a seed.'
+                      properties:
+                        cluster:
+                          description: Cluster is the member of spec.clusters that
+                            runs the node; spec.clusters.default if absent.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        deployment:
+                          description: Deployment is the name of the node's Deployment,
+                            which needs one replica and the strategy Recreate.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        name:
+                          description: Name of the follower in commands and in the
+                            status. No other node may have it.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        pod:
+                          description: Pod is the name of a pod that an operator recreates
+                            under the same name. Rollcall only restarts it.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        podPort:
+                          description: PodPort is the RPC port of the pod, if it differs
+                            from the port in the URL.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        replica:
+                          description: Replica is the ordinal of the node's pod in
+                            its StatefulSet.
+                          format: int32
+                          minimum: 0
+                          type: integer
+                        rpc:
+                          description: RPC is the URL of the node's RPC endpoint.
+                            It must reach no other node.
+                          maxLength: 512
+                          pattern: ^https?://[^\s]+$
+                          type: string
+                        selector:
+                          description: Selector is a label selector that matches only
+                            the node's pod. Rollcall only watches such a node.
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        statefulSet:
+                          description: StatefulSet is the name of the node's StatefulSet.
+                            Several followers may share it.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - rpc
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set exactly one of statefulSet, deployment, pod and
+                          selector
+                        rule: '[has(self.statefulSet), has(self.deployment), has(self.pod),
+                          has(self.selector)].filter(x, x).size() == 1'
+                      - message: replica requires statefulSet
+                        rule: '!has(self.replica) || has(self.statefulSet)'
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   names:
                     description: |-
                       Names lists the current and future validators in the order in which they join. It requires
@@ -541,11 +620,23 @@ spec:
                             the consensus key.
                           maxLength: 253
                           type: string
+                        deployment:
+                          description: Deployment is the name of the validator's Deployment,
+                            which needs one replica and the strategy Recreate.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
                         name:
                           description: |-
                             Name of the validator: an entry of spec.workload.names, or the name of a pod of the shared
                             StatefulSet. With signsFor it is any other name.
                           maxLength: 63
+                          minLength: 1
+                          type: string
+                        pod:
+                          description: Pod is the name of a pod that an operator recreates
+                            under the same name. Rollcall only restarts it.
+                          maxLength: 253
                           minLength: 1
                           type: string
                         podPort:
@@ -566,7 +657,7 @@ spec:
                           type: string
                         replica:
                           description: Replica is the ordinal of the node's pod in
-                            a StatefulSet that runs several nodes of one validator.
+                            a StatefulSet that runs several nodes.
                           format: int32
                           minimum: 0
                           type: integer
@@ -582,8 +673,7 @@ spec:
                         selector:
                           description: |-
                             Selector is a label selector that matches only the validator's pod, for example
-                            app.kubernetes.io/instance=alice. Use it for a Deployment or an operator's pod. Rollcall never
-                            changes or restarts such a workload.
+                            app.kubernetes.io/instance=alice. Rollcall never changes or restarts such a workload.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -596,8 +686,8 @@ spec:
                           type: string
                         statefulSet:
                           description: |-
-                            StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless entries with
-                            signsFor describe the others.
+                            StatefulSet is the name of the validator's own StatefulSet. It has one pod, unless further
+                            entries describe the others.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -609,8 +699,15 @@ spec:
                         rule: '!has(self.statefulSet) || !has(self.selector)'
                       - message: publicKey and consensusEntry are mutually exclusive
                         rule: '!has(self.publicKey) || !has(self.consensusEntry)'
-                      - message: signsFor requires statefulSet or selector
-                        rule: '!has(self.signsFor) || has(self.statefulSet) || has(self.selector)'
+                      - message: signsFor requires statefulSet or selector, or else
+                          deployment or pod
+                        rule: '!has(self.signsFor) || has(self.statefulSet) || has(self.selector)
+                          || has(self.deployment) || has(self.pod)'
+                      - message: deployment and pod exclude each other, and statefulSet,
+                          replica and selector
+                        rule: '!has(self.deployment) && !has(self.pod) || has(self.deployment)
+                          != has(self.pod) && !has(self.statefulSet) && !has(self.replica)
+                          && !has(self.selector)'
                       - message: replica and selector are mutually exclusive
                         rule: '!has(self.replica) || !has(self.selector)'
                     maxItems: 1000
@@ -646,6 +743,10 @@ spec:
                   rule: '!has(self.nodes) || has(self.names) && size(self.names) >
                     0 || self.nodes.all(n, has(n.signsFor) || !has(n.statefulSet)
                     && !has(n.selector) && !has(n.cluster))'
+                - message: deployment and pod in nodes require names or signsFor
+                  rule: '!has(self.nodes) || has(self.names) && size(self.names) >
+                    0 || self.nodes.all(n, has(n.signsFor) || !has(n.deployment) &&
+                    !has(n.pod))'
                 - message: nodes and template are mutually exclusive
                   rule: '!has(self.nodes) || !has(self.template)'
                 - message: template requires {name} in statefulSet
@@ -751,6 +852,241 @@ spec:
                   maxLength: 253
                   type: string
                 maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+              followers:
+                description: Followers has the state of the entries of spec.workload.followers.
+                items:
+                  description: FollowerStatus is the state of an entry of spec.workload.followers.
+                  properties:
+                    following:
+                      description: Following is true if the node had the chain's latest
+                        blocks when it was last checked.
+                      type: boolean
+                    name:
+                      description: Name of the entry.
+                      maxLength: 63
+                      type: string
+                    transition:
+                      description: Transition is the restart, upgrade or resync that
+                        is in progress for the node.
+                      properties:
+                        before:
+                          description: Before describes the node before the change.
+                          properties:
+                            blockHash:
+                              description: BlockHash is the hash of that block. Only
+                                a chain that has this block can prove the change.
+                              maxLength: 128
+                              type: string
+                            blockHeight:
+                              description: BlockHeight is the height of a block from
+                                before the change.
+                              format: int64
+                              type: integer
+                            dataHeight:
+                              description: |-
+                                DataHeight is a height that the node's data had reached. A node that starts well below it has
+                                lost its data. It is absent if it is unknown, or if the loss has been reported.
+                              format: int64
+                              type: integer
+                            image:
+                              description: Image of the node's container.
+                              maxLength: 512
+                              type: string
+                            imageID:
+                              description: ImageID is the digest of that image, as
+                                the container runtime reported it.
+                              maxLength: 512
+                              type: string
+                            podCreated:
+                              description: PodCreated is the creation time of the
+                                pod.
+                              format: date-time
+                              type: string
+                          type: object
+                        dependents:
+                          description: |-
+                            Dependents are the validators that reach the chain only through the follower that is restarted.
+                            They must sign again, and JailHeight is the earliest of theirs.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 1000
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        fromCluster:
+                          description: FromCluster is the member cluster from which
+                            a handover moves the validator.
+                          maxLength: 253
+                          type: string
+                        fromKey:
+                          description: FromKey is the consensus address before a rotation.
+                          maxLength: 128
+                          type: string
+                        fromRevision:
+                          description: FromRevision is the StatefulSet revision of
+                            that pod.
+                          maxLength: 253
+                          type: string
+                        height:
+                          description: Height of the chain when the change started.
+                          format: int64
+                          type: integer
+                        image:
+                          description: Image is the node image that a recovery writes
+                            into the pod template.
+                          maxLength: 512
+                          type: string
+                        jailHeight:
+                          description: |-
+                            JailHeight is the height at which the chain jails the validator if it signs nothing after
+                            Height. It is absent when unknown.
+                          format: int64
+                          type: integer
+                        kind:
+                          description: Kind of the change.
+                          enum:
+                          - Restart
+                          - Rollback
+                          - Upgrade
+                          - Rotate
+                          - Handover
+                          - Resync
+                          - Recover
+                          type: string
+                        minSigningHeight:
+                          description: |-
+                            MinSigningHeight is the height above which the new signer of a handover may sign. It is
+                            absent until the previous signer is proven to have stopped. In a resync it is the height to
+                            which the signing state is raised.
+                          format: int64
+                          type: integer
+                        noRollback:
+                          description: NoRollback is true when FromRevision must not
+                            run again, for example after a data migration.
+                          type: boolean
+                        pause:
+                          description: |-
+                            Pause is true when a user has accepted that the chain produces no blocks during this restart
+                            and its rollback.
+                          type: boolean
+                        pod:
+                          description: Pod is the UID of the pod that the change replaces.
+                          maxLength: 64
+                          type: string
+                        remoteSigner:
+                          description: RemoteSigner is true when a remote signer holds
+                            ToKey.
+                          type: boolean
+                        resync:
+                          description: Resync is the request of a Resync transition.
+                          properties:
+                            conclusion:
+                              description: Conclusion is Revert once the run returns
+                                to the previous data, and Discard while a Job deletes
+                                it.
+                              enum:
+                              - Revert
+                              - Discard
+                              type: string
+                            deleteFirst:
+                              description: |-
+                                DeleteFirst is true when the previous data may be deleted before the new data works, if the
+                                volume cannot hold both.
+                              type: boolean
+                            from:
+                              description: From is the validator whose data is copied
+                                on a halted chain. Snapshot then has its address.
+                              maxLength: 253
+                              type: string
+                            home:
+                              description: |-
+                                Home is the home directory of a node that does not run rollcall-node. A Job then replaces the
+                                data while the pod is stopped.
+                              maxLength: 512
+                              type: string
+                            id:
+                              description: ID identifies the request. A volume carries
+                                out each ID once.
+                              maxLength: 64
+                              type: string
+                            keepOld:
+                              description: KeepOld is true when the previous data
+                                stays on the volume after the new data works.
+                              type: boolean
+                            kubernetesNode:
+                              description: KubernetesNode has the hostPath with the
+                                data. It is set unless the pod template names it.
+                              maxLength: 253
+                              type: string
+                            replaced:
+                              description: Replaced is true once the new data is in
+                                place.
+                              type: boolean
+                            revertible:
+                              description: Revertible is true while the new data is
+                                in place, and the node can return to the previous
+                                data.
+                              type: boolean
+                            runAsUser:
+                              description: RunAsUser is the user ID of that Job, if
+                                it is not taken from the pod template.
+                              format: int64
+                              minimum: 0
+                              type: integer
+                            sha256:
+                              description: SHA256 is the digest of the archive, in
+                                hex.
+                              maxLength: 64
+                              type: string
+                            snapshot:
+                              description: Snapshot is the URL of an archive. Without
+                                it, the node uses state sync.
+                              maxLength: 2048
+                              type: string
+                          required:
+                          - id
+                          type: object
+                        side:
+                          description: Side is "in" or "out" for a handover between
+                            two networks.
+                          enum:
+                          - in
+                          - out
+                          type: string
+                        stalled:
+                          description: Stalled is the reason why Rollcall cannot continue,
+                            with the action that a user must take.
+                          maxLength: 1024
+                          type: string
+                        toCluster:
+                          description: ToCluster is the member cluster to which a
+                            handover moves the validator.
+                          maxLength: 253
+                          type: string
+                        toKey:
+                          description: ToKey is the consensus address that the new
+                            pod must run with.
+                          maxLength: 128
+                          type: string
+                        toRevision:
+                          description: ToRevision is the revision that the new pod
+                            must have.
+                          maxLength: 253
+                          type: string
+                        trialSeconds:
+                          description: TrialSeconds is how long the new pod must stay
+                            ready before the restart is proven.
+                          format: int32
+                          type: integer
+                      required:
+                      - kind
+                      type: object
+                  required:
+                  - name
+                  type: object
+                maxItems: 256
                 type: array
                 x-kubernetes-list-type: atomic
               height:
@@ -1281,6 +1617,16 @@ spec:
                                     format: date-time
                                     type: string
                                 type: object
+                              dependents:
+                                description: |-
+                                  Dependents are the validators that reach the chain only through the follower that is restarted.
+                                  They must sign again, and JailHeight is the earliest of theirs.
+                                items:
+                                  maxLength: 63
+                                  type: string
+                                maxItems: 1000
+                                type: array
+                                x-kubernetes-list-type: atomic
                               fromCluster:
                                 description: FromCluster is the member cluster from
                                   which a handover moves the validator.
@@ -1385,6 +1731,12 @@ spec:
                                       data stays on the volume after the new data
                                       works.
                                     type: boolean
+                                  kubernetesNode:
+                                    description: KubernetesNode has the hostPath with
+                                      the data. It is set unless the pod template
+                                      names it.
+                                    maxLength: 253
+                                    type: string
                                   replaced:
                                     description: Replaced is true once the new data
                                       is in place.
@@ -1394,6 +1746,12 @@ spec:
                                       data is in place, and the node can return to
                                       the previous data.
                                     type: boolean
+                                  runAsUser:
+                                    description: RunAsUser is the user ID of that
+                                      Job, if it is not taken from the pod template.
+                                    format: int64
+                                    minimum: 0
+                                    type: integer
                                   sha256:
                                     description: SHA256 is the digest of the archive,
                                       in hex.
@@ -1666,6 +2024,16 @@ spec:
                               format: date-time
                               type: string
                           type: object
+                        dependents:
+                          description: |-
+                            Dependents are the validators that reach the chain only through the follower that is restarted.
+                            They must sign again, and JailHeight is the earliest of theirs.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 1000
+                          type: array
+                          x-kubernetes-list-type: atomic
                         fromCluster:
                           description: FromCluster is the member cluster from which
                             a handover moves the validator.
@@ -1766,6 +2134,11 @@ spec:
                               description: KeepOld is true when the previous data
                                 stays on the volume after the new data works.
                               type: boolean
+                            kubernetesNode:
+                              description: KubernetesNode has the hostPath with the
+                                data. It is set unless the pod template names it.
+                              maxLength: 253
+                              type: string
                             replaced:
                               description: Replaced is true once the new data is in
                                 place.
@@ -1775,6 +2148,12 @@ spec:
                                 in place, and the node can return to the previous
                                 data.
                               type: boolean
+                            runAsUser:
+                              description: RunAsUser is the user ID of that Job, if
+                                it is not taken from the pod template.
+                              format: int64
+                              minimum: 0
+                              type: integer
                             sha256:
                               description: SHA256 is the digest of the archive, in
                                 hex.

@@ -3886,8 +3886,9 @@ metadata:
   annotations:
     workflows.argoproj.io/description: |
       Deploys the pod template to each validator that lacks it, or restarts all validators if
-      none does. With names, only those validators are restarted. Each validator must sign again
+      none does. With names, only those nodes are restarted. Each validator must sign again
       before the next one restarts. A validator that does not sign with a new template is rolled back.
+      Followers, such as sentries and RPC nodes, restart last, and must execute new blocks.
     workflows.argoproj.io/title: Restart validators, waiting for each to sign again
   labels:
     app.kubernetes.io/name: rollcall
@@ -3901,7 +3902,7 @@ spec:
   activeDeadlineSeconds: 86400
   arguments:
     parameters:
-    - description: Comma-separated names of the validators to restart, or empty for all; pod names if they share a StatefulSet.
+    - description: Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet.
       name: names
       value: ""
     - description: Maximum number of concurrent restarts, or auto for the largest safe batches; the first validator restarts alone.
@@ -5487,7 +5488,8 @@ metadata:
       from another validator, and verifies that it signs again. The previous data is deleted once
       the node has executed new blocks; if the new data fails, the node returns to it. The signing
       state is kept; a volume that has lost it gets a minimum signing height. A jailed validator
-      is unjailed if spec.safety.unjail is set.
+      is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
+      sentry or an RPC node, unless a validator has no other connection to the chain.
     workflows.argoproj.io/title: Replace a validator's chain data, and keep its signing state
   labels:
     app.kubernetes.io/name: rollcall
@@ -5526,6 +5528,9 @@ spec:
       value: "false"
     - description: Home directory of a node that does not run rollcall-node, if its command has no --home.
       name: home
+      value: ""
+    - description: User ID of a node that does not run rollcall-node, if its pod does not show it.
+      name: runAs
       value: ""
     - description: Confirm that the previous chain data is deleted, with the data that earlier resyncs have kept.
       enum:
@@ -5632,6 +5637,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.keepOld}}'
         - name: ROLLCALL_HOME
           value: '{{"{{"}}workflow.parameters.home}}'
+        - name: ROLLCALL_RUN_AS
+          value: '{{"{{"}}workflow.parameters.runAs}}'
         - name: ROLLCALL_YES
           value: '{{"{{"}}workflow.parameters.yes}}'
         - name: ROLLCALL_ALLOW_PAUSE

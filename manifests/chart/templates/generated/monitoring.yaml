@@ -141,6 +141,14 @@ data:
             annotations:
               summary: "The last known block is {{"{{"}} $value | humanizeDuration }} old."
               runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
+          - alert: RollcallFollowerDown
+            # The loss of a validator's last sentry raises a critical alert on the validator or the chain.
+            expr: rollcall_follower_up == 0
+            for: 10m
+            labels: {severity: warning}
+            annotations:
+              summary: "Follower {{"{{"}} $labels.follower }} does not follow the chain."
+              runbook: kubectl rollcall status; docs/guides/followers.md
           - alert: RollcallWitnessDown
             expr: rollcall_witness_up == 0
             for: 15m
@@ -705,7 +713,7 @@ data:
           },
           "fieldConfig": {
             "defaults": {
-              "unit": "s"
+              "unit": "short"
             },
             "overrides": []
           },
@@ -733,7 +741,7 @@ data:
           },
           "fieldConfig": {
             "defaults": {
-              "unit": "s"
+              "unit": "short"
             },
             "overrides": []
           },
@@ -742,6 +750,62 @@ data:
               "refId": "A",
               "expr": "rollcall_domain_loss_halts == 1",
               "legendFormat": "{{"{{"}}kind}} {{"{{"}}domain}}"
+            }
+          ]
+        },
+        {
+          "id": 19,
+          "type": "timeseries",
+          "title": "Followers that follow the chain",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 61,
+            "w": 12,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short"
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "rollcall_follower_up",
+              "legendFormat": "{{"{{"}}follower}}"
+            }
+          ]
+        },
+        {
+          "id": 20,
+          "type": "timeseries",
+          "title": "Lag of followers in blocks",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 12,
+            "y": 61,
+            "w": 12,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "short"
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "rollcall_follower_lag_blocks",
+              "legendFormat": "{{"{{"}}follower}}"
             }
           ]
         }

@@ -162,6 +162,14 @@ spec:
       for: 2m
       labels:
         severity: warning
+    - alert: RollcallFollowerDown
+      annotations:
+        runbook: kubectl rollcall status; docs/guides/followers.md
+        summary: Follower {{"{{"}} $labels.follower }} does not follow the chain.
+      expr: rollcall_follower_up == 0
+      for: 10m
+      labels:
+        severity: warning
     - alert: RollcallWitnessDown
       annotations:
         runbook: kubectl rollcall doctor; docs/guides/witnesses.md

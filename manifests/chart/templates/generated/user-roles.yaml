@@ -23,6 +23,8 @@ rules:
   - apps
   resources:
   - statefulsets
+  - deployments
+  - replicasets
   verbs:
   - get
   - list
