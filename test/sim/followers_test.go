@@ -34,7 +34,7 @@ var (
 var _ = addScenarios(map[string]history.History{
 	"followers-after-a-rollback": scenario(history.Setup{Sole: true, Each: true, DriftRoll: true, World: soleBehind.World}, on(history.RollSilent, 0)),
 	"followers-halt-first":       scenario(history.Setup{Sole: true, World: soleBehind.World}, on(history.Upgrade, 0), isolated(0, 25).during(7, 0)),
-	"last-sentry":                scenario(behindSharedSet, on(history.CorruptData, sentryB), on(history.RollOne, sentryA).after(shortly)),
+	"last-sentry":                scenario(behindSharedSet, on(history.RollOne, sentryA), on(history.CorruptData, sentryB).during(6, 0)),
 })
 
 func rollingDrift(s history.Setup) history.Setup {
