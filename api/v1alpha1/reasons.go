@@ -65,6 +65,7 @@ const (
 	ReasonRunDied               = "RunDied"
 	ReasonTemplateWaits         = "TemplateWaits"
 	ReasonRestartRefused        = "RestartRefused"
+	ReasonFollowerDown          = "FollowerDown"
 	ReasonMixedRevisions        = "MixedRevisions"
 	ReasonStrategyOverridden    = "StrategyOverridden"
 	ReasonClusterChanged        = "ClusterChanged"

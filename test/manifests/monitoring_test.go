@@ -73,7 +73,7 @@ func TestMetricsAreTheOnesThatThereAre(t *testing.T) {
 			used = append(used, r.Expr)
 		}
 	}
-	require.Len(t, used, 21)
+	require.Len(t, used, 22)
 	for _, p := range board.Panels {
 		require.NotEmpty(t, p.Targets, p.Title)
 		for _, target := range p.Targets {

@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -14,7 +15,7 @@ import (
 )
 
 // FollowerDown is the difference of a follower that does not follow the chain, or is no follower.
-const FollowerDown Kind = "FollowerDown"
+const FollowerDown Kind = v1alpha1.ReasonFollowerDown
 
 // followers reports the followers that need a user. They block no repair.
 func (f *finder) followers() {
