@@ -56,7 +56,7 @@ func TestAdoptOperatorsPods(t *testing.T) {
 	require.Equal(t, "alice-node", first.Pod)
 
 	pods := s.podUIDs(t)
-	for _, args := range [][]string{{"upgrade", chainImage}, {"resync", first.Name}, {"rotate", first.Name}, {"recover"}} {
+	for _, args := range [][]string{{"upgrade", chainImage}, {"resync", first.Name, "--yes"}, {"rotate", first.Name}, {"recover"}} {
 		require.Contains(t, s.run(t, fault.Refused, args...), "Rollcall can only restart")
 	}
 	require.Equal(t, pods, s.podUIDs(t))

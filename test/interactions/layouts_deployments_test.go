@@ -129,7 +129,7 @@ func TestLayoutsDeploymentsRollAndResync(t *testing.T) {
 
 	published := recoveryPublish(t, map[string][]byte{"data": s.archive(t, "alice")})
 	s.awaitHealthy(t)
-	s.operate(t, 1, "resync", "carol", "--snapshot", published+"data", "--run-as=65532")
+	s.operate(t, 1, "resync", "carol", "--yes", "--snapshot", published+"data", "--run-as=65532")
 	s.awaitReady(t, metav1.ConditionTrue)
 }
 
