@@ -82,6 +82,10 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}
 	n, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Begin(n, op, s.Now())
+		// If this run dies before its own plan, reconcile continues the inherited one.
+		if !c.Resume && !c.NoRollback && givesUpRollback(n.Status.LastOperation) {
+			n.Status.LastOperation.Plan = op.Plan
+		}
 		n.Status.LockHolder = fmt.Sprintf("%s: %s", op.User, op.Type)
 		return true
 	})
@@ -118,4 +122,10 @@ func running(ctx context.Context, s *step.Session, units *workload.Units, token 
 // once more after a trouble that passes.
 func again(last *v1alpha1.Operation, uid string, token int64) bool {
 	return last != nil && last.Run.UID == uid && last.Token == token-1
+}
+
+// givesUpRollback reports whether an operation's recorded request or plan has the consent of --no-rollback.
+func givesUpRollback(op *v1alpha1.Operation) bool {
+	p, _ := plan.Recorded(op) // the step plan reports an unreadable plan
+	return p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
 }

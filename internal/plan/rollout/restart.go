@@ -91,7 +91,8 @@ func (f *Facts) FailedBefore(nodes ...int) bool {
 }
 
 // Change returns the revisions that fail together with a node's: the pending templates of the other
-// StatefulSets usually have the same edit. A follower's failure holds up no validator.
+// StatefulSets usually have the same edit. Another template in its own StatefulSet is a different edit,
+// and a follower's failure holds up no validator.
 func (f *Facts) Change(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, o := range f.u.AskedNodes() {
