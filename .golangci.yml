@@ -194,7 +194,7 @@ linters:
       - {linters: [gocyclo], path: internal/chain/cosmos/plan\.go, text: '[`.]planUnstake`'}
       - {linters: [gocyclo], path: internal/chain/exec/run\.go, text: '[`.]call`'}
       - {linters: [gocyclo], path: internal/chain/pocket/standin/standin\.go, text: '[`.]serve`'}
-      - {linters: [gocyclo], path: internal/plan/roll\.go, text: '[`.]NextRestart`'}
+      - {linters: [gocyclo], path: internal/plan/roll\.go, text: '[`.]nextValidators`'}
       - {linters: [gocyclo], path: internal/plan/upgrade\.go, text: '[`.]MakeUpgrade`'}
       - {linters: [gocyclo], path: internal/state/lock/acquire\.go, text: '[`.]take`'}
       - {linters: [gocyclo], path: internal/state/network/copies\.go, text: '[`.]write`'}

@@ -62,7 +62,7 @@ func TestANodeThatDoesNotFitIsReported(t *testing.T) {
 		_, err := s.try(Options{Followers: []string{name}})
 		require.ErrorContains(t, err, refusal)
 	}
-	require.Equal(t, "yes no yes", answersOf(s.adopt(Options{Followers: []string{"indexer"}}))["indexer"])
+	require.Equal(t, "yes/no/yes", answersOf(s.adopt(Options{Followers: []string{"indexer"}}))["indexer"])
 }
 
 func TestASecondRunReportsWhatBecameOfTheFollowers(t *testing.T) {

@@ -22,7 +22,7 @@ func answersOf(p *Proposal) map[string]string {
 	all := map[string]string{}
 	for _, v := range p.Nodes {
 		if o := v.Operations; o != nil {
-			all[v.Name] = fmt.Sprintf("%s %s %s", o.Roll.Answer, o.Upgrade.Answer, o.Resync.Answer)
+			all[v.Name] = fmt.Sprintf("%s/%s/%s", o.Roll.Answer, o.Upgrade.Answer, o.Resync.Answer)
 		}
 	}
 	return all
@@ -57,9 +57,9 @@ func TestEachNodeGetsItsOperationsWithoutCRDs(t *testing.T) {
 		fixes[v.Name] = v.Operations.Resync.Fix.String()
 	}
 	for name, want := range map[string]string{
-		"val": "yes yes yes .*--allow-pause", "shared-1": "yes yes no .*of its own", "owned": "yes no no .*ChainNode a", "empty": "no no no .*PersistentVolumeClaim",
-		"beside": "no no no mount the volume", "userless": "yes yes yes .*--run-as", "recreate": "yes yes yes $", "rolling": "no no no .*Recreate",
-		"operated": "yes no no .*operator's resource", "bare": "no no no .*StatefulSet", "checking": "yes yes yes $",
+		"val": "yes/yes/yes .*--allow-pause", "shared-1": "yes/yes/no .*of its own", "owned": "yes/no/no .*ChainNode a", "empty": "no/no/no .*PersistentVolumeClaim",
+		"beside": "no/no/no mount the volume", "userless": "yes/yes/yes .*--run-as", "recreate": "yes/yes/yes $", "rolling": "no/no/no .*Recreate",
+		"operated": "yes/no/no .*operator's resource", "bare": "no/no/no .*StatefulSet", "checking": "yes/yes/yes $",
 	} {
 		require.Regexp(t, want, answers[name]+" "+fixes[name], name)
 	}
@@ -67,7 +67,7 @@ func TestEachNodeGetsItsOperationsWithoutCRDs(t *testing.T) {
 	withPod("val-checking", checksSignatures)
 	p, err = s.try(Options{WithoutCRDs: []string{""}})
 	require.NoError(t, err)
-	require.Equal(t, "yes no yes", answersOf(p)["val"])
+	require.Equal(t, "yes/no/yes", answersOf(p)["val"])
 }
 
 func TestASecondRunReplacesTheSelectorsOfOlderCRDs(t *testing.T) {
@@ -84,9 +84,9 @@ func TestASecondRunReplacesTheSelectorsOfOlderCRDs(t *testing.T) {
 
 	partly, err := labels.Parse(appsv1.StatefulSetPodNameLabel + "!=val-1")
 	require.NoError(t, err)
-	require.Equal(t, "no no no", answersOf(s.adopt(Options{Selector: partly}))["val-0"], "its template is also that of a pod that was not queried")
+	require.Equal(t, "no/no/no", answersOf(s.adopt(Options{Selector: partly}))["val-0"], "its template is also that of a pod that was not queried")
 	require.Equal(t, map[string]string{ // the operator's pod prevents every upgrade
-		"val-0": "yes no no", "val-1": "yes no no", "val-own": "yes no yes", "val-deployed": "yes no yes", "val-operated": "yes no no",
+		"val-0": "yes/no/no", "val-1": "yes/no/no", "val-own": "yes/no/yes", "val-deployed": "yes/no/yes", "val-operated": "yes/no/no",
 	}, answersOf(s.adopt(Options{})))
 	require.Empty(t, s.adopt(Options{}).Changes())
 

@@ -28,7 +28,8 @@ func fakeKubelet(t *testing.T, address string) http.Handler {
 		assert.Equal(t, "ports=26657", ws.Request().URL.RawQuery)
 		assert.Equal(t, "Bearer token", ws.Request().Header.Get("Authorization"))
 		pod, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
-		if !assert.NoError(t, err) {
+		if err != nil {
+			t.Error(err)
 			return
 		}
 		for channel := range byte(2) {

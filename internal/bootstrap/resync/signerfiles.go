@@ -28,7 +28,7 @@ func signerEntries(data string) (names []string) {
 		case join.IsKeyFile(name) || isSignerFile(dir, name):
 			names = append(names, top)
 		}
-		return nil
+		return nil //nolint:nilerr // the walk continues with the readable entries
 	})
 	return names
 }

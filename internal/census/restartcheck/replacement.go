@@ -16,7 +16,7 @@ import (
 // replacement checks that the workload starts exactly one new pod, after the old pod has stopped.
 func (s *subject) replacement(context.Context) (Result, error) {
 	if obstacle := s.unit.Obstacle; obstacle != nil {
-		return Result{Verdict: Refused, Message: obstacle.Err.Error(), Fix: obstacle.Advice}, nil
+		return Result{Verdict: Refused, Message: obstacle.Err.Error(), Fix: obstacle.Advice}, nil //nolint:nilerr // an obstacle is the answer of the check
 	}
 	return Result{}, nil
 }

@@ -80,7 +80,7 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 		connected := time.Now()
 		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
 			if p.failure = r.refuseMoved(pod); p.failure != nil {
-				return nil
+				return nil //nolint:nilerr // a failure is final, and the wait would retry it
 			}
 			node, responds := r.NodesOf(ctx, nil, one)[r.ordinal]
 			if first == 0 {

@@ -111,6 +111,10 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
 		r.tried = r.tried || members && len(skipped) == 0
 	}
+	return r.result(), r.gate.Settle(ctx)
+}
+
+func (r *roller) result() step.Result {
 	restarted := 0
 	for _, times := range r.times {
 		restarted += times
@@ -122,7 +126,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	if len(r.jailed) > 0 {
 		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Several(r.jailed))
 	}
-	return res, r.gate.Settle(ctx)
+	return res
 }
 
 // attempts is how often one run restarts a validator at most.
