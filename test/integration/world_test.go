@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -133,6 +134,9 @@ func newWorld(t *testing.T, s setup) *world {
 
 // withHome describes what holds for the nodes that stand in for the pods: their data is in a directory of the host.
 func withHome(set *appsv1.StatefulSetSpec) {
+	if slices.ContainsFunc(set.Template.Spec.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == "/data" }) {
+		return
+	}
 	pod := set.Template.Spec.DeepCopy()
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "home", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/data"}}})
 	for i := range pod.Containers {
