@@ -49,7 +49,7 @@ func TestJoiningByTheFileOfNewNode(t *testing.T) {
 	profile := profileOf(t)
 	said, err := plugin(t, "profile", "check", "--profile="+profile, "--node="+n.RPC(0))
 	require.NoError(t, err, said)
-	for _, row := range []string{`denom +stake +stake`, `powerReduction +1000000 +1000000`, `operatorKey +secp256k1 +secp256k1`, `transaction index +- +on`, `binary +demo-chain +not reported`} {
+	for _, row := range []string{`denom +stake +stake`, `powerReduction +1000000 +1000000`, `operatorKey +secp256k1 +secp256k1`, `transaction index +- +on`, `binary +demo-chain +demo-chain`} {
 		require.Regexp(t, row, said)
 	}
 
