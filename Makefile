@@ -348,13 +348,14 @@ dist: ## make what a release consists of, in dist/
 release-notes: ### print the changelog's section for VERSION
 	@tools/dist/notes.sh $(VERSION)
 
-generate: ## make the CRDs, deep copies, workflow templates, the Helm chart and the reference from the code
+generate: ## make the CRDs, deep copies, workflow templates, the Helm chart and the reference from the code, and the guides' output from the transcripts
 	@$(GO) -C tools/controller-gen build -o $(CURDIR)/bin/controller-gen sigs.k8s.io/controller-tools/cmd/controller-gen
 	@bin/controller-gen object crd paths=./api/... output:crd:dir=manifests/crds
 	@$(GO) run ./tools/templates .
 	@manifests/components/monitoring/operator.sh
 	@$(GO) run ./tools/chart .
 	@$(GO) run ./tools/docgen
+	@$(GO) run ./tools/doclint -write
 
 docs-check: ### check that the reference is current, that links resolve, and that user-facing text uses standard terms
 	@$(GO) run ./tools/docgen -check

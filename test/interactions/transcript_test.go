@@ -3,8 +3,8 @@
 package interactions
 
 import (
+	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// recorder keeps the guides' examples current. tools/doclint compares an example with a transcript
-// in testdata, and the recorder compares it with a new run. The other lines of a transcript depend on timing.
+// recorder keeps the guides' examples current. tools/doclint copies the transcripts in testdata into the
+// guides, and the recorder compares their outlines with a new run.
 type recorder struct {
 	*network
 	flags []string // that a transcript omits
@@ -31,9 +31,6 @@ func (r recorder) record(t *testing.T, name string, want fault.Code, command str
 	r.compare(t, name, command, p.output.String())
 }
 
-// varying matches the names of runs, hashes and numbers.
-var varying = regexp.MustCompile(`(?i:workflow|job)[ /][a-z-]+-\w{5}\b|[0-9A-Fa-f]{40,}|\d+`)
-
 func (r recorder) compare(t *testing.T, name, command, output string) {
 	t.Helper()
 	output = r.withoutAddedNamespace(output)
@@ -43,10 +40,7 @@ func (r recorder) compare(t *testing.T, name, command, output string) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return
 	}
-	printed := shapes(text)
-	for _, line := range shapes(examplesOf(t, "test/interactions/"+path)) {
-		assert.Contains(t, printed, line, "a guide quotes %s; to update it, run this suite with RECORD=1", path)
-	}
+	assert.Subset(t, outline(text), outline(readFile(t, path)), "to update %s, run this suite with RECORD=1, and then make generate", path)
 }
 
 // withoutAddedNamespace removes the flag -n from the end of advised commands. The plugin repeats that flag,
@@ -62,26 +56,29 @@ func (r recorder) withoutAddedNamespace(output string) string {
 	})
 }
 
-// examplesOf returns the console blocks of the documentation that quote a file.
-func examplesOf(t *testing.T, file string) (examples string) {
-	t.Helper()
-	pages, err := filepath.Glob("../../docs/*/*.md")
-	require.NoError(t, err)
-	block := regexp.MustCompile("(?s)<!-- output: " + regexp.QuoteMeta(file) + " -->\\s*```console\n(.*?)```")
-	for _, page := range pages {
-		for _, m := range block.FindAllStringSubmatch(readFile(t, page), -1) {
-			examples += m[1]
+var (
+	// varying matches the names of runs, hashes and numbers.
+	varying = regexp.MustCompile(`(?i:workflow|job)[ /][a-z-]+-\w{5}\b|[0-9A-Fa-f]{40,}|\d+`)
+	// commandOrTitles matches a command, or the column titles of a table.
+	commandOrTitles = regexp.MustCompile(`^(\$ .*|[A-Z][A-Z -]+)$`)
+	// labeled matches the title of a plan, a part of an error, or the line of a step.
+	labeled = regexp.MustCompile(`^((Plan|error|cause|next):|  [a-z][a-z-]+ {2,}|  verify-consensus )`)
+)
+
+// outline returns the parts of a transcript that do not depend on timing: the command, the column titles, and
+// the first words of the plan, of an error and of each step's result.
+func outline(text string) []string {
+	parts := map[string]string{}
+	for line := range strings.SplitSeq(varying.ReplaceAllString(text, "N"), "\n") {
+		words := strings.Fields(line)
+		switch {
+		case commandOrTitles.MatchString(line):
+			parts[line] = strings.Join(words, " ")
+		case labeled.MatchString(line) && !strings.Contains(line, " waiting") && !strings.Contains(line, " warning"):
+			parts[words[0]] = strings.Join(words[:min(len(words), 4)], " ")
 		}
 	}
-	return examples
-}
-
-// shapes returns the lines of a text without what differs between runs.
-func shapes(text string) (lines []string) {
-	for line := range strings.Lines(varying.ReplaceAllString(text, "N")) {
-		lines = append(lines, strings.Join(strings.Fields(line), " "))
-	}
-	return slices.DeleteFunc(lines, func(line string) bool { return line == "" || line == "..." })
+	return slices.Sorted(maps.Values(parts))
 }
 
 func readFile(t *testing.T, path string) string {

@@ -3,57 +3,56 @@ package main
 import (
 	"fmt"
 	"io/fs"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-// outputBlock matches a console block. Its first group is the file that the comment before it names.
-var outputBlock = regexp.MustCompile("(?m)^(?: *<!-- output: (\\S+) -->\n)?( *)```console\n((?s:.*?)\n) *```")
+// consoleBlock has the groups file, command, indentation and content. The first two come from the comment
+// <!-- transcript: FILE --> or <!-- transcript: FILE $ COMMAND -->.
+var consoleBlock = regexp.MustCompile("(?m)^(?: *<!-- transcript: (\\S+)(?: (\\$ .*))? -->\n)?( *)```console\n((?s:.*?))^ *```")
 
-// checkOutput reports a console block that is not an excerpt of a file that a test records. A line
-// "..." stands for omitted lines. A command is compared only if the file has commands.
-func checkOutput(repo fs.FS, name string, source []byte) (findings []finding) {
-	if path.Ext(name) != ".md" {
-		return nil
-	}
-	for _, m := range outputBlock.FindAllSubmatchIndex(source, -1) {
-		if m[2] < 0 {
-			findings = append(findings, finding{m[0], "a console block needs the comment <!-- output: FILE --> with a file that a test records"})
+// fillOutput returns a page whose console blocks have the content of their transcripts. It reports the blocks
+// that it has changed as stale, and those that it cannot fill as broken.
+func fillOutput(repo fs.FS, page []byte) (filled []byte, stale, broken []finding) {
+	copied := 0
+	for _, at := range consoleBlock.FindAllSubmatchIndex(page, -1) {
+		groups := consoleBlock.FindStringSubmatch(string(page[at[0]:at[1]]))
+		file, command, indent, content := groups[1], groups[2], groups[3], groups[4]
+		if file == "" {
+			broken = append(broken, finding{at[0], "a console block needs the comment <!-- transcript: FILE --> with a file that a test records"})
 			continue
 		}
-		file, indent, block := string(source[m[2]:m[3]]), string(source[m[4]:m[5]]), string(source[m[6]:m[7]])
-		recorded, err := fs.ReadFile(repo, file)
+		text, err := transcript(repo, file, command)
 		if err != nil {
-			findings = append(findings, finding{m[0], file + " does not exist"})
-		} else if line, stale := firstStale(trimmedLines(block, indent), trimmedLines(string(recorded), "")); stale {
-			findings = append(findings, finding{m[0], fmt.Sprintf("%s does not have the line %q there", file, line)})
+			broken = append(broken, finding{at[0], err.Error()})
+		} else if want := indented(text, indent); content != want {
+			stale = append(stale, finding{at[0], "the block differs from " + file + "; run: go run ./tools/doclint -write"})
+			filled, copied = slices.Concat(filled, page[copied:at[8]], []byte(want)), at[9]
 		}
 	}
-	return findings
+	return append(filled, page[copied:]...), stale, broken
 }
 
-func trimmedLines(text, indent string) (lines []string) {
-	for line := range strings.Lines(text) {
-		lines = append(lines, strings.TrimRight(strings.TrimPrefix(line, indent), " \n"))
+// transcript returns a whole file, or the first run of a command in it.
+func transcript(repo fs.FS, file, command string) (string, error) {
+	recorded, err := fs.ReadFile(repo, file)
+	if err != nil || command == "" {
+		return string(recorded), err
 	}
-	return lines
+	_, rest, found := strings.Cut("\n"+string(recorded), "\n"+command+"\n")
+	if !found {
+		return "", fmt.Errorf("%s does not have the line %q", file, command)
+	}
+	output, _, _ := strings.Cut("\n"+rest, "\n$ ")
+	return command + output, nil
 }
 
-// firstStale returns the first line of an excerpt that the recording lacks, or has in another order.
-func firstStale(excerpt, recorded []string) (line string, stale bool) {
-	isCommand := func(line string) bool { return strings.HasPrefix(line, "$ ") }
-	hasCommands := slices.ContainsFunc(recorded, isCommand)
-	for _, line := range excerpt {
-		if strings.TrimSpace(line) == "..." || isCommand(line) && !hasCommands {
-			continue
-		}
-		i := slices.Index(recorded, line)
-		if i < 0 {
-			return line, true
-		}
-		recorded = recorded[i+1:]
+// indented also drops trailing spaces, which editors would remove from a page.
+func indented(text, indent string) string {
+	var block strings.Builder
+	for line := range strings.Lines(strings.Trim(text, "\n")) {
+		block.WriteString(strings.TrimRight(indent+line, " \n") + "\n")
 	}
-	return "", false
+	return block.String()
 }

@@ -1,30 +1,55 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
-	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestOutputInAPageMustBeRecorded(t *testing.T) {
+func TestConsoleBlocksAreFilledFromTranscripts(t *testing.T) {
 	t.Parallel()
-	const comment = "<!-- output: testdata/a.golden -->\n"
-	for page, want := range map[string]string{
-		comment + "```console\n$ run\none\n...\nthree\n```\n":        "",
-		"1. Step\n   " + comment + "   ```console\n   two\n   ```\n": "",
-		comment + "```console\nthree\none\n```\n":                    `does not have the line "one"`,
-		comment + "```console\n$ walk\n```\n":                        `does not have the line "$ walk"`,
-		"```console\none\n```\n":                                     "needs the comment",
-		"<!-- output: gone -->\n```console\none\n```\n":              "gone does not exist",
+	const recorded = "\n$ run fast\none  \n\n$ wait\n$ run\ntwo\n\n$ run\nthree\n"
+	block := func(source, content string) string {
+		return "<!-- transcript: " + source + " -->\n```console\n" + content + "```\n"
+	}
+	for name, c := range map[string]struct{ page, filled, problem string }{
+		"an empty block gets the whole file": {block("a.txt", ""), block("a.txt", "$ run fast\none\n\n$ wait\n$ run\ntwo\n\n$ run\nthree\n"), ""},
+		"each block gets the first run of its command": {
+			block("a.txt $ run", "...\n") + "Text.\n" + block("a.txt $ wait", ""),
+			block("a.txt $ run", "$ run\ntwo\n") + "Text.\n" + block("a.txt $ wait", "$ wait\n"), "",
+		},
+		"a block in a list keeps its indentation": {
+			"1. Step\n   <!-- transcript: a.txt $ run -->\n   ```console\n   ```\n",
+			"1. Step\n   <!-- transcript: a.txt $ run -->\n   ```console\n   $ run\n   two\n   ```\n", "",
+		},
+		"a block needs a source":       {page: "```console\none\n```\n", problem: "needs the comment"},
+		"the file must exist":          {page: block("gone.txt", "one\n"), problem: "gone.txt"},
+		"the command must be recorded": {page: block("a.txt $ walk", "one\n"), problem: `does not have the line "$ walk"`},
 	} {
-		found, err := lint(fstest.MapFS{"a.md": {Data: []byte(page)}, "testdata/a.golden": {Data: []byte("$ run\none  \ntwo\nthree\n")}}, nil)
-		require.NoError(t, err)
-		if want == "" {
-			require.Empty(t, found, page)
-			continue
-		}
-		require.Len(t, found, 1, page)
-		require.Contains(t, found[0], want)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			root := t.TempDir()
+			require.NoError(t, os.WriteFile(filepath.Join(root, "a.txt"), []byte(recorded), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(root, "a.md"), []byte(c.page), 0o600))
+			before, err := lint(os.DirFS(root), nil)
+			require.NoError(t, err)
+			require.NotEmpty(t, before)
+
+			require.NoError(t, fill(root, nil))
+			page, err := os.ReadFile(filepath.Join(root, "a.md"))
+			require.NoError(t, err)
+			after, err := lint(os.DirFS(root), nil)
+			require.NoError(t, err)
+			if c.problem == "" {
+				require.Equal(t, c.filled, string(page))
+				require.Empty(t, after)
+				return
+			}
+			require.Equal(t, c.page, string(page))
+			require.Len(t, after, 1)
+			require.Contains(t, after[0], c.problem)
+		})
 	}
 }
