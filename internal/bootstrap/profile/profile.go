@@ -6,6 +6,7 @@
 package profile
 
 import (
+	"cmp"
 	_ "embed" // the facts
 	"fmt"
 	"maps"
@@ -172,6 +173,14 @@ func nameOf(is func(Profile) bool) string {
 // Parse reads a profile of a user's own, in the form that chains.yaml has. source names it
 // in errors.
 func Parse(text []byte, source string) (Profile, error) {
+	p, err := parse(text, source)
+	if err != nil {
+		return Profile{}, cmp.Or(explainPaste(text, source), err)
+	}
+	return p, nil
+}
+
+func parse(text []byte, source string) (Profile, error) {
 	f, err := known()
 	if err != nil {
 		return Profile{}, err

@@ -79,3 +79,22 @@ func TestAProfileOfOnesOwn(t *testing.T) {
 		require.EqualError(t, err, want)
 	}
 }
+
+func TestTheMistakesOfAPastedProfileAreNamed(t *testing.T) {
+	t.Parallel()
+	const head = "name: mine # a\u00a0comment\nbinary: mined\noptions:\n"
+	const valid = head + "  bech32Prefix: mine\n  denom: umine\n"
+	for text, want := range map[string]string{
+		"```yaml\n" + valid + "```\n":       "line 1 is a Markdown code fence",
+		head + "\tdenom: umine\n":           "line 4 is indented with a tab",
+		head + "\u00a0\u00a0denom: umine\n": "line 4 has a no-break space",
+		head + "  denom:\u00a0umine\n":      "line 4 has a no-break space",
+		head + "  \u200bdenom: umine\n":     "line 4 has a zero-width space",
+	} {
+		_, err := Parse([]byte(text), "mine.yaml")
+		require.ErrorContains(t, err, want)
+		require.Equal(t, fault.Config, fault.CodeOf(err))
+	}
+	_, err := Parse([]byte(valid+"notes: [5\u00a0s blocks]\n"), "mine.yaml")
+	require.NoError(t, err)
+}

@@ -1,0 +1,32 @@
+package profile
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// pasteMistakes are what a copy from a web page or a chat adds to YAML. The parser does not name them.
+var pasteMistakes = []struct {
+	pattern    *regexp.Regexp
+	cause, fix string
+}{
+	{regexp.MustCompile("^\\s*(```|~~~)"), "is a Markdown code fence", "remove the fences before and after the YAML"},
+	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "is indented with a tab", "indent with spaces"},
+	{regexp.MustCompile(`^[^#"']*[\x{A0}\x{2007}\x{202F}]`), "has a no-break space", "replace each no-break space with a normal space"},
+	{regexp.MustCompile(`^[^#"']*[\x{200B}\x{2060}]`), "has a zero-width space", "type that line again"},
+}
+
+// explainPaste returns the error for the first such mistake in a text, or nil. It is for a text that
+// was refused, because a valid profile may have these characters in a value.
+func explainPaste(text []byte, source string) error {
+	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+		for _, m := range pasteMistakes {
+			if m.pattern.MatchString(line) {
+				return fault.New(fault.Config, "%s is not a valid profile", source).Because("line %d %s", i+1, m.cause).Hint("%s", m.fix)
+			}
+		}
+	}
+	return nil
+}
