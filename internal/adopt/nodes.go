@@ -188,7 +188,7 @@ func (a *adoption) chooseChain() error {
 	}
 	var found []string
 	for _, id := range slices.Sorted(maps.Keys(pods)) {
-		found = append(found, fmt.Sprintf("%+q in %s", id, strings.ReplaceAll(fault.Several(pods[id]), "; ", ", ")))
+		found = append(found, fmt.Sprintf("%+q in %s", id, fault.Names(pods[id])))
 	}
 	id := a.ChainID
 	if n := a.allNetworks().networkNamed(a.Network); n != nil {

@@ -171,15 +171,6 @@ func CodeOf(err error) Code {
 // Is reports whether err carries code c.
 func Is(err error, c Code) bool { return err != nil && CodeOf(err) == c }
 
-// Several puts what is wrong, or waited for, into one line: of many the first three,
-// and how many more there are.
-func Several(all []string) string {
-	if more := len(all) - 3; more > 0 {
-		all = append(slices.Clone(all[:3]), fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(all, "; ")
-}
-
 // ByOrdinal joins the errors of several validators.
 func ByOrdinal(failed map[int]error) error {
 	var all []error

@@ -83,3 +83,17 @@ func TestSeveralShowsThreeAndCountsTheRest(t *testing.T) {
 	require.Equal(t, []string{"a", "b", "c", "d", "e"}, all)
 	require.Empty(t, fault.Several(nil))
 }
+
+func TestNamesAreListedAsInASentence(t *testing.T) {
+	t.Parallel()
+	names := []string{"a", "b", "c", "d", "e"}
+	for n, want := range []string{"", "a", "a and b", "a, b and c", "a, b, c and d", "a, b, c and 2 more"} {
+		require.Equal(t, want, fault.Names(names[:n]))
+	}
+}
+
+func TestNodesShareWhatIsAwaitedOfThem(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "validator-0 and validator bob to sign; validator-1 has no route to a peer; validator-2 has no route to a peer",
+		fault.Several([]string{"validator-0 to sign", "validator-1 has no route to a peer", "validator-2 has no route to a peer", "validator bob to sign"}))
+}

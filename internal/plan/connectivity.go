@@ -208,7 +208,7 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 		}
 	}
 	if len(unknown) > 0 {
-		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Several(c.Units.Order.Names(unknown))).
+		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(unknown))).
 			Hint("%s", unknownPeersHint)
 	}
 	if len(dependents) == 0 {
@@ -216,7 +216,7 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 			Hint("list the external validators in p2p.persistent_peers of another node, then restart that node first: %s", remedy.Roll("NAME"))
 	}
 	names := c.Units.Order.Names(dependents)
-	cause := &DependentsError{dependents, "it is the only connection of " + fault.Several(names) + " to the other validators"}
+	cause := &DependentsError{dependents, "it is the only connection of " + fault.Names(names) + " to the other validators"}
 	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(cause).
 		Hint(dependentsHint, remedy.Roll(names...))
 }
@@ -273,14 +273,14 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	}
 	mayRelay := slices.ContainsFunc(leaving, func(o int) bool { return workload.Ready(c.Units.Each[o].Pod) })
 	if len(unknown) > 0 && mayRelay {
-		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown", fault.Several(c.Units.Order.Names(unknown))).
+		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown", fault.Names(c.Units.Order.Names(unknown))).
 			Hint("%s", unknownPeersHint)
 	}
 	if len(cut) == 0 {
 		return nil
 	}
 	names := c.Units.Order.Names(cut)
-	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Several(c.Units.Order.Names(leaving)), fault.Several(names)).
+	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Names(c.Units.Order.Names(leaving)), fault.Names(names)).
 		Hint(dependentsHint, remedy.Roll(names...))
 }
 

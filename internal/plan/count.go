@@ -15,3 +15,11 @@ func Count(n int, one string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, one)
 }
+
+// CountAre is Count with the verb: 1 pod is, 2 pods are.
+func CountAre(n int, one string) string {
+	if n == 1 {
+		return Count(n, one) + " is"
+	}
+	return Count(n, one) + " are"
+}

@@ -36,7 +36,7 @@ func ProtectDelegations(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted r
 	if titles == nil {
 		return nil
 	}
-	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.Several(titles)).
+	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.Names(titles)).
 		Because("delegations stay with a removed validator, and earn no rewards").
 		Hint("notify the delegators, then run the command again with --abandon-delegations (in a workflow: -p abandonDelegations=true)")
 }

@@ -57,7 +57,7 @@ func (p *Plan) Summary() string {
 		return d.summary(p)
 	}
 	if p.Empty() {
-		return fmt.Sprintf("nothing to do: %d validators are running and in consensus", p.Replicas)
+		return fmt.Sprintf("nothing to do: %s running and in consensus", CountAre(p.Replicas, "validator"))
 	}
 	return fmt.Sprintf("%s from %d to %d: %s to start, %s in %s, %s to stop", p.Operation, p.Replicas, p.Wanted,
 		Count(len(p.Added), "pod"), Count(len(p.Changes), "transaction"), Count(len(p.Batches), "batch"), Count(len(p.Removed), "pod"))
@@ -68,18 +68,21 @@ func (p *Plan) writeHeading(w io.Writer) {
 		d.heading(w, p)
 		return
 	}
-	p.writeLine(w, fmt.Sprintf("%s from %d to %d validators", p.Operation, p.Replicas, p.Wanted))
+	p.writeLine(w, fmt.Sprintf("%s from %d to %s", p.Operation, p.Replicas, Count(p.Wanted, "validator")))
 }
 
 func (p *Plan) writeLine(w io.Writer, what string) {
 	fmt.Fprintf(w, "Plan: %s, at height %d (a block every %s)\n", what, p.Height, p.Interval)
 }
 
-func (p *Plan) changed() string {
+func (p *Plan) changed() string { return Count(len(p.Changes), p.noun()) }
+
+// noun is the word that fits everything that the plan changes.
+func (p *Plan) noun() string {
 	if slices.ContainsFunc(p.Changes, func(c Change) bool { return roster.IsFurther(c.Ordinal) }) {
-		return Count(len(p.Changes), "node")
+		return "node"
 	}
-	return Count(len(p.Changes), "validator")
+	return "validator"
 }
 
 func (p *Plan) newKey() string {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
@@ -34,18 +35,29 @@ func (p *Plan) Predict(after domains.Set) {
 }
 
 func (f Forecast) write(w io.Writer) {
+	// The halt of a network that has one domain, such as a devnet, is no risk of the plan. status and doctor report it.
+	if f.confined() {
+		fmt.Fprintf(w, "Placement: all scheduled validators share %s %s\n", domains.Noun(f.Kind), f.Domains[0].Name)
+		return
+	}
 	var parts []string
 	for _, d := range f.Domains {
-		parts = append(parts, fmt.Sprintf("%s %d", d.Name, d.Power))
+		parts = append(parts, fmt.Sprintf("%s (%d)", d.Name, d.Power))
 	}
 	if f.Omitted > 0 {
 		parts = append(parts, fmt.Sprintf("%d more", f.Omitted))
 	}
 	if f.Unlocated.Power > 0 {
-		parts = append(parts, fmt.Sprintf("unknown %d", f.Unlocated.Power))
+		parts = append(parts, fmt.Sprintf("location not known (%d)", f.Unlocated.Power))
 	}
 	if f.External > 0 {
-		parts = append(parts, fmt.Sprintf("external %d", f.External))
+		parts = append(parts, fmt.Sprintf("external validators (%d)", f.External))
 	}
-	fmt.Fprintf(w, "Power by %s afterwards: %s\n  %s\n", f.Kind, strings.Join(parts, ", "), f.Verdict)
+	fmt.Fprintf(w, "Voting power by %s afterwards: %s\n  %s\n", domains.Noun(f.Kind), strings.Join(parts, ", "), f.Verdict)
+}
+
+// confined reports whether one domain has all validators. A pod without a Kubernetes node is not
+// scheduled yet, but a pod without a known zone may run in any zone.
+func (f Forecast) confined() bool {
+	return len(f.Domains) == 1 && f.External == 0 && (f.Unlocated.Power == 0 || f.Kind == v1alpha1.DomainNode)
 }

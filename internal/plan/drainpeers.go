@@ -59,5 +59,5 @@ func describeCut(c *census.Census, evicted []census.Validator) string {
 		}
 	}
 	return fmt.Sprintf("no quorum would be connected without %s: list more validators in p2p.persistent_peers of the other nodes, and restart those with %s",
-		fault.Several(c.Units.Order.Names(ordinals)), remedy.Roll("NAME"))
+		fault.Names(c.Units.Order.Names(ordinals)), remedy.Roll("NAME"))
 }

@@ -30,7 +30,7 @@ func TestADrainKeepsAQuorumConnected(t *testing.T) {
 		"the leaves of a star":         {star, 3, 1, ""},
 		"one of a ring":                {ring, 7, 1, ""},
 		"two neighbors in a ring":      {ring, 2, 2, ""},
-		"any two of three in a ring":   {ring, 3, 2, "without validator-0; validator-2:"},
+		"any two of three in a ring":   {ring, 3, 2, "without validator-0 and validator-2:"},
 		"a node that does not respond": {[]string{"1 2 3", "0 2 3", "0 1 3", "-"}, 4, 1, "the peers of validator-3 are unknown"},
 		"two of a hundred":             {slices.Repeat([]string{hundred}, 100), 100, checkedEvictions, ""},
 		"too many combinations":        {slices.Repeat([]string{"sentry"}, 30), 30, 9, "too many concurrent evictions"},

@@ -82,7 +82,7 @@ func refuseLastSentry(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.V
 	case !staysConnected(c, v):
 		return "", refuseDisconnect(c, v)
 	case mayStop(n, c, behind) < len(behind):
-		return "", fault.New(fault.Refused, "%s is not restarted, because the chain cannot spare %s, which have no other connection", c.Title(v.Ordinal), fault.Several(c.Units.Order.Names(dependents))).
+		return "", fault.New(fault.Refused, "%s is not restarted, because the chain cannot spare %s, which have no other connection", c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(dependents))).
 			Hint("%s", anotherSentry(c, dependents))
 	}
 	return "", nil
@@ -106,7 +106,7 @@ func RefuseLongOutage(c *census.Census, v census.Validator) error {
 	if len(dependents) == 0 {
 		return RefuseRelay(c, v)
 	}
-	return fault.New(fault.Refused, "%s would miss blocks until %s has synced again", fault.Several(c.Units.Order.Names(dependents)), c.Title(v.Ordinal)).
+	return fault.New(fault.Refused, "%s would miss blocks until %s has synced again", fault.Names(c.Units.Order.Names(dependents)), c.Title(v.Ordinal)).
 		Because("no other connection to the chain is known").Hint("%s", anotherSentry(c, dependents))
 }
 

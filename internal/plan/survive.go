@@ -130,7 +130,7 @@ func (m Membership) refuse(set domains.Set, otherwise string) error {
 			advice = domains.AssignClusters
 		}
 		return fault.New(fault.Refused, "spec.safety.survive: %s cannot be checked for this change", kind).
-			Because("the %s of %s is unknown", domains.Noun(kind), domains.Names(after.Unlocated.Validators, "and")).
+			Because("the %s of %s is unknown", domains.Noun(kind), fault.Names(after.Unlocated.Validators)).
 			Hint("%s (docs/guides/failure-domains.md), or remove spec.safety.survive", advice)
 	}
 	if remaining(after).Cmp(remaining(before)) >= 0 { // so the rule was broken before

@@ -120,9 +120,9 @@ func TestAPlanShowsTheDomainsAfterwards(t *testing.T) {
 	p.Predict(plan.Membership{Network: network(), Census: c, Operation: operation.ScaleUp, Wanted: first(t, 11), Stake: power}.After())
 	var text strings.Builder
 	require.NoError(t, p.Write(&text))
-	require.Contains(t, text.String(), `node-7 100, 2 more, unknown 100, external 100
+	require.Contains(t, text.String(), `node-7 (100), 2 more, location not known (100), external validators (100)
   the chain survives the loss of any one Kubernetes node, if no external validator is in it
-Power by zone afterwards: a 400, b 300, c 200, d 100, unknown 100, external 100
+Voting power by zone afterwards: a (400), b (300), c (200), d (100), location not known (100), external validators (100)
   losing zone a would halt the chain: 800 of 1200 voting power would sign, and more than 800 is required
 `)
 }

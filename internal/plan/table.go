@@ -1,8 +1,10 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -46,28 +48,52 @@ func (p *Plan) Write(w io.Writer) error {
 	for _, what := range p.Missing {
 		fmt.Fprintf(w, "Waiting for: %s\n", what)
 	}
+	if err := p.writeChanges(w); err != nil {
+		return err
+	}
+	return p.writeBatches(w)
+}
+
+func (p *Plan) writeChanges(w io.Writer) error {
+	if len(p.Changes) == 0 {
+		return nil
+	}
 	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
-	if len(p.Changes) > 0 {
-		fmt.Fprintln(t, "VALIDATOR\tSTATE\tTRANSACTION\tPOWER\tADDRESS")
-	}
+	fmt.Fprintln(t, strings.ToUpper(p.noun())+"\tSTATE\tACTION\tPOWER\tADDRESS")
 	for _, c := range p.Changes {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", c.Pod, c.State, c.Transaction, c.Power, c.Address)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\n", c.Pod, c.State, c.Transaction, c.Power, cmp.Or(c.Address, "-"))
 	}
-	if len(p.Batches) > 0 {
-		fmt.Fprintln(t, "BATCH\tVALIDATORS\tMARGIN BEFORE\tDURING\tAFTER")
+	return t.Flush()
+}
+
+func (p *Plan) writeBatches(w io.Writer) error {
+	if len(p.Batches) == 0 {
+		return nil
 	}
+	fmt.Fprintln(w, "Batches, with the voting power that may fail without halting the chain (the margin):")
+	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
+	fmt.Fprintf(t, "BATCH\t%sS\tMARGIN BEFORE\tDURING\tAFTER\n", strings.ToUpper(p.noun()))
 	for i, b := range p.Batches {
-		who := strings.Trim(fmt.Sprint(b.Ordinals), "[]")
-		if len(b.Names) > 0 {
-			who = strings.Join(b.Names, " ")
-		}
 		during := margin(b.During)
 		if p.Pause != nil && !b.During.OK() {
 			during = "paused"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, who, margin(b.Before), during, margin(b.After))
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(p.namesOf(b), ", "), margin(b.Before), during, margin(b.After))
 	}
 	return t.Flush()
+}
+
+// namesOf returns the names of a batch's nodes. A batch of numbered validators stores only their ordinals.
+func (p *Plan) namesOf(b Batch) (names []string) {
+	if len(b.Names) > 0 {
+		return b.Names
+	}
+	for _, c := range p.Changes {
+		if slices.Contains(b.Ordinals, c.Ordinal) {
+			names = append(names, c.Pod)
+		}
+	}
+	return names
 }
 
 // margin shows the power that may still fail, of the total.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -139,7 +140,7 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	if u.Itself {
 		fmt.Fprintf(w, "Image: %s switches to the new binary itself; no pod is replaced\n", u.From)
 	} else {
-		fmt.Fprintf(w, "Image: %s; %d pods are replaced concurrently, and cannot be rolled back after that block\n", image, len(p.Changes))
+		fmt.Fprintf(w, "Image: %s; %s replaced concurrently, and cannot be rolled back after that block\n", image, CountAre(len(p.Changes), "pod"))
 	}
 	if u.Total > 0 {
 		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n", u.Ours, u.Total, 2*u.Total/3)
@@ -162,4 +163,20 @@ func stagingAdvice(order roster.Order) string {
 		return "and do not put it in a Deployment, which would start it immediately"
 	}
 	return "or put it in the pod template, which is not deployed before the height"
+}
+
+// Repeats reports whether p is the same upgrade as an earlier plan, which may be nil, and has no new warning.
+func (p *Plan) Repeats(earlier *Plan) bool {
+	if earlier == nil || p.Operation != operation.Upgrade || earlier.Operation != operation.Upgrade {
+		return false
+	}
+	now, then := p.Rolling.Upgrade, earlier.Rolling.Upgrade
+	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Transaction == b.Transaction }
+	isNew := func(warning string) bool { return !slices.Contains(earlier.upgradeWarnings(), warning) }
+	return now.Name == then.Name && now.Height == then.Height && now.Image == then.Image &&
+		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && !slices.ContainsFunc(p.upgradeWarnings(), isNew)
+}
+
+func (p *Plan) upgradeWarnings() []string {
+	return slices.Concat(p.Rolling.Upgrade.cosmovisor, p.Rolling.Upgrade.Warnings, p.Warnings)
 }

@@ -91,7 +91,7 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 			"Image: chain:1 switches to the new binary itself; no pod is replaced",
 			"Power: this network has 400 of 400; the chain continues when more than 266 runs the new version",
 			warning,
-			"VALIDATOR    STATE   TRANSACTION   POWER  ADDRESS",
+			"VALIDATOR    STATE   ACTION        POWER  ADDRESS",
 			"validator-0  Bonded  self-upgrade  100    ADDR0",
 		}},
 		"one that changes by itself, in a new image all the same": {facts: running(4).born(1, 2, 3, 4).parallel().switching(), image: "chain:2", want: []string{
@@ -106,8 +106,8 @@ func TestThePlanOfAnUpgrade(t *testing.T) {
 			`Plan: upgrade "v2" at height 500, in 400 blocks, about 7 min`,
 			"Image: chain:1 -> chain:2; 4 pods are replaced concurrently, and cannot be rolled back after that block",
 			"Power: this network has 400 of 400; the chain continues when more than 266 runs the new version",
-			"VALIDATOR    STATE   TRANSACTION  POWER  ADDRESS",
-			"validator-0  Bonded  new binary   100    ADDR0",
+			"VALIDATOR    STATE   ACTION      POWER  ADDRESS",
+			"validator-0  Bonded  new binary  100    ADDR0",
 		}},
 		"the template that waits, beside somebody else's power": {facts: at(running(4).born(-1, -2, -3, 4).stranger("else", 800).parallel(), 500), image: "chain:1", want: []string{
 			`Plan: upgrade "v2" at height 500, the current height`,

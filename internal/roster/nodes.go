@@ -55,7 +55,7 @@ func (o Order) RefuseKeyChange(ordinal int) error {
 	}
 	if o.SharesSigner(ordinal) {
 		return fault.New(fault.Refused, "Rollcall cannot change the consensus key or the signer of %s", o.Title(ordinal)).
-			Because("it shares its remote signer with %s", fault.Several(o.Names(o.Siblings(ordinal)))).
+			Because("it shares its remote signer with %s", fault.Names(o.Names(o.Siblings(ordinal)))).
 			Hint("stop the validator's further nodes, remove their entries from spec.workload.nodes, and %s", remedy.CommandAgain)
 	}
 	if o.Named() && !o.WatchOnly(ordinal) && !o.OwnsSet(ordinal) {

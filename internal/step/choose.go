@@ -66,7 +66,7 @@ func (s *Session) arrive(count int) (err error) {
 			return err
 		}
 		if !s.Wanted.Has(o) {
-			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is", name, fault.Several(s.Order.Names(s.Wanted.Without(before)))).Hint("name the next candidate instead")
+			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is", name, fault.Names(s.Order.Names(s.Wanted.Without(before)))).Hint("name the next candidate instead")
 		}
 	}
 	return nil

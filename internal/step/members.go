@@ -91,7 +91,7 @@ func (s *Session) chooseAccepted(ctx context.Context) (err error) {
 	if s.Wanted = s.Order.Members(); len(s.Wanted) != len(n.Status.Members) {
 		known := s.Order.Names(s.Wanted)
 		gone := slices.DeleteFunc(slices.Clone(n.Status.Members), func(name string) bool { return slices.Contains(known, name) })
-		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Several(gone)).
+		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Names(gone)).
 			Hint("undo the edit of spec.workload, or start a new run")
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -63,6 +62,7 @@ type Session struct {
 	log     *slog.Logger     // without what this step adds
 	earlier *network.Store   // of the run in whose process this step works; nil for none
 	passed  *passed          // nil for a step on its own
+	printed *printed         // nil for a step on its own
 	part    Operation        // that the step works for; empty for the run's own
 	focus   *roster.Ordinals // see Focus
 	checked *restartcheck.Cache
@@ -117,6 +117,7 @@ func (s *Session) next(step string) (*Session, error) {
 		return nil, err
 	}
 	n.Way, n.Out, n.Preview, n.passed, n.part, n.earlier = s.Way, s.Out, s.Preview, s.passed, s.part, s.Store
+	n.printed = s.printed
 	n.join(s.Clients.Cluster, s.joined)
 	return n, nil
 }
@@ -133,7 +134,7 @@ func (s *Session) For(op Operation, wanted int, reason string, resume bool) *Ses
 // Together makes this the session of steps that run one after the other in this process:
 // the next one knows that the chain makes blocks, and needn't wait for one.
 func (s *Session) Together() *Session {
-	s.passed = &passed{}
+	s.passed, s.printed = &passed{}, &printed{}
 	return s
 }
 
@@ -311,19 +312,6 @@ func (s *Session) Operation(wanted int32, token int64) v1alpha1.Operation {
 	}
 }
 
-func (s *Session) user() string {
-	if s.Common.User != "" {
-		return s.Common.User
-	}
-	if s.Common.Pod != "" {
-		return "unknown" // the user of a container says nothing about people
-	}
-	if u, err := user.Current(); err == nil && u.Username != "" {
-		return u.Username
-	}
-	return "unknown"
-}
-
 func (s *Session) host() string {
 	if s.Common.Host != "" {
 		return s.Common.Host
@@ -405,6 +393,6 @@ func (s *Session) ID(ordinal int) any {
 // before its transaction is sent.
 func (s *Session) Origin(ordinal int) chain.Origin {
 	return chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check, Sending: func(hash string) {
-		s.Log.Info("sending a transaction", "validator", s.ID(ordinal), "tx", hash)
+		s.Log.Info("sending a transaction for "+s.Order.Title(ordinal), "validator", s.ID(ordinal), "tx", hash)
 	}}
 }

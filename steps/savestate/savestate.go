@@ -71,7 +71,7 @@ func refuseSurplus(s *step.Session, c *census.Census) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Several(names)).
+	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Names(names)).
 		Hint("wait for reconcile to unstake the surplus, or run: %s", remedy.Remove(names...))
 }
 
@@ -89,6 +89,6 @@ func refuseShortfall(s *step.Session, c *census.Census) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Several(names)).
+	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Names(names)).
 		Hint("wait for reconcile to stake them, or run: %s", remedy.Scale(len(s.Wanted)))
 }

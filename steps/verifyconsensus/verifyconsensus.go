@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -113,7 +114,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 		s.Log.Info("verification report", "verification", reportOf(found))
 	}
 	here := len(wanted.Without(census.Elsewhere(s.Network)))
-	msg := fmt.Sprintf("verified at height %d: %d validators signed %d blocks in a row; %s", found.Height, here-len(silent), n, found.Power)
+	msg := fmt.Sprintf("verified at height %d: %s signed %d blocks in a row; %s", found.Height, plan.Count(here-len(silent), "validator"), n, found.Power)
 	if unsigned {
 		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block", found.Height, here)
 	}

@@ -142,7 +142,7 @@ func (w *world) upgrade(t *testing.T, n *localnet.Network, name string) (height 
 	p.await(t, fmt.Sprintf("to stop at height %d", height))
 	require.Zero(t, changed(before, w.pods(t, 4)), "nobody goes before the height")
 	e := p.succeeds(t)
-	require.Contains(t, e.stdout, fmt.Sprintf("Plan: upgrade %q at height %d", name, height))
+	require.Equal(t, 1, strings.Count(e.stdout, fmt.Sprintf("Plan: upgrade %q at height %d", name, height)), e.stdout)
 	require.Contains(t, e.stdout, "Image: none -> chain:"+name+"; 4 pods are replaced concurrently")
 	require.Equal(t, 4, changed(before, w.pods(t, 4)))
 	w.requireUpgraded(t, "chain:"+name)

@@ -143,7 +143,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		"one validator lacks the halt height, and another fails": {
 			history: scenario(history.Setup{Resyncs: true, NodeReader: true, World: history.World{Window: 2000}}, nodeFault(cordonHalfway, 4, 300), fork, on(history.CorruptData, 0),
 				on(history.UpgradeAtHeight, 0).after(7*time.Minute), on(history.WithdrawUpgrades, 0), on(history.Recover, 0)),
-			codes: []fault.Code{fault.Refused, fault.Refused, fault.TimedOut}, shows: "validator-0; validator-4 .* did not halt at height", lacks: "created: chain:v1-fork",
+			codes: []fault.Code{fault.Refused, fault.Refused, fault.TimedOut}, shows: "validator-0 and validator-4 .* did not halt at height", lacks: "created: chain:v1-fork",
 		},
 		"a halt height is withdrawn beside a node that fails": {
 			history: scenario(history.Setup{Resyncs: true, Watcher: true}, action{Kind: history.DeclareHaltHeight, N: 900},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // fewDomains is how many domains of each kind status lists without -o wide.
@@ -50,7 +51,7 @@ func (p picture) writeDomains(w io.Writer) error {
 		line := func(d domains.Domain) {
 			names := strings.Join(d.Validators, ", ")
 			if !p.wide {
-				names = domains.Names(d.Validators, "and")
+				names = fault.Names(d.Validators)
 			}
 			fmt.Fprintf(t, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", s.Kind, cmp.Or(d.Name, "(unknown)"), d.Power, 100*float64(d.Power)/float64(s.Total), d.Live, cmp.Or(d.IfLost, "-"), names)
 		}

@@ -10,10 +10,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // Kinds are the kinds of failure domains, the smaller one first.
@@ -164,24 +164,11 @@ func (s Spread) Verdict() string {
 	case len(fatal) == 1:
 		return fmt.Sprintf("losing %s %s would halt the chain: %s", noun, heaviest.Name, numbers)
 	case len(fatal) > 1:
-		return fmt.Sprintf("losing %s %s would halt the chain: without %s, %s", noun, Names(fatal, "or"), heaviest.Name, numbers)
+		return fmt.Sprintf("losing %s %s would halt the chain: without %s, %s", noun, fault.Alternatives(fatal), heaviest.Name, numbers)
 	case s.IfLost == Unknown:
-		return fmt.Sprintf("the %s of %s is unknown, and so is the effect of losing one", noun, Names(s.Unlocated.Validators, "and"))
+		return fmt.Sprintf("the %s of %s is unknown, and so is the effect of losing one", noun, fault.Names(s.Unlocated.Validators))
 	case s.External > 0:
 		return fmt.Sprintf("the chain survives the loss of any one %s, if no external validator is in it", noun)
 	}
 	return "the chain survives the loss of any one " + noun
-}
-
-// Names joins the first few names with a conjunction, and counts the others.
-func Names(names []string, conjunction string) string {
-	const few = 4
-	switch last := len(names) - 1; {
-	case last < 1:
-		return strings.Join(names, "")
-	case last >= few:
-		return fmt.Sprintf("%s %s %d more", strings.Join(names[:few-1], ", "), conjunction, len(names)-few+1)
-	default:
-		return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // Move is a suggested change of a validator's domain.
@@ -77,7 +78,7 @@ func (s Set) Suggest(kind v1alpha1.DomainKind) string {
 	moves, tooStrong := located.Rebalance(kind)
 	switch {
 	case len(tooStrong) > 0:
-		return "no placement helps while a third of the voting power or more is held by " + Names(tooStrong, "or") + " alone; add validators, or distribute the stake more evenly"
+		return "no placement helps while a third of the voting power or more is held by " + fault.Alternatives(tooStrong) + " alone; add validators, or distribute the stake more evenly"
 	case len(moves) == 0:
 		return "the placement is sound; restore the validators that are not signing"
 	}
@@ -94,7 +95,7 @@ func (s Set) Suggest(kind v1alpha1.DomainKind) string {
 		moved[target] = append(moved[target], m.Validator)
 	}
 	for i, target := range targets {
-		targets[i] = Names(moved[target], "and") + " to " + target
+		targets[i] = fault.Names(moved[target]) + " to " + target
 	}
 	advice := "move " + strings.Join(targets, "; ")
 	if spread.External == 0 && len(spread.Domains) <= 3 {

@@ -49,7 +49,7 @@ func (s *search) peers(ctx context.Context) {
 			port, remedy.Roll(), strings.Join(pods, " "), expose)
 	}
 	s.add(Finding{Kind: PeersByPodName, Fix: fix, Message: fmt.Sprintf(
-		"the peers of %s are pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other", fault.Several(dialing), host)})
+		"the peers of %s are pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other", fault.Names(dialing), host)})
 }
 
 // podPeer returns the first peer in the sources whose name resolves to a pod's IP address.

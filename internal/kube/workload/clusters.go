@@ -147,7 +147,7 @@ func (w sets) addUnknown(ctx context.Context, u *Units, cluster string, nodes ro
 
 func unknownError(order roster.Order, cluster string, nodes roster.Ordinals, cause error) error {
 	names := order.Names(nodes)
-	err := fault.New(fault.CodeOf(cause), "cannot read cluster %s, where %s %w", cluster, fault.Several(names), ErrUnknown).Because("%w", cause)
+	err := fault.New(fault.CodeOf(cause), "cannot read cluster %s, where %s %w", cluster, fault.Names(names), ErrUnknown).Because("%w", cause)
 	if !fault.Is(cause, fault.Transient) {
 		return err.Hint("to renew the member's credentials and permissions, run: %s", remedy.AddCluster(cluster))
 	}

@@ -42,5 +42,5 @@ func FailedFor(op v1alpha1.Operation, name, title string) bool {
 	if f := failureOf(op); f != nil {
 		return slices.Contains(f.Validators, name)
 	}
-	return strings.Contains(" "+op.Message, " "+title+" ")
+	return strings.Contains(" "+strings.ReplaceAll(op.Message, ",", " "), " "+title+" ")
 }

@@ -86,7 +86,7 @@ func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
 		}
 	}
 	if reason == ReasonNotAllSigning && len(stuck) > 0 {
-		reason, message = string(census.ReasonStuck), "the chain continues, but the node of "+fault.Several(stuck)+" is stuck; "+message
+		reason, message = string(census.ReasonStuck), "the chain continues, but the node of "+fault.Names(stuck)+" is stuck; "+message
 	}
 	SetReady(n, ready, reason, message)
 }
@@ -216,7 +216,7 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 		return false, ReasonTransitionPending, "in progress: " + pending
 	}
 	if sent := WithTxInFlight(n); len(sent) > 0 {
-		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Several(roster.OrderOf(n).Names(sent))
+		return false, ReasonTransactionPending, "a transaction may still be included for " + fault.Names(roster.OrderOf(n).Names(sent))
 	}
 	st, want := &n.Status, Target(n, f)
 	wanted, _ := roster.OrderOf(n).First(int(want)) // Session.Choose reports too few names

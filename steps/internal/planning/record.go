@@ -24,8 +24,8 @@ func NothingToDo(ctx context.Context, s *step.Session, why string) (res step.Res
 
 // Show prints a plan.
 func Show(s *step.Session, p *plan.Plan) (step.Result, error) {
-	if err := p.Write(s.Out); err != nil {
-		return step.Result{}, fmt.Errorf("write plan: %w", err)
+	if err := s.PrintPlan(p); err != nil {
+		return step.Result{}, err
 	}
 	b, err := json.Marshal(p)
 	if err != nil {

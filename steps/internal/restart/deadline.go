@@ -17,7 +17,7 @@ func (g *Runner) outOfBlocks(c *census.Census, v *census.Validator, t *v1alpha1.
 	})
 	late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", c.Title(v.Ordinal), missing)
 	if len(silent) > 0 {
-		late = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.Several(silent), c.Title(v.Ordinal), missing)
+		late = fault.New(fault.TimedOut, "%s cannot sign: waited for %s %s", fault.Names(silent), c.Title(v.Ordinal), missing)
 	} else if v.Member == nil {
 		return nil
 	}

@@ -137,7 +137,7 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 			failed[v.Ordinal] = fault.New(fault.CodeOf(errs[i]), "%s: %w", s.Order.Title(v.Ordinal), errs[i])
 			continue
 		}
-		s.Log.Info("validator "+m.Done, "validator", s.ID(v.Ordinal), "sent", r.Sent, "tx", r.Hash, "height", r.Height, "detail", r.Detail)
+		s.Log.Info(s.Order.Title(v.Ordinal)+" "+m.Done, "validator", s.ID(v.Ordinal), "sent", r.Sent, "tx", r.Hash, "height", r.Height, "detail", r.Detail)
 		if r.Sent {
 			sent++
 			s.Event(ctx, network.Normal, m.Reason, fmt.Sprintf("%s %s: transaction %s in block %d", s.Order.Title(v.Ordinal), m.Done, r.Hash, r.Height))

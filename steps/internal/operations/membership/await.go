@@ -46,7 +46,7 @@ func AwaitScale(ctx context.Context, s *step.Session, patience readiness.Patienc
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := fmt.Sprintf("%d validators are ready and synced", len(localMembers(s))-len(late))
+	msg := plan.CountAre(len(localMembers(s))-len(late), "validator") + " ready and synced"
 	if len(late) > 0 {
 		msg += fmt.Sprintf("; still starting: %d", len(late))
 	}
@@ -306,7 +306,7 @@ func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) 
 func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 	gone := "pods"
 	if len(p.Removed) > 0 { // a long plan is recorded without them
-		gone = fault.Several(p.Removed)
+		gone = fault.Names(p.Removed)
 	}
 	halt := fault.New(fault.Refused, "the chain halted after the removal of %s", gone)
 	retired := s.Order.RetiredNames()

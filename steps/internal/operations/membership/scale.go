@@ -60,7 +60,7 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 		return step.Result{}, err
 	}
 	if !changed {
-		return step.Result{Message: fmt.Sprintf("already scaled to %d pods", len(pods))}, nil
+		return step.Result{Message: "already scaled to " + plan.Count(len(pods), "pod")}, nil
 	}
 	msg := describeScaling(c, pods)
 	s.Event(ctx, network.Normal, "Scaled", msg)

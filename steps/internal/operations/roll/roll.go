@@ -124,7 +124,7 @@ func (r *roller) result() step.Result {
 		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s", plan.Count(restarted, "node"), r.gate.Gap.Round(100*time.Millisecond))
 	}
 	if len(r.jailed) > 0 {
-		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Several(r.jailed))
+		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Names(r.jailed))
 	}
 	return res
 }

@@ -187,7 +187,7 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 		}
 	}
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
-		fault.Several(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
+		fault.Names(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
 		Hint("remove the entry %s with %s; if the chain is halted, then run: %s", entry.Name, edit.Network(n), remedy.Recover())}
 }
 

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -30,8 +29,8 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := p.Write(s.Out); err != nil {
-		return step.Result{}, fmt.Errorf("write plan: %w", err)
+	if err := s.PrintPlan(p); err != nil {
+		return step.Result{}, err
 	}
 	u := p.Rolling.Upgrade
 	entry, next := v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested, HaltHeight: haltHeightOf(s, u.Name)}, Next{Upgrade: u.Upgrade}

@@ -47,5 +47,5 @@ func (d *deployment) noteSeen(next action) {
 
 // describeDeferred states that nodes wait for their cluster.
 func describeDeferred(u *workload.Units, nodes roster.Ordinals) string {
-	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Several(u.Order.Names(nodes)), u.Each[nodes[0]].Lacks)
+	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Names(u.Order.Names(nodes)), u.Each[nodes[0]].Lacks)
 }

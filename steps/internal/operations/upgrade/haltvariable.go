@@ -45,7 +45,7 @@ func RefuseIgnored(n *v1alpha1.ValidatorNetwork, u *workload.Units, height int64
 	if len(halting) > 0 {
 		others = plan.Count(len(halting), "other node") + " would stop there"
 	}
-	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.Several(u.Order.Names(nodes)), height, others).Because("%s", ignored[nodes[0]]).
+	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.Names(u.Order.Names(nodes)), height, others).Because("%s", ignored[nodes[0]]).
 		Hint("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, remove the entry from spec.upgrades, and reconcile removes the setting",
 			nameVariable(n), remedy.Roll(u.Order.Names(nodes)...))
 }

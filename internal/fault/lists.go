@@ -1,0 +1,57 @@
+package fault
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Names lists names in a sentence: "a, b and c". Of a long list it has the first three, and counts the others.
+func Names(names []string) string { return list(names, "and") }
+
+// Alternatives is Names with "or".
+func Alternatives(names []string) string { return list(names, "or") }
+
+func list(names []string, conjunction string) string {
+	const few = 4
+	switch last := len(names) - 1; {
+	case last < 1:
+		return strings.Join(names, "")
+	case last >= few:
+		return fmt.Sprintf("%s %s %d more", strings.Join(names[:few-1], ", "), conjunction, len(names)-few+1)
+	default:
+		return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
+	}
+}
+
+// Several joins the first three clauses with semicolons, and counts the others. The nodes of which
+// the same is awaited share a clause: "a and b to sign".
+func Several(clauses []string) string {
+	clauses = shareInfinitives(clauses)
+	if more := len(clauses) - 3; more > 0 {
+		clauses = append(slices.Clone(clauses[:3]), fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(clauses, "; ")
+}
+
+// awaited matches a node's title and an infinitive, which has the same form for several subjects.
+var awaited = regexp.MustCompile(`^((?:validator|follower|node|pod)[- ][\w.-]+)( to .+)$`)
+
+func shareInfinitives(clauses []string) (shared []string) {
+	position, subjects := map[string]int{}, map[string][]string{}
+	for _, clause := range clauses {
+		m := awaited.FindStringSubmatch(clause)
+		if m == nil {
+			shared = append(shared, clause)
+			continue
+		}
+		subject, infinitive := m[1], m[2]
+		if subjects[infinitive] == nil {
+			position[infinitive], shared = len(shared), append(shared, "")
+		}
+		subjects[infinitive] = append(subjects[infinitive], subject)
+		shared[position[infinitive]] = Names(subjects[infinitive]) + infinitive
+	}
+	return shared
+}
