@@ -65,7 +65,7 @@ func plugin(t *testing.T, d *demo) {
 		require.Len(t, regexp.MustCompile(`(?m)^validator-\d+ +Bonded +yes`).FindAllString(out, -1), int(n.Spec.Validators), out)
 		out, code = d.rollcall(t, "doctor")
 		require.Zero(t, code, out)
-		require.NotContains(t, out, "WRONG")
+		require.NotContains(t, out, "  failed  ")
 		return fmt.Sprintf("%d checks of the doctor are green", strings.Count(out, " ok "))
 	})
 
@@ -174,28 +174,28 @@ func patched(object string, broken, whole any, kind ...string) func(*testing.T, 
 }
 
 var breakages = []breakage{
-	{"a Secret is missing", `keys +WRONG +Secret validator-1-keys: .*not found`, without("secret/validator-1-keys")},
-	{"a Secret is malformed", `keys +WRONG +.*validator-2-keys`, func(t *testing.T, d *demo) func() {
+	{"a Secret is missing", `keys +failed +Secret validator-1-keys: .*not found`, without("secret/validator-1-keys")},
+	{"a Secret is malformed", `keys +failed +.*validator-2-keys`, func(t *testing.T, d *demo) func() {
 		mend := without("secret/validator-2-keys")(t, d)
 		d.create(t, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"name": "validator-2-keys"},
 			"stringData": map[string]any{"priv_validator_key.json": "{}", "operator.mnemonic": "not words"}})
 		return func() { d.kubectl(t, "delete", "secret/validator-2-keys"); mend() }
 	}},
-	{"the service account is missing", `permissions +WRONG +ServiceAccount rollcall-demo/rollcall does not exist`, without("serviceaccount/rollcall")},
-	{"the service account lacks its role", `permissions +WRONG +ServiceAccount rollcall lacks permission to .*patch statefulsets`, without("rolebinding/rollcall")},
-	{"a workflow template is missing", `workflow templates +WRONG +WorkflowTemplate scale-down: .*not found`, without("workflowtemplate/scale-down")},
-	{"images are mixed", `image +WRONG +versions are mixed: .*old`, patched("cronjob/verify",
+	{"the service account is missing", `permissions +failed +ServiceAccount rollcall-demo/rollcall does not exist`, without("serviceaccount/rollcall")},
+	{"the service account lacks its role", `permissions +failed +ServiceAccount rollcall lacks permission to .*patch statefulsets`, without("rolebinding/rollcall")},
+	{"a workflow template is missing", `workflow templates +failed +WorkflowTemplate scale-down: .*not found`, without("workflowtemplate/scale-down")},
+	{"images are mixed", `image +failed +versions are mixed: .*old`, patched("cronjob/verify",
 		m{"spec": m{"jobTemplate": m{"spec": m{"template": m{"spec": m{"containers": []any{m{"name": "run", "image": "local.test/rollcall:old"}}}}}}}},
 		m{"spec": m{"jobTemplate": m{"spec": m{"template": m{"spec": m{"containers": []any{m{"name": "run", "image": "local.test/rollcall:dev"}}}}}}}})},
-	{"the RPC is elsewhere", `nodes' RPC +WRONG +validator-0 does not respond on port 26000`, patched("vnet/"+networkName,
+	{"the RPC is elsewhere", `nodes' RPC +failed +validator-0 does not respond on port 26000`, patched("vnet/"+networkName,
 		m{"spec": m{"chain": m{"rpc": "http://{pod}.validator.{namespace}:26000"}}}, m{"spec": m{"chain": m{"rpc": "http://{pod}.validator.{namespace}:26657"}}}, "--type=merge")},
-	{"the StatefulSet has another name", `validators' pods +WRONG +.*nobody does not exist`, patched("vnet/"+networkName,
+	{"the StatefulSet has another name", `validators' pods +failed +.*nobody does not exist`, patched("vnet/"+networkName,
 		m{"spec": m{"workload": m{"statefulSet": "nobody"}}}, m{"spec": m{"workload": m{"statefulSet": statefulSet}}}, "--type=merge")},
-	{"a hand has scaled", `validators' pods +WRONG +StatefulSet validator is scaled to 7, but the desired count is 6`, func(t *testing.T, d *demo) func() {
+	{"a hand has scaled", `validators' pods +failed +StatefulSet validator is scaled to 7, but the desired count is 6`, func(t *testing.T, d *demo) func() {
 		d.scaleSet(t, 7)
 		return func() { d.scaleSet(t, 6) }
 	}},
-	{"Argo's controller is away", `Argo +WRONG +workflow .* no controller has started it`, func(t *testing.T, d *demo) func() {
+	{"Argo's controller is away", `Argo +failed +workflow .* no controller has started it`, func(t *testing.T, d *demo) func() {
 		d.ok(t, "kubectl", "-n", "argo", "scale", "deployment/workflow-controller", "--replicas=0")
 		d.ok(t, "kubectl", "-n", "argo", "wait", "--for=delete", "pod", "-l", "app=workflow-controller", "--timeout=1m")
 		w := d.submit(t, "scale-up", 6, "network="+networkName)
@@ -204,7 +204,7 @@ var breakages = []breakage{
 			require.Equal(t, "Succeeded", w.wait(t).phase)
 		}
 	}},
-	{"a dead run holds the lock", `lock +WRONG +.*no longer exists`, func(t *testing.T, d *demo) func() {
+	{"a dead run holds the lock", `lock +failed +.*no longer exists`, func(t *testing.T, d *demo) func() {
 		w := d.submit(t, "scale-up", 7, "network="+networkName, "lockWait=0s")
 		d.untilHeld(t, w, nil)
 		d.killWorkflow(t, w)

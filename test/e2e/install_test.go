@@ -48,13 +48,13 @@ func TestInstallation(t *testing.T) {
 		return "it says so"
 	})
 	d.scene(t, "the doctor tells what is missing", func(t *testing.T) string {
-		const missing = `network +WRONG +there is no ValidatorNetwork in namespace ` + ns
+		const missing = `network +failed +there is no ValidatorNetwork in namespace ` + ns
 		var out string
 		eventually(t, time.Minute, "the doctor's word", func(_ context.Context) (bool, string) {
 			out, _ = d.command(t, "kubectl", "rollcall", "-n", ns, "doctor")
 			return regexp.MustCompile(missing).MatchString(out) && regexp.MustCompile(`new pods +ok`).MatchString(out), out
 		})
-		require.Len(t, regexp.MustCompile(` WRONG `).FindAllString(out, -1), 1, out)
+		require.Len(t, regexp.MustCompile(`  failed  `).FindAllString(out, -1), 1, out)
 		return regexp.MustCompile(missing).FindString(out)
 	})
 }

@@ -118,8 +118,8 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 		require.Regexp(t, `(?s)^The chain is halted.*Ready +False: the chain is halted at height`, status(t))
 		out, err := rollcall(t, "doctor")
 		require.Error(t, err)
-		require.Regexp(t, `consensus +WRONG +the chain is halted`, out)
-		require.Regexp(t, `nodes' RPC +WRONG +validator-2 does not respond on port`, out)
+		require.Regexp(t, `consensus +failed +the chain is halted`, out)
+		require.Regexp(t, `nodes' RPC +failed +validator-2 does not respond on port`, out)
 	})
 
 	t.Run("no node responds", func(t *testing.T) {

@@ -40,7 +40,7 @@ func TestAdoptChartAndPluginOfAReleaseAlone(t *testing.T) {
 	sh(t, "kubectl rollcall adopt --yes --network "+n.namespace)
 	require.Contains(t, sh(t, "kubectl rollcall roll"), "workflow ")
 	sh(t, "helm upgrade rollcall ./"+chartArchive+" --wait --set monitoring.enabled=true,settings.NO_PROXY=example.test")
-	require.NotRegexp(t, ` (WRONG|unknown) `, sh(t, "kubectl rollcall doctor --report report.tar.gz"))
+	require.NotRegexp(t, `  (failed|unknown)  `, sh(t, "kubectl rollcall doctor --report report.tar.gz"))
 	chartRequireNoKey(t, n, execute(t, "", "tar", "-xzOf", filepath.Join(r.dir, "report.tar.gz")))
 	uninstall(t, sh)
 
@@ -53,7 +53,7 @@ func TestAdoptChartAndPluginOfAReleaseAlone(t *testing.T) {
 	}
 	require.Contains(t, sh(t, "kubectl rollcall roll validator-1 --as=ann"), "job ")
 	sh(t, "helm upgrade rollcall ./"+chartArchive+" --wait --reset-then-reuse-values --set watcher.enabled=false")
-	require.NotRegexp(t, ` (WRONG|unknown) `, sh(t, "kubectl rollcall doctor"))
+	require.NotRegexp(t, `  (failed|unknown)  `, sh(t, "kubectl rollcall doctor"))
 	uninstall(t, sh)
 
 	// The notes' command resumes automatic rollouts.

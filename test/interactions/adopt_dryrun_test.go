@@ -86,7 +86,7 @@ func TestAdoptPredictsTheOperations(t *testing.T) {
 	require.Len(t, s.resource(t).Spec.Chain.Witnesses, 2)
 	require.Contains(t, s.adopt(t, "--pause-rollouts"), "Nothing to add")
 	s.awaitReady(t, metav1.ConditionTrue)
-	require.Regexp(t, `(?s)update strategy +ok.*resync +warning +a resync of rpc would fail.*followers +ok`, s.run(t, fault.OK, "doctor"))
+	require.Regexp(t, `(?s)resync +warning +a resync of rpc would fail.*update strategy +ok.*followers +ok`, s.run(t, fault.OK, "doctor"))
 
 	pods := s.podUIDs(t)
 	s.deploy(t, adoptHelm4, "sentry", "keys=sentry-keys", "podAnnotations.revision=second")

@@ -71,7 +71,7 @@ func clustersReturnedKey(t *testing.T, s *clustersSite) {
 	})
 	doctor := s.submit(t, "doctor")
 	require.NotEqual(t, fault.OK, s.exitCode(t, doctor))
-	require.Regexp(t, "moved keys +WRONG", doctor.output.String())
+	require.Regexp(t, "moved keys +failed", doctor.output.String())
 	t.Log(doctor.output.String())
 	flux(keyless)
 }

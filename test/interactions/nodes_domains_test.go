@@ -54,7 +54,7 @@ func TestNodesDomains(t *testing.T) {
 
 	// A network that breaks the rule may improve, but not get worse.
 	n.patchResource(t, `{"spec":{"safety":{"survive":"zone"}}}`)
-	require.Regexp(t, `loss of a zone +WRONG .*\n +fix: move validator-4 to new zone 1`, n.outputOf(t, fault.Config, "doctor"))
+	require.Regexp(t, `loss of a zone +failed .*\n +fix: move validator-4 to new zone 1`, n.outputOf(t, fault.Config, "doctor"))
 	alone := 0
 	if hosts[alone] == needed[0] {
 		alone++

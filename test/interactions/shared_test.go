@@ -40,7 +40,7 @@ func (s *sharedSite) installAndAdopt(t *testing.T) {
 	s.record(t, "adopt", fault.OK, "adopt --yes --network "+s.namespace)
 	doctor := s.submit(t, "doctor", "--as=ann")
 	require.NotEqual(t, fault.OK, s.exitCode(t, doctor))
-	require.Regexp(t, `new pods +WRONG .*minimum memory usage per Container is 64Mi`, doctor.output.String())
+	require.Regexp(t, `new pods +failed .*minimum memory usage per Container is 64Mi`, doctor.output.String())
 	s.compare(t, "doctor-refused", "doctor", doctor.output.String())
 
 	s.helm(t, "helm4", "upgrade rollcall ./"+chartArchive+" --wait -f values.yaml")

@@ -142,12 +142,12 @@ func TestTheRoleOfANetworkSurvivesAReinstallAndReachesNothingElse(t *testing.T) 
 	in.statefulSet("alice-node", "", plainPod)
 	in.secret("alice-keys", newKeys(t))
 	in.secret("bob-keys", newKeys(t))
-	in.says(in.ns, `permissions +WRONG +ServiceAccount rollcall lacks permission to patch statefulsets \(alice-node, bob-node\), `+
+	in.says(in.ns, `permissions +failed +ServiceAccount rollcall lacks permission to patch statefulsets \(alice-node, bob-node\), `+
 		`delete pods \(alice-node-0, bob-node-0\), get secrets \(alice-keys, bob-keys\).*; so does rollcall-watch`)
 	in.fix("permissions")
 
 	in.ok(in.file("install-namespaced.yaml"), "delete", "-f", "-")
-	in.says(in.ns, `(?m)^network +ok`, `(?m)^keys +ok`, `permissions +WRONG +ServiceAccount \S+/rollcall does not exist`)
+	in.says(in.ns, `(?m)^network +ok`, `(?m)^keys +ok`, `permissions +failed +ServiceAccount \S+/rollcall does not exist`)
 	in.apply(in.file("install-namespaced.yaml"))
 	in.says(in.ns, `(?m)^permissions +ok`)
 	for _, account := range []string{"rollcall", "rollcall-watch"} {
@@ -158,7 +158,7 @@ func TestTheRoleOfANetworkSurvivesAReinstallAndReachesNothingElse(t *testing.T) 
 	require.False(t, in.can("rollcall-try", "get", "secret/alice-keys"))
 
 	in.ok("", "-n", in.ns, "delete", "rolebinding", "rollcall-watch")
-	in.says(in.ns, `permissions +WRONG +ServiceAccount rollcall-watch lacks permission to .*update leases \(rollcall-watch\)`)
+	in.says(in.ns, `permissions +failed +ServiceAccount rollcall-watch lacks permission to .*update leases \(rollcall-watch\)`)
 }
 
 func TestANetworkWithTheDefaultNamesNeedsNoRoleOfItsOwn(t *testing.T) {
@@ -169,7 +169,7 @@ func TestANetworkWithTheDefaultNamesNeedsNoRoleOfItsOwn(t *testing.T) {
 	in.secret("validator-1-keys", newKeys(t))
 	in.says(in.ns, `(?m)^permissions +ok`, `next candidate +ok`)
 
-	in.saysTo([]string{"-n", in.ns, "--as=ann"}, `your permissions +differs .*create jobs`)
+	in.saysTo([]string{"-n", in.ns, "--as=ann"}, `your permissions +info .*create jobs`)
 	for _, role := range []string{"rollcall-viewer", "rollcall-operator", "rollcall-job-runner"} {
 		in.ok("", "-n", in.ns, "create", "rolebinding", "ann-"+role, "--role="+role, "--user=ann")
 	}
@@ -188,10 +188,10 @@ func TestDoctorFindsWhatWouldFailNextAndItsCommandsFixIt(t *testing.T) {
   containers: [{name: node, image: none, args: [start, --home=/node], volumeMounts: [{name: data, mountPath: /node}]}]`)
 	alice := newKeys(t)
 	in.secret("alice-keys", alice)
-	in.says(in.ns, `update strategy +WRONG .*StatefulSet alice-node`, `volume claims +WRONG +helm uninstall alice deletes PersistentVolumeClaim data`,
-		`next candidate +none +Secret bob-keys of bob does not exist`)
+	in.says(in.ns, `update strategy +failed .*StatefulSet alice-node`, `volume claims +failed +helm uninstall alice deletes PersistentVolumeClaim data`,
+		`next candidate +info +Secret bob-keys of bob does not exist`)
 	in.ok("", "-n", in.ns, "annotate", "validatornetwork/net", "rollcall.dev/automatic-rollouts=true")
-	in.says(in.ns, `update strategy +differs`, `resync +none +a resync of alice would fail`)
+	in.says(in.ns, `update strategy +info`, `resync +info +a resync of alice would fail`)
 	in.ok("", "-n", in.ns, "annotate", "validatornetwork/net", "rollcall.dev/automatic-rollouts-")
 	in.ok("", "-n", in.ns, "apply", "-f", "../../manifests/components/resync-job/rbac.yaml")
 	in.says(in.ns, `resync +ok`)
@@ -199,22 +199,22 @@ func TestDoctorFindsWhatWouldFailNextAndItsCommandsFixIt(t *testing.T) {
 	in.fix("volume claims")
 
 	in.secret("bob-keys", alice)
-	in.says(in.ns, `next candidate +WRONG +bob has the same consensus key as Secret alice-keys`)
+	in.says(in.ns, `next candidate +failed +bob has the same consensus key as Secret alice-keys`)
 	in.secret("bob-keys", map[string][]byte{"priv_validator_key.json": []byte("{}")})
-	in.says(in.ns, `next candidate +WRONG +.*Secret bob-keys`)
+	in.says(in.ns, `next candidate +failed +.*Secret bob-keys`)
 
 	bob := newKeys(t)
 	delete(bob, "operator.mnemonic")
 	in.secret("bob-keys", bob)
-	in.says(in.ns, `next candidate +none +the operator key of bob is not in the cluster`, `operator keys +ok`)
+	in.says(in.ns, `next candidate +info +the operator key of bob is not in the cluster`, `operator keys +ok`)
 	var key struct{ Address string }
 	require.NoError(t, json.Unmarshal(alice["priv_validator_key.json"], &key))
 	in.ok("", "-n", in.ns, "patch", "validatornetwork/net", "--subresource=status", "--type=merge", "-p",
 		`{"status": {"roster": [{"ordinal": 0, "name": "alice", "state": "Bonded", "operator": "cosmosvaloper1other", "address": "`+key.Address+`"}]}}`)
-	in.says(in.ns, `operator keys +WRONG +the operator key of alice belongs to cosmosvaloper1\w+, which does not operate this validator`)
+	in.says(in.ns, `operator keys +failed +the operator key of alice belongs to cosmosvaloper1\w+, which does not operate this validator`)
 
 	in.ok("", "-n", in.ns, "delete", "cronjob", "roll")
-	in.says(in.ns, `job templates +WRONG +these CronJobs do not exist: roll\n`)
+	in.says(in.ns, `job templates +failed +these CronJobs do not exist: roll\n`)
 }
 
 func TestTheReportHasTheStateAndNoSecret(t *testing.T) {

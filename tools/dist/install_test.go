@@ -83,7 +83,7 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	// It is not parallel, so that it runs before the other tests install the CRDs.
 	c := cluster{t, kubetest.Start(t)}
 	install, argo := files(t)
-	c.says("default", `CRDs +WRONG +validatornetworks is not installed`, `fix: kubectl rollcall new definitions`)
+	c.says("default", `CRDs +failed +validatornetworks is not installed`, `fix: kubectl rollcall new definitions`)
 
 	cronJobs := []string{"reconcile", "verify"}
 	for _, o := range operation.All {
@@ -106,18 +106,18 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 	require.Error(t, err)
 	require.Contains(t, out, `no matches for kind "WorkflowTemplate"`)
 
-	c.says("my-chain", `network +WRONG +there is no ValidatorNetwork in namespace my-chain`, `fix: .*kubectl rollcall -n my-chain adopt`,
-		`CRDs +ok`, `job templates +ok`, `volumes +none +no StorageClass is the default`, `permissions +ok `, `Argo +none +Argo Workflows is not installed`, `image pulls +ok`, `new pods +ok`)
+	c.says("my-chain", `network +failed +there is no ValidatorNetwork in namespace my-chain`, `fix: .*kubectl rollcall -n my-chain adopt`,
+		`CRDs +ok`, `job templates +ok`, `volumes +info +no StorageClass is the default`, `permissions +ok `, `Argo +info +Argo Workflows is not installed`, `image pulls +ok`, `new pods +ok`)
 	_, code := c.doctor("my-chain")
 	require.Equal(t, fault.Config, code, "something is missing")
 
 	c.ok("", "-n", "my-chain", "create", "quota", "q", "--hard=limits.cpu=20")
-	c.says("my-chain", `new pods +WRONG .*must specify limits.cpu`, `fix: .*LimitRange with defaults`)
+	c.says("my-chain", `new pods +failed .*must specify limits.cpu`, `fix: .*LimitRange with defaults`)
 	c.ok(block(t, "Quotas and limit ranges"), "-n", "my-chain", "apply", "-f", "-")
 	c.says("my-chain", `new pods +ok`)
 
 	c.ok("", "-n", "my-chain", "patch", "serviceaccount", "rollcall", "-p", `{"imagePullSecrets":[{"name":"registry"}]}`)
-	c.says("my-chain", `image pulls +WRONG .*rollcall references the pull secret registry, which does not exist; .*rollcall-watch has no pull secret`)
+	c.says("my-chain", `image pulls +failed .*rollcall references the pull secret registry, which does not exist; .*rollcall-watch has no pull secret`)
 	c.ok("", "-n", "my-chain", "create", "secret", "docker-registry", "registry", "--docker-server=r.example", "--docker-username=u", "--docker-password=p")
 	c.ok("", "-n", "my-chain", "patch", "serviceaccount", "rollcall", "rollcall-reconcile", "rollcall-watch", "rollcall-restore",
 		"-p", `{"imagePullSecrets":[{"name":"registry"}]}`)
@@ -125,18 +125,18 @@ func TestInstallationOnAnEmptyCluster(t *testing.T) {
 
 	// The manual's way to remove it.
 	c.ok("", "-n", "rollcall", "delete", "cronjob,deployment,rolebinding,role,serviceaccount,configmap", "-l", "app.kubernetes.io/name=rollcall")
-	c.says("rollcall", `permissions +WRONG +ServiceAccount rollcall/rollcall does not exist`, `fix: install Rollcall in this namespace`)
+	c.says("rollcall", `permissions +failed +ServiceAccount rollcall/rollcall does not exist`, `fix: install Rollcall in this namespace`)
 
 	// As after a helm upgrade, which leaves the CRDs alone.
 	c.ok("", "patch", "crd", "validatornetworks.rollcall.dev", "--type=json", "-p",
 		`[{"op": "remove", "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/upgrades"}]`)
-	c.says("my-chain", `CRDs +WRONG +the CRDs are older than this plugin, and lack ValidatorNetwork.spec.upgrades\n`)
+	c.says("my-chain", `CRDs +failed +the CRDs are older than this plugin, and lack ValidatorNetwork.spec.upgrades\n`)
 	c.ok(string(file(t, "crds.yaml")), "apply", "--server-side", "--force-conflicts", "-f", "-")
 	c.says("my-chain", `CRDs +ok`)
 
 	c.ok("", "create", "namespace", "prefixed")
 	c.ok("", "-n", "prefixed", "create", "serviceaccount", "staging-rollcall")
-	c.says("prefixed", `permissions +WRONG +ServiceAccount prefixed/rollcall does not exist`, `fix: ServiceAccount staging-rollcall exists, .*namePrefix`)
+	c.says("prefixed", `permissions +failed +ServiceAccount prefixed/rollcall does not exist`, `fix: ServiceAccount staging-rollcall exists, .*namePrefix`)
 }
 
 // block is the first YAML block below a headline of the manual.

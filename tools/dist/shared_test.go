@@ -104,8 +104,8 @@ func TestSharedClusterAdmitsAnAdminAndEveryPod(t *testing.T) {
 	in.addData()
 	in.ok(block(t, "Network policies"), append(ann, "apply", "-f", "-")...)
 	const tooSmall = `[^\n]*minimum memory usage per Container is 64Mi`
-	in.saysTo(ann, `(?m)^permissions +ok`, `your permissions +ok`, `new pods +WRONG .*CronJob`+tooSmall, `new pods +WRONG .*WorkflowTemplate`+tooSmall,
-		`new pods +WRONG .*Deployment rollcall-watch`+tooSmall, `helper pods +warning .*image pull`+tooSmall, `helper pods +warning .*resync Job.*lacks a required setting`)
+	in.saysTo(ann, `(?m)^permissions +ok`, `your permissions +ok`, `new pods +failed .*CronJob`+tooSmall, `new pods +failed .*WorkflowTemplate`+tooSmall,
+		`new pods +failed .*Deployment rollcall-watch`+tooSmall, `helper pods +warning .*image pull`+tooSmall, `helper pods +warning .*resync Job.*lacks a required setting`)
 
 	helm("helm3", "upgrade", "rollcall", chart, "--reuse-values", "-f", writeTemp(t, "values.yaml", []byte(block(t, "Pod settings")+chartValues)))
 	in.saysTo(ann, `new pods +ok`, `helper pods +ok`)

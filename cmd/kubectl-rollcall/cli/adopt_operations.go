@@ -14,7 +14,7 @@ import (
 // footnote is a change that operations need, with the reasons of all nodes that need it.
 type footnote struct {
 	fix     remedy.Advice
-	reasons []string
+	reasons []finding
 }
 
 type footnotes []footnote
@@ -28,9 +28,7 @@ func (all *footnotes) mark(reason string, fix remedy.Advice) string {
 	if i < 0 {
 		i, *all = len(*all), append(*all, footnote{fix: fix})
 	}
-	if f := &(*all)[i]; !slices.Contains(f.reasons, reason) {
-		f.reasons = append(f.reasons, reason)
-	}
+	(*all)[i].reasons = append((*all)[i].reasons, finding{message: reason})
 	return fmt.Sprintf(" [%d]", i+1)
 }
 
@@ -60,7 +58,11 @@ func writeOperations(w io.Writer, to remedy.Caller, nodes []adopt.Node) error {
 	}
 	fmt.Fprintln(w)
 	for i, f := range notes {
-		fmt.Fprintf(w, "[%d] %s\n", i+1, strings.Join(f.reasons, "\n    "))
+		var reasons []string
+		for _, s := range mergeSimilar(f.reasons) {
+			reasons = append(reasons, s.text())
+		}
+		fmt.Fprintf(w, "[%d] %s\n", i+1, strings.Join(reasons, "\n    "))
 		if !f.fix.Empty() {
 			fmt.Fprintf(w, "    fix: %s\n", to.Render(f.fix))
 		}

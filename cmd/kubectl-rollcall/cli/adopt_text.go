@@ -41,12 +41,7 @@ func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []s
 	if err := writeOperations(w, to, p.Nodes); err != nil {
 		return err
 	}
-	if len(p.Hazards) > 0 {
-		fmt.Fprintf(w, "\n%s\n", paint(w, yellow, "Hazards:"))
-	}
-	for _, h := range p.Hazards {
-		fmt.Fprintf(w, "- %s\n  fix: %s\n", h.Message, to.Render(h.Fix))
-	}
+	writeHazards(w, to, p.Hazards)
 	if len(changes) == 0 {
 		_, err := fmt.Fprintf(w, "\nNothing to add to ValidatorNetwork %s.\n", p.Network.Name)
 		return err
@@ -55,19 +50,42 @@ func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []s
 	return err
 }
 
+func writeHazards(w io.Writer, to remedy.Caller, hazards []adopt.Hazard) {
+	if len(hazards) > 0 {
+		fmt.Fprintf(w, "\n%s\n", paint(w, yellow, "Hazards:"))
+	}
+	var findings []finding
+	for _, h := range hazards {
+		findings = append(findings, finding{h.Message, to.Render(h.Fix)})
+	}
+	for _, g := range groupFindings(findings) {
+		fmt.Fprintf(w, "- %s\n", strings.Join(g.messages, "\n  "))
+		for _, fix := range g.fixes {
+			fmt.Fprintf(w, "  fix: %s\n", fix)
+		}
+	}
+}
+
 // adoptionNotes explains the nodes that are left out, and the candidates.
 func adoptionNotes(p *adopt.Proposal) (notes []string) {
 	spec := p.Network.Spec
+	var perNode []finding
+	note := func(format string, args ...any) {
+		perNode = append(perNode, finding{message: fmt.Sprintf(format, args...)})
+	}
 	for _, v := range p.Nodes {
 		switch {
 		case strings.Contains(v.Name, "@"): // it has a managed node's name, so it cannot be a spare
 		case v.Role == adopt.Ignored:
-			notes = append(notes, fmt.Sprintf("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name))
+			note("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name)
 		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline && !adapters.Stakeless(spec.Chain):
-			notes = append(notes, fmt.Sprintf("%s can be staked only with its operator key. Now or later, add: --operator-key %[1]s=FILE", v.Name))
+			note("%s can be staked only with its operator key. Now or later, add: --operator-key %[1]s=FILE", v.Name)
 		case v.Operator == "" && v.Account != "":
-			notes = append(notes, fmt.Sprintf("%s would be staked from account %s.", v.Name, v.Account))
+			note("%s would be staked from account %s.", v.Name, v.Account)
 		}
+	}
+	for _, s := range mergeSimilar(perNode) {
+		notes = append(notes, s.text())
 	}
 	if len(spec.Workload.Followers) > 0 {
 		notes = append(notes, "A follower is never staked. To make it a candidate instead, add: --spare NAME")

@@ -244,12 +244,12 @@ func (f *fleet) doctorFinds(t *testing.T, pattern string) (text string) {
 func (f *fleet) permissions(t *testing.T) {
 	t.Helper()
 	f.createNetwork(t)
-	f.doctorFinds(t, `cluster b +WRONG +the stored credentials lack permission to patch statefulsets \(alice, bob, carol\).*\n.*rbac --apply`)
+	f.doctorFinds(t, `cluster b +failed +the stored credentials lack permission to patch statefulsets \(alice, bob, carol\).*\n.*rbac --apply`)
 	f.ok(t, "rbac --apply --context c")
 	completions, _, err := typed(t, "__complete", "handover", "bob", "--kubeconfig="+f.kubeconfig, "--to", "")
 	require.NoError(t, err)
 	require.Contains(t, completions, "a\nb\nc\n")
-	require.Contains(t, f.doctorFinds(t, `(cluster [abc] +ok .*\n){3}member addresses +unknown .*b at `), "3 consensus keys are valid and distinct")
+	require.Contains(t, f.doctorFinds(t, `member addresses +unknown .*b at (?s:.*)(cluster [abc] +ok .*\n){3}`), "3 consensus keys are valid and distinct")
 	require.Regexp(t, `bob +b +Bonded`, f.ok(t, "status --context twin"))
 }
 
@@ -304,7 +304,7 @@ func (f *fleet) memberDown(t *testing.T) {
 	require.Regexp(t, `carol +c +Bonded`, f.ok(t, "status"))
 	archive := filepath.Join(t.TempDir(), "report.tar.gz")
 	findings := f.run(t, "doctor --report "+archive)
-	require.Regexp(t, `cluster c +WRONG`, findings)
+	require.Regexp(t, `cluster c +failed`, findings)
 	require.NotContains(t, findings, "namePrefix", "rollcall-member is not a renamed account")
 	require.Regexp(t, `validators' pods +unknown +not checked for carol: cluster c cannot be read`, findings)
 	require.NotContains(t, findings, "carol-0 does not exist")
@@ -330,5 +330,5 @@ func (f *fleet) majorityDown(t *testing.T) {
 	f.sites["b"].PauseServer(t)
 	f.sites["c"].PauseServer(t)
 	f.fails(t, "replace carol", "2 of 3 member clusters")
-	require.Regexp(t, `cluster b +WRONG`, f.run(t, "doctor"))
+	require.Regexp(t, `cluster b +failed`, f.run(t, "doctor"))
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -29,8 +28,9 @@ the templates, pod admission, the nodes' RPC, consensus, the lock and the condit
 new cluster it lists what is still missing. Of each member cluster, it checks the CRDs, and
 the stored credentials with their permissions.
 
-The command changes nothing in the cluster. A check for which you lack permission is reported
-as unknown. The exit code is 2 if a check fails.
+The command changes nothing in the cluster. It lists the results in the order failed, warning,
+unknown, info and ok. A check for which you lack permission is unknown. The exit code is 2 if
+a check fails. In JSON and YAML, failed is "WRONG", and info is "none" or "differs".
 
 With --report it also writes an archive for a bug report: the findings, the ValidatorNetwork,
 the lock, the state of pods and workloads, events, Roles and the logs of Rollcall's pods. The
@@ -96,30 +96,17 @@ type doctorResult struct {
 	Checks []doctor.Check `json:"checks"`
 }
 
-func (r doctorResult) writeText(w io.Writer) error {
-	colours := map[doctor.Result]string{doctor.OK: green, doctor.Failed: red, doctor.Warning: yellow, doctor.Unknown: yellow, doctor.Absent: yellow, doctor.Differs: yellow}
-	t := newTable(w)
-	fmt.Fprintln(t, "CHECK\tRESULT\tFOUND")
-	for _, c := range r.Checks {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", c.Name, paint(w, colours[c.Result], string(c.Result)), c.Message)
-		if c.Fix != "" {
-			fmt.Fprintf(t, "\t\t  fix: %s\n", c.Fix)
-		}
-	}
-	return t.Flush()
-}
-
 // err returns an error if a check failed.
 func (r doctorResult) err() error {
-	var failed []string
+	var all, failed []string
 	for _, c := range r.Checks {
-		if c.Result == doctor.Failed {
-			failed = append(failed, c.Name)
+		if all = appendNew(all, c.Name); c.Result == doctor.Failed {
+			failed = appendNew(failed, c.Name)
 		}
 	}
 	if len(failed) == 0 {
 		return nil
 	}
-	return fault.New(fault.Config, "%d of %d checks failed: %s", len(failed), len(r.Checks), strings.Join(failed, ", ")).
+	return fault.New(fault.Config, "%d of %d checks failed: %s", len(failed), len(all), strings.Join(failed, ", ")).
 		Hint("fix the problems listed above, then run %s again", remedy.Doctor())
 }

@@ -60,7 +60,7 @@ func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, errOut io
 		if err != nil || limit == 0 || !last.Busy() {
 			return err
 		}
-		p.wait("lock", last.Line(), "waiting: "+last.Line(), "")
+		p.wait("lock", waitState{text: last.Line()}, "waiting: "+last.Line())
 		return retry.RetryableError(lockHeld(fmt.Sprint("the lock is still held after ", limit), last))
 	}
 	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)

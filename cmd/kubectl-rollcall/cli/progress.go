@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"time"
 	"unicode/utf8"
 )
 
@@ -17,13 +18,13 @@ type progress struct {
 	width       func() int // of the terminal on out; 0 for a pipe
 
 	mu     sync.Mutex
-	rows   int               // that the current wait occupies on the terminal
-	waits  map[string]string // in a pipe, the last printed state of each wait
+	rows   int                  // that the current wait occupies on the terminal
+	waits  map[string]waitState // in a pipe, the last printed state of each wait
 	closed bool
 }
 
 func newProgress(out, errOut io.Writer) *progress {
-	return &progress{out: out, errOut: errOut, width: func() int { return terminalWidth(out) }, waits: map[string]string{}}
+	return &progress{out: out, errOut: errOut, width: func() int { return terminalWidth(out) }, waits: map[string]waitState{}}
 }
 
 // stepLine formats a message of a step.
@@ -44,12 +45,27 @@ func (p *progress) write(w io.Writer, line string) {
 	}
 }
 
-// currentHeight matches the part of a wait's state that changes with every block.
-var currentHeight = regexp.MustCompile(`^at height \d+`)
+// counters matches the parts of a wait's state that change with every block.
+var counters = regexp.MustCompile(`^at height \d+|(at height \d+ of|after height) \d+|\d+ (so far|blocks? remain)|(; )?\d+ blocks?, about [\d.]+ \w+`)
 
-// wait shows the state of the wait with the given subject. line is the text to print, and elapsed
-// is added to it on a terminal.
-func (p *progress) wait(subject, state, line, elapsed string) {
+// countersEvery is how often a pipe gets a wait of which only the counters change.
+const countersEvery = 30 * time.Second
+
+// waitState is the state of a wait at a time since its start.
+type waitState struct {
+	text    string
+	elapsed time.Duration
+}
+
+// repeats reports whether the state adds too little to the last printed state.
+func (s waitState) repeats(last waitState) bool {
+	return s.text == last.text ||
+		s.elapsed-last.elapsed < countersEvery && counters.ReplaceAllString(s.text, "") == counters.ReplaceAllString(last.text, "")
+}
+
+// wait shows the state of the wait with the given subject. line is the text to print, and a terminal
+// also gets the elapsed time.
+func (p *progress) wait(subject string, state waitState, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -57,15 +73,14 @@ func (p *progress) wait(subject, state, line, elapsed string) {
 	}
 	width := p.width()
 	if width == 0 {
-		state = currentHeight.ReplaceAllString(state, "")
-		if last, printed := p.waits[subject]; !printed || state != last {
+		if last, printed := p.waits[subject]; !printed || !state.repeats(last) {
 			p.waits[subject] = state
 			fmt.Fprintln(p.out, line)
 		}
 		return
 	}
-	if elapsed != "" {
-		line += " " + elapsed
+	if state.elapsed >= time.Second {
+		line += " " + state.elapsed.Round(time.Second).String()
 	}
 	// A long line wraps and is not cut, because its end may be an instruction for the user.
 	line = strings.ReplaceAll(line, "\n", " ")

@@ -105,11 +105,8 @@ func (l *logPrinter) printEntry(e logEntry) {
 	case e.Message == "", e.Verification != nil: // the step prints its verification as a table too
 	case e.Step == runStep && e.Level == "INFO" && l.afterRelease.Load(): // it repeats the result of save-state
 	case e.For != "":
-		elapsed := ""
-		if d, err := time.ParseDuration(e.Elapsed); err == nil && d >= time.Second {
-			elapsed = d.Round(time.Second).String()
-		}
-		l.wait(e.Step+e.Message, e.For, stepLine(e.Step, e.Message+" ("+e.For+")"), elapsed)
+		elapsed, _ := time.ParseDuration(e.Elapsed) // 0 if the entry has none
+		l.wait(e.Step+e.Message, waitState{e.For, elapsed}, stepLine(e.Step, e.Message+" ("+e.For+")"))
 	case e.Level == "ERROR":
 		l.println(stepLine(e.Step, paint(l.out, red, e.Message)))
 	case e.Level == "WARN":

@@ -32,6 +32,9 @@ func TestALogInAPipe(t *testing.T) {
 		"any other error is printed":             {`{"level":"ERROR","msg":"no metrics"}`, "  main             no metrics\n"},
 		"a wait is printed when it changes": {waitEntry("a block", "0s") + waitEntry("a block", "10s") + waitEntry("a vote", "11s"),
 			"  stake            waiting (a block)\n  stake            waiting (a vote)\n"},
+		"a counter is printed twice a minute": {
+			waitEntry("0 so far; 20 blocks, about 34 s", "0s") + waitEntry("13 so far", "22s") + waitEntry("18 so far", "31s") + waitEntry("19 so far", "33s"),
+			"  stake            waiting (0 so far; 20 blocks, about 34 s)\n  stake            waiting (18 so far)\n"},
 		"a new height alone is no change": {waitEntry("at height 7: a vote", "0s") + waitEntry("at height 8: a vote", "1s"),
 			"  stake            waiting (at height 7: a vote)\n"},
 	} {

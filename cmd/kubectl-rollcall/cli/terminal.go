@@ -33,6 +33,7 @@ const (
 	green  = "32"
 	yellow = "33"
 	red    = "31"
+	cyan   = "36"
 )
 
 // paint colours text on a terminal, unless NO_COLOR is set.

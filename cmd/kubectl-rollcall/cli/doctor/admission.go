@@ -77,6 +77,6 @@ func (x *examination) admit(ctx context.Context, check string, rejection Result,
 	}
 	for _, cause := range slices.Sorted(maps.Keys(rejected)) {
 		fix := remedy.New("%s; to see the limits: %s", cmp.Or(kube.Refusal(cause), remedy.Text("correct the pod template")), x.kubectl("describe namespace %s", ns))
-		x.add(check, rejection, fix, "the API server rejects the pods of %s: %s", fault.Several(rejected[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
+		x.add(check, rejection, fix, "the API server rejects the pods of %s: %s", fault.Names(rejected[cause]), strings.TrimPrefix(cause, `pods "`+name+`" is forbidden: `))
 	}
 }

@@ -31,7 +31,7 @@ func chart() string {
 	if version.HasImage(version.Version) {
 		return "./rollcall-" + strings.TrimPrefix(version.Version, "v") + ".tgz"
 	}
-	return "./manifests/chart"
+	return "./rollcall-VERSION.tgz"
 }
 
 // helmUpgrade returns the command that upgrades Rollcall's release; empty if Helm did not install it.

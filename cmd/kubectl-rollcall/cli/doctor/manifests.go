@@ -66,7 +66,7 @@ func (x *examination) manifests(ctx context.Context) {
 	case kept:
 		x.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
 	default:
-		x.add(check, Failed, remedy.New("configure the tool to ignore the field (docs/guides/gitops.md), or on Kubernetes 1.36 or later run %s",
+		x.add(check, Failed, remedy.New("configure the tool to ignore the field (docs/guides/gitops.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
 			remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}

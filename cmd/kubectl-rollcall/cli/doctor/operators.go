@@ -38,7 +38,7 @@ func (x *examination) operatorKeys(ctx context.Context, validators []keys.Valida
 	if len(without) > 0 {
 		first, _ := x.order.Ordinal(without[0])
 		x.add(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", x.storeOperatorKey(first)),
-			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Several(without))
+			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Names(without))
 	}
 	if len(x.checks) == before {
 		x.note(check, OK, "%d operator keys are valid", len(validators))

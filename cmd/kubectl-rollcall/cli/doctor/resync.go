@@ -62,10 +62,10 @@ func (x *examination) resyncJob(ctx context.Context, names []string, hindered bo
 	case len(denied) == 0:
 		x.note(checkResync, OK, "ServiceAccount %s may create the Job that replaces chain data", x.account)
 	default:
-		fix := x.kubectl("apply -f manifests/components/resync-job/rbac.yaml")
+		fix := remedy.New("in a checkout of Rollcall's repository, run %s", x.kubectl("apply -f manifests/components/resync-job/rbac.yaml"))
 		if upgrade, _ := x.helmUpgrade(ctx); upgrade != "" {
 			fix = remedy.Text(upgrade + " --set resyncJob.enabled=true")
 		}
-		x.add(checkResync, Absent, remedy.New("when needed: %s", fix), "a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Several(names), describe(denied))
+		x.add(checkResync, Absent, remedy.New("when needed: %s", fix), "a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Names(names), describe(denied))
 	}
 }

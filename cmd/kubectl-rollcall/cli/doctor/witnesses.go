@@ -31,7 +31,7 @@ func (x *examination) witnesses(c *census.Census) {
 	switch {
 	case len(others) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
-		x.note(checkWitnesses, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Several(unqueried))
+		x.note(checkWitnesses, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Names(unqueried))
 	default:
 		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(others), "witness node"), remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
 			x.editNetwork()), problems)

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
+)
+
+// severities are the words for the results of checks, the most serious first.
+var severities = []struct {
+	word, colour string
+	results      []doctor.Result
+}{
+	{"failed", red, []doctor.Result{doctor.Failed}},
+	{"warning", yellow, []doctor.Result{doctor.Warning}},
+	{"unknown", yellow, []doctor.Result{doctor.Unknown}},
+	{"info", cyan, []doctor.Result{doctor.Absent, doctor.Differs}},
+	{"ok", green, []doctor.Result{doctor.OK}},
+}
+
+// writeText pads the columns itself, because a tabwriter would count the colour codes.
+func (r doctorResult) writeText(w io.Writer) error {
+	width := len("CHECK")
+	for _, c := range r.Checks {
+		width = max(width, len(c.Name))
+	}
+	var table strings.Builder
+	padded := func(result string) string { return fmt.Sprintf("%-7s", result) }
+	row := func(check, result, text string) { fmt.Fprintf(&table, "%-*s  %s  %s\n", width, check, result, text) }
+	row("CHECK", padded("RESULT"), "MESSAGE")
+	for _, s := range severities {
+		names, findings := r.with(s.results)
+		for _, name := range names {
+			for _, g := range groupFindings(findings[name]) {
+				for _, message := range g.messages {
+					row(name, paint(w, s.colour, padded(s.word)), message)
+				}
+				for _, fix := range g.fixes {
+					row("", padded(""), "  fix: "+fix)
+				}
+			}
+		}
+	}
+	_, err := io.WriteString(w, table.String())
+	return err
+}
+
+// with returns the names of the checks that have one of the results, and their findings by name.
+func (r doctorResult) with(results []doctor.Result) (names []string, findings map[string][]finding) {
+	findings = map[string][]finding{}
+	for _, c := range r.Checks {
+		if slices.Contains(results, c.Result) {
+			names, findings[c.Name] = appendNew(names, c.Name), append(findings[c.Name], finding{c.Message, c.Fix})
+		}
+	}
+	return names, findings
+}
