@@ -1,14 +1,11 @@
 // Package portforward opens a TCP connection to a pod through the API server and the kubelet.
 //
 // It uses the kubelet's WebSocket protocol over the client's own transport, with its credentials and its proxy.
-// client-go's implementation would add SPDY and a WebSocket library to every binary.
+// client-go's implementation would add SPDY to every binary.
 package portforward
 
 import (
-	"bufio"
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +13,12 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/coder/websocket"
 )
+
+// maxMessage bounds the memory of a connection. A container runtime sends 32 KiB at a time.
+const maxMessage = 4 << 20
 
 // Each message begins with the number of its channel, and each channel with two bytes for the port.
 const (
@@ -32,25 +34,16 @@ var ErrForbidden = errors.New("no permission to get and create pods/portforward"
 // Dial connects to a port. subresource is the URL of a pod's portforward with one port in the parameter ports.
 // ctx bounds only the handshake, and the connection has no deadlines: close it to end a read.
 func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL) (net.Conn, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, subresource.String(), http.NoBody)
-	if err != nil {
+	// The transport would send its credentials to the target of a redirect.
+	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	socket, response, err := websocket.Dial(ctx, subresource.String(), &websocket.DialOptions{HTTPClient: client, Subprotocols: []string{protocol}}) //nolint:bodyclose // Dial closes it
+	switch {
+	case err == nil:
+		socket.SetReadLimit(maxMessage)
+		return &conn{socket: socket, skip: [2]int{portBytes, portBytes}}, nil
+	case response == nil || response.StatusCode == http.StatusSwitchingProtocols:
 		return nil, err
-	}
-	for name, value := range map[string]string{
-		"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Protocol": protocol,
-		"Sec-WebSocket-Key": base64.StdEncoding.EncodeToString([]byte(rand.Text()[:16])),
-	} {
-		r.Header.Set(name, value)
-	}
-	response, err := transport.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	if stream, ok := response.Body.(io.ReadWriteCloser); ok && response.StatusCode == http.StatusSwitchingProtocols {
-		return &conn{socket: socket{stream: stream, in: bufio.NewReader(stream)}, skip: [2]int{portBytes, portBytes}}, nil
-	}
-	defer response.Body.Close()
-	if response.StatusCode == http.StatusForbidden {
+	case response.StatusCode == http.StatusForbidden:
 		return nil, ErrForbidden
 	}
 	return nil, fmt.Errorf("the API server responded with %s", response.Status)
@@ -58,7 +51,7 @@ func Dial(ctx context.Context, transport http.RoundTripper, subresource *url.URL
 
 // conn is a net.Conn over the data channel.
 type conn struct {
-	socket
+	socket *websocket.Conn
 	unread []byte
 	skip   [2]int // by channel
 }
@@ -66,7 +59,10 @@ type conn struct {
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
 	for len(c.unread) == 0 {
-		message, err := c.receive()
+		_, message, err := c.socket.Read(context.Background())
+		if websocket.CloseStatus(err) == websocket.StatusNormalClosure {
+			return 0, io.EOF
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -88,14 +84,14 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *conn) Write(p []byte) (int, error) {
-	if err := c.send(binaryFrame, append([]byte{dataChannel}, p...)); err != nil {
+	if err := c.socket.Write(context.Background(), websocket.MessageBinary, append([]byte{dataChannel}, p...)); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
 // Close implements net.Conn.
-func (c *conn) Close() error { return c.stream.Close() }
+func (c *conn) Close() error { return c.socket.CloseNow() }
 
 // LocalAddr implements net.Conn.
 func (*conn) LocalAddr() net.Addr { return &net.TCPAddr{} }

@@ -1,27 +1,42 @@
 package portforward
 
 import (
-	"bufio"
 	"io"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/websocket"
 )
+
+// readFrom returns what a connection reads from a fake kubelet that sends some messages.
+func readFrom(t *testing.T, messages ...string) (string, error) {
+	t.Helper()
+	kubelet := httptest.NewServer(websocket.Server{Handler: func(ws *websocket.Conn) {
+		defer ws.Close()
+		for _, message := range append([]string{"\x00\x21\x68", "\x01\x21\x68"}, messages...) {
+			_ = websocket.Message.Send(ws, []byte(message))
+		}
+	}})
+	t.Cleanup(kubelet.Close)
+	address, err := url.Parse(kubelet.URL)
+	require.NoError(t, err)
+	c, err := Dial(t.Context(), kubelet.Client().Transport, address)
+	require.NoError(t, err)
+	defer c.Close()
+	got, err := io.ReadAll(c)
+	return string(got), err
+}
 
 func TestWhatAConnectionReads(t *testing.T) {
 	t.Parallel()
-	const ports = "\x82\x03\x00\x21\x68" + "\x82\x03\x01\x21\x68"
-	for frames, want := range map[string]string{
-		"\x02\x02\x00a" + "\x8a\x00" + "\x80\x01b" + "\x82\x00" + "\x88\x00": "ab",
-		"\x82\x08\x01refused":                      "refused",
-		"\x82\x7f\xff\xff\xff\xff\xff\xff\xff\xff": errFrame.Error(),
-		"\x82\x05\x00a":                            io.ErrUnexpectedEOF.Error(),
-	} {
-		got, err := io.ReadAll(&conn{socket: socket{in: bufio.NewReader(strings.NewReader(ports + frames))}, skip: [2]int{portBytes, portBytes}})
-		if err != nil {
-			got = []byte(err.Error())
-		}
-		require.Equal(t, want, string(got))
-	}
+	got, err := readFrom(t, "\x00a", "", "\x02other", "\x00b")
+	require.NoError(t, err)
+	require.Equal(t, "ab", got)
+	_, err = readFrom(t, "\x01refused")
+	require.EqualError(t, err, "refused")
+	_, err = readFrom(t, "\x00"+strings.Repeat("x", 2*maxMessage))
+	require.ErrorContains(t, err, "too big")
 }
