@@ -117,7 +117,9 @@ type adoption struct {
 	inventories map[string]*inventory // by cluster
 	nodes       []*node
 	adapter     chain.Adapter
-	secrets     map[string]map[string][]byte // that were read, by CLUSTER/NAME
+	// outdated is why the network can have no followers, Deployments and operators' pods; empty if it can.
+	outdated string
+	secrets  map[string]map[string][]byte // that were read, by CLUSTER/NAME
 
 	existing *v1alpha1.ValidatorNetwork // nil for a new network
 	network  *v1alpha1.ValidatorNetwork // as it is proposed

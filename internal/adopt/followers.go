@@ -32,7 +32,7 @@ func (a *adoption) assignFollowers(context.Context) error {
 		}
 	}
 	for _, v := range a.with(Ignored) {
-		if a.inSharedSet(v) || !named[v] && (a.NoFollowers || a.OlderCRDs) {
+		if a.inSharedSet(v) || !named[v] && (a.NoFollowers || a.outdated != "") {
 			continue
 		}
 		switch why, fix := a.obstacle(v, named[v]); {
@@ -53,8 +53,8 @@ func (a *adoption) inSharedSet(v *node) bool { return a.shared != nil && v.set =
 func (a *adoption) obstacle(v *node, named bool) (why string, fix remedy.Advice) {
 	manually, include := remedy.Text("upgrade it with its own tool"), remedy.Text("to include it, add --follower "+v.name)
 	switch owner := metav1.GetControllerOf(v.pod); {
-	case a.OlderCRDs:
-		return olderCRDs, updateCRDs()
+	case a.outdated != "":
+		return a.outdated, upgradeRollcall()
 	case v.status.VotingPower > 0:
 		return "its key still has voting power", remedy.New("%s when it has left the consensus set", remedy.CommandAgain)
 	case len(v.further) > 0:

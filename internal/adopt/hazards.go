@@ -30,8 +30,8 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) || len(a.WithoutCRDs) > 0 {
 		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", remedy.Text("install it: docs/guides/install.md"))
 	}
-	if a.OlderCRDs {
-		a.warn(olderCRDs+", so nodes without a stake are left out, and only StatefulSets can be restarted", updateCRDs())
+	if a.outdated != "" {
+		a.warn(a.outdated+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcall())
 	}
 	a.checkRollouts()
 	a.checkFollowers()

@@ -39,6 +39,7 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 			a.inventory = in
 		}
 	}
+	a.outdated = a.findOutdated(ctx)
 	return nil
 }
 

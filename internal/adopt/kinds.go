@@ -17,12 +17,6 @@ import (
 
 // This file decides how an entry names a node's workload.
 
-const olderCRDs = "the CRDs are older than this plugin"
-
-func updateCRDs() remedy.Advice {
-	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.CommandAgain)
-}
-
 // onlyWatched returns why a node is described by a selector; empty if its entry can name its workload.
 func (a *adoption) onlyWatched(v *node) (why string, fix remedy.Advice) {
 	switch missing := a.undescribedReplica(v); {
@@ -32,8 +26,8 @@ func (a *adoption) onlyWatched(v *node) (why string, fix remedy.Advice) {
 		return "no controller recreates pod " + v.pod.Name + " under its name", remedy.Text("run the node in a StatefulSet")
 	case v.deployment != nil && ptr.Deref(v.deployment.Spec.Replicas, 1) != 1:
 		return "Deployment " + v.deployment.Name + " does not have exactly one replica", remedy.New("set replicas: 1, and %s", remedy.CommandAgain)
-	case a.OlderCRDs && !v.ownsSet():
-		return olderCRDs, updateCRDs()
+	case a.outdated != "" && !v.ownsSet():
+		return a.outdated, upgradeRollcall()
 	case v.deployment != nil && slices.ContainsFunc(a.managedNodes(), v.namesake):
 		return "another cluster also has a Deployment " + v.deployment.Name, remedy.Text("give each Deployment a name that is unique across the clusters")
 	case missing != "":
@@ -110,7 +104,7 @@ func (a *adoption) replaceSelectors(context.Context) error {
 	for _, v := range a.managedNodes() {
 		order := a.order()
 		ordinal, _ := order.Ordinal(v.name)
-		if why, _ := a.onlyWatched(v); a.OlderCRDs || !order.WatchOnly(ordinal) || why != "" {
+		if why, _ := a.onlyWatched(v); a.outdated != "" || !order.WatchOnly(ordinal) || why != "" {
 			continue
 		}
 		if n, ok := withEntry(a.network, ordinal, v.withWorkload(order.Node(ordinal))); ok {

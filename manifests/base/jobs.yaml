@@ -8,6 +8,7 @@ metadata:
   name: scale-up
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -98,6 +99,7 @@ metadata:
   name: scale-down
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -188,6 +190,7 @@ metadata:
   name: remove
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -278,6 +281,7 @@ metadata:
   name: replace
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -368,6 +372,7 @@ metadata:
   name: roll
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -459,6 +464,7 @@ metadata:
   name: upgrade
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -549,6 +555,7 @@ metadata:
   name: handover
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -639,6 +646,7 @@ metadata:
   name: rotate
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -729,6 +737,7 @@ metadata:
   name: unjail
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -819,6 +828,7 @@ metadata:
   name: resync
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true
@@ -909,6 +919,7 @@ metadata:
   name: recover
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true

@@ -147,6 +147,7 @@ metadata:
   name: [[.]]
   annotations:
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
+    rollcall.dev/crd-revision: "5"
 spec:
   schedule: "0 0 1 1 *"
   suspend: true

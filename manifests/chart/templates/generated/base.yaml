@@ -172,6 +172,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -289,6 +290,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -406,6 +408,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -523,6 +526,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -640,6 +644,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -760,6 +765,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -877,6 +883,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -994,6 +1001,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1111,6 +1119,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1228,6 +1237,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1346,6 +1356,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1463,6 +1474,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
+    rollcall.dev/crd-revision: "5"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall

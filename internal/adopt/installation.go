@@ -1,0 +1,37 @@
+package adopt
+
+import (
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+const (
+	olderCRDs         = "the CRDs are older than this plugin"
+	olderInstallation = "the installation of Rollcall in this namespace is older than this plugin"
+)
+
+// revisionAnnotation is on the Job templates of every version that knows followers, Deployments and operators' pods.
+const revisionAnnotation = "rollcall.dev/crd-revision"
+
+func upgradeRollcall() remedy.Advice {
+	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.CommandAgain)
+}
+
+// findOutdated returns which part of Rollcall would misread the entries of this version; empty if none is known to.
+// All namespaces share the CRDs, so these can be newer than the installation.
+func (a *adoption) findOutdated(ctx context.Context) string {
+	if a.OlderCRDs {
+		return olderCRDs
+	}
+	for _, cluster := range a.clusters() {
+		c := a.clients.In(cluster)
+		template, err := c.Kube.BatchV1().CronJobs(c.Namespace).Get(ctx, "scale-up", metav1.GetOptions{})
+		if err == nil && template.Labels["app.kubernetes.io/part-of"] == "rollcall" && template.Annotations[revisionAnnotation] == "" {
+			return olderInstallation
+		}
+	}
+	return ""
+}
