@@ -18,7 +18,7 @@ func (t *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int64,
 		if !ok {
 			return 0, chain.ErrHaltUnreported
 		}
-		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
 		defer cancel()
 		return halter.HaltHeight(ctx, t.endpoint(o))
 	})

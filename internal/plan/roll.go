@@ -313,7 +313,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 			p.change(c, v, what, v.Power())
 		}
 	}
-	r.Revisions, r.Followers = r.pending(c, left), c.Units.Order.Names(r.Ordinals.Without(roster.WithoutFollowers(r.Ordinals)))
+	r.Revisions, r.Followers = r.pending(c, left), c.Units.Order.Names(roster.FollowersAmong(r.Ordinals))
 	if c.Halted() && len(left) > 0 {
 		batch, err := RestartsWhileHalted(c, left)
 		if err != nil {

@@ -22,6 +22,9 @@ func WithoutFollowers(nodes Ordinals) Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes), IsFollower)
 }
 
+// FollowersAmong returns those of some nodes that are followers.
+func FollowersAmong(nodes Ordinals) Ordinals { return nodes.Without(WithoutFollowers(nodes)) }
+
 // Followers returns all followers.
 func (o Order) Followers() (all Ordinals) {
 	for i := range o.followers {

@@ -272,3 +272,9 @@ func TestFollowersConfirmNoHalt(t *testing.T) {
 	r := playWith(t, scenario(s, on(history.FreezeNode, sentryA), on(history.FreezeNode, sentryB), observed.after(90*time.Second)), Options{Unsettled: true})
 	require.Contains(t, fmt.Sprint(r.Trace, r.Conditions), "no witness confirms this")
 }
+
+func TestAFailedFollowerJustifiesNoOtherRestartBeforeAnUpgrade(t *testing.T) {
+	h := scenario(behindOwnSets, on(history.CorruptData, rpcNode), action{Kind: history.DeclareUpgrade, N: 100},
+		isolated(0, 600).after(shortly), isolated(1, 600), on(history.RollOne, 2).after(time.Minute))
+	require.ErrorContains(t, playWith(t, h, Options{Unsettled: true}).LastErr, "is due at height")
+}

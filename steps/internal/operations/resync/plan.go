@@ -48,9 +48,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if rs.continues(o, c.Units.Each[o], request) {
 		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
-	if s.CompareAppHashes(ctx, c); v.Follower() {
-		s.ReadMesh(ctx, c)
-	}
+	s.CompareAppHashes(ctx, c)
+	s.ReadMeshFor(ctx, c, roster.Ordinals{o})
 	mayMiss, err := rs.jailBudget(ctx, c, v)
 	if err != nil {
 		return step.Result{}, err

@@ -19,7 +19,7 @@ import (
 // for each. A roll of nothing else keeps them, and so reports their refusal or failure.
 func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []string) {
 	left := r.Left(c)
-	followers := left.Without(roster.WithoutFollowers(left))
+	followers := roster.FollowersAmong(left)
 	if len(followers) == 0 {
 		return r, nil
 	}

@@ -105,7 +105,7 @@ func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *pl
 	if pods, err := workload.UnmanagedPods(ctx, s.Clients, f.Units); err != nil {
 		all = append(all, "the nodes that this network does not manage are unknown: "+step.Line(err))
 	} else if len(pods) > 0 {
-		all = append(all, remedy.New("these pods run the chain's image and are left behind, because this network does not manage them: %s; to add them as followers, run: %s",
+		all = append(all, remedy.New("these pods run the chain's image and are left behind, because this network does not manage them: %s; if they belong to it, run: %s",
 			strings.Join(pods, ", "), remedy.Adopt()).String())
 	}
 	s.ReadMesh(ctx, c)
@@ -127,7 +127,7 @@ func withoutHaltHeight(s *step.Session, c *census.Census, height int64) roster.O
 // noteAddedFollowers records the revisions of halted followers that a user has listed since the upgrade started.
 // Their image need not be one that the validators had.
 func (d *deployment) noteAddedFollowers(ctx context.Context, f *Facts) {
-	for _, o := range d.scope.Without(roster.WithoutFollowers(d.scope)) {
+	for _, o := range roster.FollowersAmong(d.scope) {
 		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.Switches && !d.pending(o) && !d.onTarget(unit) && !d.needs(o, unit) && f.halted(ctx, o, d.upgrade()) {
 			d.record.PreviousRevisions = append(d.record.PreviousRevisions, unit.Revision)
 		}

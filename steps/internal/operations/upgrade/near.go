@@ -46,7 +46,7 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 		return u, nil
 	case err == nil && haltHeightOf(s, u.Name) > 0 && restartsIgnoring(s, c):
 		return u, nil
-	case err == nil && len(roster.WithoutFollowers(c.Observers())) == 0 && hasBrokenNode(c):
+	case err == nil && len(roster.WithoutFollowers(c.Observers())) == 0 && mayRepair(s, c):
 		return u, nil
 	case err != nil || network.UpgradeEntry(s.Network, u.Name) == nil || Away(u.Height, c.Height, c.Interval) > Near:
 		return u, err
@@ -56,7 +56,7 @@ func RefuseNear(ctx context.Context, s *step.Session, c *census.Census) (chain.U
 			return u, err
 		}
 	}
-	return u, refuseDue(c, u)
+	return u, refuseDue(s, c, u)
 }
 
 // restartsIgnoring reports whether a run only restarts nodes that ignore their halt height, as that upgrade needs.
@@ -68,21 +68,25 @@ func restartsIgnoring(s *step.Session, c *census.Census) bool {
 }
 
 // refuseDue is the refusal for an upgrade that is near, unless a restart is what it needs.
-func refuseDue(c *census.Census, u chain.Upgrade) error {
+func refuseDue(s *step.Session, c *census.Census, u chain.Upgrade) error {
 	due := fault.New(fault.Refused, "upgrade %q is due at height %d, and the chain is at height %d", u.Name, u.Height, c.Height)
 	switch {
 	case !c.Halted() || c.Height >= u.Height:
 		return due.Hint("%s after the upgrade; follow it with: %s", remedy.Again, remedy.Upgrade())
-	case hasBrokenNode(c):
+	case mayRepair(s, c):
 		return nil
 	}
 	return due.Hint("the chain has halted before the upgrade; find the cause with: %s", remedy.Doctor())
 }
 
-// hasBrokenNode reports whether a node needs a restart to reach an upgrade's height at all.
-func hasBrokenNode(c *census.Census) bool {
+// mayRepair reports whether a run may restart a node that cannot reach an upgrade's height otherwise. A failed
+// follower justifies only a run that names it, because the validators need not depend on it.
+func mayRepair(s *step.Session, c *census.Census) bool {
 	broken := func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" }
-	return slices.ContainsFunc(c.Validators, broken) || slices.ContainsFunc(c.Followers(), broken)
+	named := func(v census.Validator) bool {
+		return broken(v) && slices.Contains(s.Common.Names, s.Order.Name(v.Ordinal))
+	}
+	return slices.ContainsFunc(c.Validators, broken) || slices.ContainsFunc(c.Followers(), named)
 }
 
 // AdmitKeyRestart checks that a validator's pod can be restarted with the key in its Secret, in time
