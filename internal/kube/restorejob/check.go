@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -66,20 +67,24 @@ func RefuseStop(u *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
 // Complete adds to a user's request what its Job needs. pod is the node's listed pod; nil if it has none.
 func Complete(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod, r v1alpha1.ResyncRequest) (p Plan, err error) {
 	p.ResyncRequest = r
+	if p.RunAsUser == nil && pod != nil && templateUser(set) == nil {
+		if p.RunAsUser, err = runningUser(ctx, c.Of(pod), pod); err != nil {
+			return p, err
+		}
+	}
+	_, userErr := securityContext(set, p.RunAsUser)
 	if p.Home, err = homeOf(set, r.Home); err != nil {
+		if errors.Is(userErr, ErrNeedsFlag) {
+			err = fault.New(fault.Config, "the home directory of the node in %s %w, and so is its user", title(set), ErrNeedsFlag).
+				Hint("specify the directory that contains data/ with --home DIR, and the user ID of the node's process with --run-as UID")
+		}
 		return p, err
 	}
 	s, err := storageOf(set, p.Home)
 	if err == nil && s.onHost() {
 		err = p.pin(ctx, c.Of(pod), set, pod)
 	}
-	if err == nil && p.RunAsUser == nil && pod != nil && templateUser(set) == nil {
-		p.RunAsUser, err = runningUser(ctx, c.Of(pod), pod)
-	}
-	if err == nil {
-		_, err = securityContext(set, p.RunAsUser)
-	}
-	return p, err
+	return p, cmp.Or(err, userErr)
 }
 
 // title names a workload in a message.

@@ -92,6 +92,15 @@ func TestTheHomeDirectoryIsNeverGuessed(t *testing.T) {
 	require.ErrorIs(t, err, restorejob.ErrNeedsFlag)
 }
 
+func TestAllMissingFlagsAreNamedAtOnce(t *testing.T) {
+	t.Parallel()
+	set := statefulSet("simd", "start")
+	set.Spec.Template.Spec.SecurityContext = nil
+	_, err := restorejob.Complete(t.Context(), nil, set, nil, v1alpha1.ResyncRequest{})
+	require.ErrorIs(t, err, restorejob.ErrNeedsFlag)
+	require.Regexp(t, "--home DIR.*--run-as UID", fault.Describe(err).Advice().String())
+}
+
 func TestTheJobGetsTheClaimAndNoSecret(t *testing.T) {
 	t.Parallel()
 	set := statefulSet()
