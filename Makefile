@@ -112,7 +112,7 @@ test-sim-controls: ### disable each safety guard in turn; the simulator must not
 	$(call say,the simulator with each guard disabled)
 	@test/sim/run.sh controls
 
-test-mutants: ### mutation tests of the safety code; ONLY=ID,ID reruns single mutants
+test-mutants: ### mutation tests, which resume after an interruption; ONLY=ID,ID reruns single mutants
 	$(call say,mutation testing)
 	@$(GO) run ./tools/mutants
 

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
@@ -17,7 +15,8 @@ import (
 // number in `run.sh ci`, so CI notices every mutant that these histories notice.
 const mutantSeeds = 20
 
-// TestHistory plays each history as a subtest, so that tools/mutants can replay it alone.
+// TestHistory plays each history as a subtest, so that tools/mutants can replay it alone. It judges
+// a history as TestScenarios does.
 func TestHistory(t *testing.T) {
 	names := slices.Sorted(maps.Keys(scenarios))
 	for seed := range mutantSeeds {
@@ -29,6 +28,10 @@ func TestHistory(t *testing.T) {
 		}
 	}
 	for _, name := range names {
-		t.Run(name, func(t *testing.T) { require.Nil(t, judge(t, named(t, name)).Violation) })
+		t.Run(name, func(t *testing.T) {
+			s := suite{t: t, compares: true}
+			s.check(name, named(t, name))
+			s.finish()
+		})
 	}
 }

@@ -10,10 +10,7 @@ import (
 	"strings"
 )
 
-// fixedArea is the area of the mutants that are in every run, and must all be noticed.
-const fixedArea = "fixed"
-
-// fixed is a mutant that removes one guard of an invariant.
+// fixed is a mutant that removes one guard of an invariant. It runs beside every sample, and must be noticed.
 type fixed struct {
 	id string
 	// pattern must match once in the product's source. Its group is the expression to replace.
@@ -66,7 +63,7 @@ func (f fixed) matches(sources map[string][]byte) (all []*mutant) {
 			at := span{match[2], match[3]}
 			original := oneLine(source[at.from:at.to])
 			all = append(all, &mutant{
-				id: f.id, area: fixedArea, file: file, line: bytes.Count(source[:at.from], []byte("\n")) + 1,
+				id: f.id, fixed: true, file: file, line: bytes.Count(source[:at.from], []byte("\n")) + 1,
 				change: "becomes " + strings.ReplaceAll(f.replacement, "%[2]s", original), original: original, span: at, parts: []span{at},
 				format: "func() " + f.typ + " { if " + probeName + ".Selected(%[1]q) { return " + f.replacement + " }; return %[2]s }()",
 			})

@@ -11,77 +11,124 @@ import (
 	"go/token"
 	"go/types"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 )
+
+const modulePath = "github.com/rollcall-dev/rollcall"
 
 // listedPackage is a package as go list describes it.
 type listedPackage struct {
-	ImportPath, Dir, Export string
-	GoFiles                 []string
-	DepOnly                 bool
+	ImportPath, Export                       string
+	GoFiles, TestGoFiles, XTestGoFiles, Deps []string
+	DepOnly                                  bool
 }
 
-// generate returns all mutants of the areas, by area.
-func generate(ctx context.Context, all []area) (map[string][]*mutant, error) {
-	byFile, err := areasByFile(all)
-	if err != nil {
-		return nil, err
+// dirOf returns the directory of a package relative to the repository root; empty for another project's package.
+func dirOf(importPath string) string {
+	importPath, _, _ = strings.Cut(importPath, " ") // "p [q.test]" is p, compiled for the tests of q
+	if rest, ok := strings.CutPrefix(importPath, modulePath); ok {
+		return filepath.Clean("." + rest)
 	}
-	dirs := map[string]bool{}
-	for file := range byFile {
-		dirs["./"+filepath.Dir(file)] = true
-	}
-	packages, err := listPackages(ctx, slices.Sorted(maps.Keys(dirs)))
-	if err != nil {
-		return nil, err
-	}
-	fset := token.NewFileSet()
-	imports := importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(packages[path].Export) })
-	var mutants []*mutant
-	for _, path := range slices.Sorted(maps.Keys(packages)) {
-		if packages[path].DepOnly {
-			continue
-		}
-		files, err := check(packages[path], fset, imports)
-		if err != nil {
-			return nil, err
-		}
-		for _, f := range files {
-			if byFile[f.name] != "" {
-				mutants = append(mutants, f.mutants()...)
-			}
-		}
-	}
-	identify(mutants)
-	byArea := map[string][]*mutant{}
-	for _, m := range mutants {
-		m.area = byFile[m.file]
-		byArea[m.area] = append(byArea[m.area], m)
-	}
-	return byArea, nil
+	return ""
 }
 
-// listPackages returns the packages in some directories and their dependencies, by import path.
-func listPackages(ctx context.Context, dirs []string) (map[string]listedPackage, error) {
-	list := exec.CommandContext(ctx, "go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles,DepOnly"}, dirs...)...)
-	list.Stderr = os.Stderr
+// goList runs go list in a module's directory.
+func goList(ctx context.Context, module string, patterns []string, flags ...string) (packages []listedPackage, err error) {
+	const fields = "-json=ImportPath,Export,GoFiles,TestGoFiles,XTestGoFiles,Deps,DepOnly"
+	list := exec.CommandContext(ctx, "go", slices.Concat([]string{"list", fields}, flags, patterns)...)
+	list.Dir, list.Stderr = module, os.Stderr
 	out, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
-	packages := map[string]listedPackage{}
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p listedPackage
 		if err := d.Decode(&p); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
 		}
-		packages[p.ImportPath] = p
+		packages = append(packages, p)
 	}
 	return packages, nil
+}
+
+// program has the types of some packages. It reads the repository's packages from their source,
+// because their export data would cost a second compilation of the product.
+type program struct {
+	fset    *token.FileSet
+	own     map[string]*types.Package
+	foreign types.Importer
+	// scope are the requested packages without the exclusions, and files their source.
+	scope []listedPackage
+	files []sourceFile
+}
+
+// Import implements types.Importer.
+func (p *program) Import(path string) (*types.Package, error) {
+	if own := p.own[path]; own != nil {
+		return own, nil
+	}
+	return p.foreign.Import(path)
+}
+
+func load(ctx context.Context, patterns []string) (*program, error) {
+	packages, err := goList(ctx, ".", patterns, "-deps") // each package follows its imports
+	if err != nil {
+		return nil, err
+	}
+	p := &program{fset: token.NewFileSet(), own: map[string]*types.Package{}}
+	if p.foreign, err = foreignImporter(ctx, p.fset, packages); err != nil {
+		return nil, err
+	}
+	for _, listed := range packages {
+		dir := dirOf(listed.ImportPath)
+		if dir == "" {
+			continue
+		}
+		checked, files, err := p.check(listed, os.ReadFile)
+		if err != nil {
+			return nil, err
+		}
+		p.own[listed.ImportPath] = checked
+		if !listed.DepOnly && exclusions[dir] == "" {
+			p.scope, p.files = append(p.scope, listed), append(p.files, files...)
+		}
+	}
+	slices.SortFunc(p.files, func(a, b sourceFile) int { return strings.Compare(a.name, b.name) })
+	return p, nil
+}
+
+// foreignImporter reads the export data of the packages that belong to other projects.
+func foreignImporter(ctx context.Context, fset *token.FileSet, packages []listedPackage) (types.Importer, error) {
+	var paths []string
+	for _, p := range packages {
+		if dirOf(p.ImportPath) == "" {
+			paths = append(paths, p.ImportPath)
+		}
+	}
+	compiled, err := goList(ctx, ".", paths, "-export")
+	if err != nil {
+		return nil, err
+	}
+	exports := map[string]string{}
+	for _, p := range compiled {
+		exports[p.ImportPath] = p.Export
+	}
+	return importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }), nil
+}
+
+// mutants returns every mutant of the scope, except in generated files.
+func (p *program) mutants() (all []*mutant) {
+	for _, f := range p.files {
+		if !ast.IsGenerated(f.syntax) {
+			all = append(all, f.mutants()...)
+		}
+	}
+	identify(all)
+	return all
 }
 
 // sourceFile is a parsed file with its types.
@@ -94,26 +141,19 @@ type sourceFile struct {
 }
 
 // check parses a package and infers its types.
-func check(p listedPackage, fset *token.FileSet, imports types.Importer) (files []sourceFile, err error) {
-	root, err := os.Getwd()
-	if err != nil {
-		return nil, err
-	}
+func (p *program) check(listed listedPackage, read func(string) ([]byte, error)) (checked *types.Package, files []sourceFile, err error) {
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
 	var trees []*ast.File
-	for _, name := range p.GoFiles {
-		f := sourceFile{fset: fset, info: info}
-		if f.name, err = filepath.Rel(root, filepath.Join(p.Dir, name)); err != nil {
-			return nil, err
+	for _, name := range listed.GoFiles {
+		f := sourceFile{name: filepath.Join(dirOf(listed.ImportPath), name), fset: p.fset, info: info}
+		if f.source, err = read(f.name); err != nil {
+			return nil, nil, err
 		}
-		if f.source, err = os.ReadFile(f.name); err != nil {
-			return nil, err
-		}
-		if f.syntax, err = parser.ParseFile(fset, f.name, f.source, parser.SkipObjectResolution); err != nil {
-			return nil, err
+		if f.syntax, err = parser.ParseFile(p.fset, f.name, f.source, parser.SkipObjectResolution|parser.ParseComments); err != nil {
+			return nil, nil, err
 		}
 		files, trees = append(files, f), append(trees, f.syntax)
 	}
-	_, err = (&types.Config{Importer: imports}).Check(p.ImportPath, fset, trees, info)
-	return files, err
+	checked, err = (&types.Config{Importer: p}).Check(listed.ImportPath, p.fset, trees, info)
+	return checked, files, err
 }

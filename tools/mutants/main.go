@@ -1,4 +1,4 @@
-// Command mutants measures whether the tests notice small changes to the safety code. Run it from the
+// Command mutants measures whether the tests notice small changes to the product. Run it from the
 // repository root. docs/development/mutants.md describes its use.
 //
 // It compiles all mutants of a sample into one binary for each test package, through go's -overlay
@@ -23,18 +23,20 @@ import (
 )
 
 type options struct {
-	only, seed, tests string
-	limit             int
-	list, unit        bool
+	only, seed, tests, packages, stages string
+	size, limit                         int
+	list                                bool
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.only, "only", os.Getenv("ONLY"), "run only these mutants of the sample, comma-separated; all must be noticed")
-	flag.StringVar(&o.seed, "seed", "1", "the seed of the sample")
+	flag.StringVar(&o.seed, "seed", defaultSeed, "the seed of the sample")
+	flag.IntVar(&o.size, "size", defaultSize, "the number of mutants in the sample")
+	flag.StringVar(&o.packages, "packages", strings.Join(product, ","), "the packages to mutate and to test, comma-separated")
 	flag.StringVar(&o.tests, "tests", "", "run only the tests that match this pattern of go test -run")
 	flag.IntVar(&o.limit, "limit", 24, "the number of simulator tests that a sampled mutant may run; 0 for all that reach it")
-	flag.BoolVar(&o.unit, "unit", false, "run only the unit tests, and not the simulator")
+	flag.StringVar(&o.stages, "stages", "unit,simulator,integration", "the kinds of tests to run, comma-separated")
 	flag.BoolVar(&o.list, "list", false, "print the mutants, and run nothing")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -46,7 +48,7 @@ func main() {
 }
 
 func run(ctx context.Context, o options) (err error) {
-	compiled, err := chooseMutants(ctx, o.seed)
+	compiled, err := chooseMutants(ctx, o)
 	if err != nil {
 		return err
 	}
@@ -70,44 +72,43 @@ func run(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	suites, err := listSuites(compiled)
+	suites, err := listSuites(ctx, strings.Split(o.stages, ","), strings.Split(o.packages, ","))
 	if err != nil {
 		return err
 	}
-	t := newTrial(mutants, o.limit)
-	for _, s := range suites {
-		if len(t.targets(s)) == 0 || o.unit && s.dir == simulatorDir {
-			continue
-		}
-		if err := s.build(ctx, work, overlay); err != nil {
-			return err
-		}
-		if err := t.attack(ctx, s, o.tests); err != nil {
-			return err
-		}
+	t := &trial{mutants: mutants, limit: o.limit, pattern: o.tests}
+	// -only and -stages select parts of the same run.
+	if t.state, err = openState(fmt.Sprintln(o.seed, o.size, o.packages, o.limit, o.tests)); err != nil {
+		return err
+	}
+	progressf("results are kept in %s", t.state)
+	if err := t.run(ctx, suites, func(s *suite) error { return s.build(ctx, work, overlay) }); err != nil {
+		t.summarize(os.Stdout)
+		return fmt.Errorf("these results are incomplete, and the same command resumes the run: %w", err)
 	}
 	t.summarize(os.Stdout)
 	return t.verdict(o.only != "")
 }
 
-// chooseMutants returns the fixed mutants and the sample of each area.
-func chooseMutants(ctx context.Context, seed string) ([]*mutant, error) {
+// chooseMutants returns the fixed mutants of the packages, and a sample of their other mutants.
+func chooseMutants(ctx context.Context, o options) ([]*mutant, error) {
 	all, err := findFixed(fixedMutants, "internal", "steps")
 	if err != nil {
 		return nil, err
 	}
-	candidates, err := generate(ctx, areas)
+	p, err := load(ctx, strings.Split(o.packages, ","))
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range areas {
-		if len(candidates[a.name]) < a.size {
-			return nil, fmt.Errorf("area %s has %d mutants, fewer than its sample of %d; update tools/mutants/scope.go", a.name, len(candidates[a.name]), a.size)
-		}
-		fmt.Printf("%s: %d of %d mutants\n", a.name, a.size, len(candidates[a.name]))
-		all = append(all, sample(candidates[a.name], a.size, seed)...)
+	all = slices.DeleteFunc(all, func(m *mutant) bool {
+		return !slices.ContainsFunc(p.files, func(f sourceFile) bool { return f.name == m.file })
+	})
+	candidates := p.mutants()
+	if o.size < 0 || o.size > len(candidates) {
+		return nil, fmt.Errorf("-size must be between 0 and %d, the number of mutants in these packages", len(candidates))
 	}
-	return all, nil
+	progressf("seed %s: %d of %d mutants in %d packages, and %d fixed mutants", o.seed, o.size, len(candidates), len(p.scope), len(all))
+	return append(all, sample(candidates, o.size, o.seed)...), nil
 }
 
 // named returns the mutants with these comma-separated IDs; all for an empty list.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -15,7 +16,8 @@ func (s span) contains(other span) bool { return s.from <= other.from && other.t
 
 // mutant is one change of an expression or a statement.
 type mutant struct {
-	id, area string
+	id       string
+	fixed    bool   // false for a sampled mutant
 	file     string // relative to the repository root
 	line     int
 	function string
@@ -38,6 +40,8 @@ func (m *mutant) String() string {
 	return fmt.Sprintf("%s %s:%d: %s: %s", m.id, m.file, m.line, m.change, string(text))
 }
 
+func (m *mutant) dir() string { return filepath.Dir(m.file) }
+
 func oneLine(source []byte) string { return strings.Join(strings.Fields(string(source)), " ") }
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
@@ -55,6 +59,10 @@ func identify(all []*mutant) {
 
 // sample returns the mutants whose IDs have the lowest hashes with the seed, in source order.
 func sample(all []*mutant, size int, seed string) []*mutant {
-	chosen := slices.SortedFunc(slices.Values(all), func(a, b *mutant) int { return cmp.Compare(digest(seed+a.id), digest(seed+b.id)) })[:size]
+	ranks := map[*mutant]string{}
+	for _, m := range all {
+		ranks[m] = digest(seed + m.id)
+	}
+	chosen := slices.SortedFunc(slices.Values(all), func(a, b *mutant) int { return cmp.Compare(ranks[a], ranks[b]) })[:size]
 	return slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !slices.Contains(chosen, m) })
 }

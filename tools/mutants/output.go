@@ -1,56 +1,29 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/rollcall-dev/rollcall/tools/mutants/probe"
 )
 
 // With -test.v=test2json, the testing package's own lines begin with ^V.
 var (
 	runningTest = regexp.MustCompile(`\x16=== (?:RUN|CONT|NAME) +(\S+)`)
+	passedTest  = regexp.MustCompile(`\x16\s*--- PASS: (\S+) \((\d+\.\d+s)\)`)
 	failedTest  = regexp.MustCompile(`\x16\s*--- FAIL: (\S+)`)
 )
 
-// recording counts how often each mutant has another value in each test.
-type recording struct {
-	byMutant map[string]map[string]int
-	byTest   map[string]int
-}
+// finished reports whether a process with a failure has run all its tests.
+func (e execution) finished() bool { return strings.Contains(e.output, "\x16FAIL\n") }
 
-func readRecording(output string) recording {
-	r, test := recording{map[string]map[string]int{}, map[string]int{}}, ""
-	prefix, _, _ := strings.Cut(probe.Report, "%")
-	for line := range strings.Lines(output) {
-		if match := runningTest.FindStringSubmatch(line); match != nil {
-			test = match[1]
+// failedFunctions returns the top-level tests that have failed.
+func (e execution) failedFunctions() (tests []string) {
+	for _, match := range failedTest.FindAllStringSubmatch(e.output, -1) {
+		if !strings.Contains(match[1], "/") {
+			tests = append(tests, match[1])
 		}
-		var id string
-		var count int
-		if at := strings.Index(line, prefix); at < 0 || test == "" {
-			continue
-		} else if _, err := fmt.Sscanf(line[at:], probe.Report, &id, &count); err != nil {
-			continue
-		}
-		if r.byMutant[id] == nil {
-			r.byMutant[id] = map[string]int{}
-		}
-		r.byMutant[id][test] += count
-		r.byTest[test] += count
 	}
-	return r
-}
-
-// reaching returns the tests in which a mutant differs. Those in which it has the largest share of
-// all differences come first: they are short, or concentrate on its code.
-func (r recording) reaching(id string) []string {
-	share := func(test string) float64 { return float64(r.byMutant[id][test]) / float64(r.byTest[test]) }
-	return slices.SortedFunc(maps.Keys(r.byMutant[id]), func(a, b string) int { return cmp.Or(cmp.Compare(share(b), share(a)), cmp.Compare(a, b)) })
+	return tests
 }
 
 // culprit returns the test that has failed, or that ran when the process crashed; empty if none had begun.
@@ -58,7 +31,12 @@ func (e execution) culprit() string {
 	if match := failedTest.FindStringSubmatch(e.output); match != nil {
 		return match[1]
 	}
-	if all := runningTest.FindAllStringSubmatch(e.output, -1); all != nil {
+	return lastTest(e.output)
+}
+
+// lastTest returns the test that runs at the end of some output; empty if the output names none.
+func lastTest(output string) string {
+	if all := runningTest.FindAllStringSubmatch(output, -1); all != nil {
 		return all[len(all)-1][1]
 	}
 	return ""

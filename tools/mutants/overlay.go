@@ -13,7 +13,7 @@ import (
 
 const (
 	probeName = "mutantprobe"
-	probePath = "github.com/rollcall-dev/rollcall/tools/mutants/probe"
+	probePath = modulePath + "/tools/mutants/probe"
 )
 
 var packageClause = regexp.MustCompile(`(?m)^package \w+`)

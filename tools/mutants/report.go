@@ -3,19 +3,17 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 )
 
-const (
-	requiredMutants = 200
-	requiredPercent = 90
-)
+const requiredPercent = 90
 
 // count returns how many of the mutants that match were noticed, and how many there are.
 func (t *trial) count(matches func(*mutant) bool) (noticed, total int) {
 	for _, m := range t.mutants {
 		if matches(m) {
-			if total++; t.results[m].noticedBy != "" {
+			if total++; t.noticed(m) {
 				noticed++
 			}
 		}
@@ -23,23 +21,58 @@ func (t *trial) count(matches func(*mutant) bool) (noticed, total int) {
 	return noticed, total
 }
 
-func sampled(m *mutant) bool { return m.area != fixedArea }
+func sampled(m *mutant) bool { return !m.fixed }
+
+// kind names why a mutant has survived, which decides the test that is missing.
+func (r result) kind() string {
+	switch {
+	case r.Reaching == 0:
+		return "no test reaches a case in which they differ"
+	case r.Passed < r.Reaching:
+		return "some tests in which they differ were left out"
+	}
+	return "all tests in which they differ pass"
+}
+
+// grouped returns the mutants by a key, and the keys in order.
+func grouped(all []*mutant, key func(*mutant) string) (groups map[string][]*mutant, keys []string) {
+	groups = map[string][]*mutant{}
+	for _, m := range all {
+		groups[key(m)] = append(groups[key(m)], m)
+	}
+	return groups, slices.Sorted(maps.Keys(groups))
+}
 
 func (t *trial) summarize(w io.Writer) {
-	fmt.Fprintln(w)
-	for _, m := range t.survivors() {
-		fmt.Fprintf(w, "SURVIVED %s\n         it differs in %d tests, and has passed %d of them\n", m, t.results[m].reaching, t.results[m].tried)
-	}
-	var printed []string
-	for _, first := range t.mutants {
-		if !slices.Contains(printed, first.area) {
-			printed = append(printed, first.area)
-			noticed, total := t.count(func(m *mutant) bool { return m.area == first.area })
-			fmt.Fprintf(w, "%-9s %3d of %3d noticed\n", first.area, noticed, total)
+	byKind, kinds := grouped(t.survivors(), func(m *mutant) string { return t.results[m.id].kind() })
+	for _, kind := range kinds {
+		fmt.Fprintf(w, "\nSurvivors (%d): %s\n", len(byKind[kind]), kind)
+		byDir, dirs := grouped(byKind[kind], (*mutant).dir)
+		for _, dir := range dirs {
+			fmt.Fprintf(w, "  %s\n", dir)
+			for _, m := range byDir[dir] {
+				fmt.Fprintf(w, "    %s (passed %d of %d tests)\n", m, t.results[m.id].Passed, t.results[m.id].Reaching)
+			}
 		}
 	}
-	if noticed, total := t.count(sampled); total > 0 {
-		fmt.Fprintf(w, "%-9s %3d of %3d noticed (%.1f%%)\n", "sample", noticed, total, 100*float64(noticed)/float64(total))
+	t.printShares(w, "package", (*mutant).dir)
+	t.printShares(w, "change", func(m *mutant) string { return m.change })
+	fmt.Fprintln(w, "\nNoticed in total")
+	t.printShare(w, "fixed", func(m *mutant) bool { return m.fixed })
+	t.printShare(w, "sample", sampled)
+}
+
+func (t *trial) printShares(w io.Writer, title string, key func(*mutant) string) {
+	fmt.Fprintf(w, "\nNoticed by %s\n", title)
+	_, names := grouped(t.mutants, key)
+	for _, name := range names {
+		t.printShare(w, name, func(m *mutant) bool { return sampled(m) && key(m) == name })
+	}
+}
+
+func (t *trial) printShare(w io.Writer, name string, matches func(*mutant) bool) {
+	if noticed, total := t.count(matches); total > 0 {
+		fmt.Fprintf(w, "  %3d of %3d %5.1f%%  %s\n", noticed, total, 100*float64(noticed)/float64(total), name)
 	}
 }
 
@@ -50,11 +83,7 @@ func (t *trial) verdict(all bool) error {
 	if i := slices.IndexFunc(survivors, func(m *mutant) bool { return all || !sampled(m) }); i >= 0 {
 		return fmt.Errorf("no test notices mutant %s; %s%[1]s", survivors[i].id, next)
 	}
-	switch noticed, total := t.count(sampled); {
-	case all:
-	case total < requiredMutants:
-		return fmt.Errorf("the sample has %d mutants, and %d are required; enlarge it in tools/mutants/scope.go", total, requiredMutants)
-	case 100*noticed < requiredPercent*total:
+	if noticed, total := t.count(sampled); 100*noticed < requiredPercent*total {
 		return fmt.Errorf("the tests notice %d of %d mutants, and %d%% are required; %sID", noticed, total, requiredPercent, next)
 	}
 	return nil

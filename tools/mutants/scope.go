@@ -1,55 +1,28 @@
 package main
 
-import (
-	"fmt"
-	"path/filepath"
-	"slices"
-	"strings"
+const (
+	defaultSeed = "2027"
+	defaultSize = 200
 )
 
-// area is a part of the safety code, with a sample of its own.
-type area struct {
-	name string
-	size int // of the sample
-	// files are patterns of filepath.Glob. A file belongs to the first area that matches it.
-	files []string
-}
+// product are the patterns of the packages that are mutated, except for the exclusions.
+var product = []string{"./api/...", "./cmd/...", "./internal/...", "./steps/..."}
 
-var areas = []area{
-	{"quorum", 30, []string{"internal/chain/quorum/*.go"}},
-	{"delivery", 40, []string{
-		"internal/chain/deliver.go", "internal/chain/inflight.go", "steps/internal/staking/inflight.go", "steps/internal/staking/sender.go",
-	}},
-	{"proofs", 40, []string{
-		"steps/verifyconsensus/verifyconsensus.go", "steps/internal/gate/proof.go", "steps/internal/restart/prover.go",
-		"steps/internal/operations/recovery/haltproof.go",
-		"steps/internal/operations/handover/silence.go",
-	}},
-	{"gate", 45, []string{"steps/internal/gate/*.go", "steps/internal/restart/*.go"}},
-	{"planners", 55, []string{"internal/plan/*.go", "internal/plan/drift/*.go", "internal/plan/rollout/*.go", "steps/internal/operations/*/plan*.go"}},
-}
-
-// presentation are the files of those areas that only format text.
-var presentation = []string{
-	"internal/plan/count.go", "internal/plan/describe.go", "internal/plan/table.go", "internal/plan/title.go", "internal/plan/drift/report.go",
-}
-
-// areasByFile returns the area of each file in scope. A pattern without a match is an error, so that
-// moved code does not leave the scope unnoticed.
-func areasByFile(all []area) (map[string]string, error) {
-	byFile := map[string]string{}
-	for _, a := range all {
-		for _, pattern := range a.files {
-			matches, _ := filepath.Glob(pattern) // an invalid pattern has no match
-			if len(matches) == 0 {
-				return nil, fmt.Errorf("no file matches %s; update tools/mutants/scope.go", pattern)
-			}
-			for _, file := range matches {
-				if byFile[file] == "" && !strings.HasSuffix(file, "_test.go") && !slices.Contains(presentation, file) {
-					byFile[file] = a.name
-				}
-			}
-		}
-	}
-	return byFile, nil
+// exclusions are the packages that neither decide nor record an effect, each with its reason.
+// An exclusion does not extend to subpackages.
+var exclusions = map[string]string{
+	"cmd/kubectl-rollcall/cli/doctor": "prints findings; its writes are dry runs and access reviews",
+	"cmd/kubectl-rollcall/cli/report": "collects diagnostics into a local archive",
+	"internal/board":                  "serves a read-only dashboard",
+	"internal/bootstrap/spelling":     "suggests a name in a message",
+	"internal/census/capability":      "predicts for the reports of adopt and doctor; no operation uses it",
+	"internal/chain/conformance":      "is a test suite",
+	"internal/chain/pocket/standin":   "is a test double",
+	"internal/control":                "is constant in a release",
+	"internal/redact":                 "edits the text of logs and reports",
+	"internal/remedy":                 "renders advice",
+	"internal/remedy/edit":            "renders advice",
+	"internal/state/lock/locktest":    "is a test helper",
+	"internal/version":                "identifies the build",
+	"steps/internal/steptest":         "is a test helper",
 }

@@ -8,64 +8,39 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/tools/mutants/probe"
-)
-
-const (
-	simulatorDir = "test/sim"
-	// simulatorSkips are the suites that TestHistory divides into subtests, the pairs, and
-	// the tests of the simulator itself. A changed trace must not count as noticed.
-	simulatorSkips = `^Test(Scenarios|RandomHistories|Families|Pairs|Replay|Statistics|SameSeedGivesSameTrace|Shrink)$`
 )
 
 // limits bound a test process. A busy host stretches only the real time, so the CPU time ends an
 // endless loop, and the real time only a test that blocks.
 type limits struct{ cpu, real time.Duration }
 
-var (
-	recordingLimits = limits{30 * time.Minute, 2 * time.Hour}
-	mutantLimits    = limits{30 * time.Second, 5 * time.Minute}
-)
+var recordingLimits = limits{time.Hour, 4 * time.Hour}
 
 // memoryLimit ends an endless loop that allocates, in KiB.
 const memoryLimit = 4 << 20
 
-// suite is the test binary of a package.
-type suite struct{ dir, binary string }
-
-// listSuites returns the packages with tests and mutants, and last the simulator, which costs the most.
-func listSuites(mutants []*mutant) (all []*suite, err error) {
-	var dirs []string
-	for _, m := range mutants {
-		dirs = append(dirs, filepath.Dir(m.file))
-	}
-	slices.Sort(dirs)
-	for _, dir := range append(slices.Compact(dirs), simulatorDir) {
-		tests, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
-		if err != nil {
-			return nil, err
-		}
-		if len(tests) > 0 {
-			all = append(all, &suite{dir: dir})
-		}
-	}
-	return all, nil
+// suite is the test binary of a package in one stage.
+type suite struct {
+	stage       *stage
+	dir, binary string
+	links       map[string]bool // the directories of the packages in the binary
+	tests       []string        // nil for all
 }
+
+// String implements fmt.Stringer.
+func (s *suite) String() string { return fmt.Sprintf("%s (%s)", s.dir, s.stage.name) }
 
 func (s *suite) build(ctx context.Context, work, overlay string) error {
 	s.binary = filepath.Join(work, "suite.test")
-	flags := []string{"-ldflags=-s -w"}
-	if s.dir == simulatorDir { // as in its run.sh
-		flags = []string{"-tags=sim,mutants", "-ldflags=-checklinkname=0 -s -w"}
-	}
-	build := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-c", "-vet=off", "-overlay", overlay, "-o", s.binary}, flags)...)
-	build.Dir, build.Env = s.dir, append(os.Environ(), "CGO_ENABLED=0")
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", s.binary, "-tags="+s.stage.tags, "-ldflags=-s -w "+s.stage.ldflags)
+	build.Dir, build.Env = s.dir, append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")
 	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the tests of %s: %w\n%s", s.dir, err, out)
+		return fmt.Errorf("build the tests of %s: %w\n%s", s, err, out)
 	}
 	return nil
 }
@@ -77,27 +52,49 @@ type execution struct {
 	cpu    time.Duration
 }
 
-// run runs the tests that match a pattern, one at a time, until one fails. selected is the value of probe.Variable.
+// run runs the tests that match a pattern, one at a time. selected is the value of probe.Variable.
+// Only a recording continues after a failure.
 func (s *suite) run(ctx context.Context, selected, pattern string, l limits) (e execution, err error) {
 	out, err := os.Create(s.binary + ".out")
 	if err != nil {
 		return e, err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	script := fmt.Sprintf(`ulimit -t %.0f; ulimit -d %d; exec "$@"`, l.cpu.Seconds(), memoryLimit)
-	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", s.binary,
-		"-test.v=test2json", "-test.parallel=1", "-test.failfast", "-test.timeout="+l.real.String(), "-test.run="+pattern)
-	if s.dir == simulatorDir {
-		cmd.Args = append(cmd.Args, "-test.skip="+simulatorSkips)
+	cmd := s.command(ctx, selected, pattern, l)
+	cmd.Stdout, cmd.Stderr = out, out
+	stop := reportRunningTest(out.Name())
+	err = cmd.Run()
+	stop()
+	// A test that crashes leaves its children behind. A control plane ends itself, and removes its files.
+	if cmd.Process != nil && s.stage != integration {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group is usually empty
 	}
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, out, out
-	cmd.Env = append(os.Environ(), probe.Variable+"="+selected, "GOMAXPROCS=1", "GOGC=400")
-	if err := cmd.Run(); ctx.Err() != nil || cmd.ProcessState == nil {
-		return e, fmt.Errorf("run the tests of %s: %w", s.dir, errors.Join(ctx.Err(), err))
+	if ctx.Err() != nil || cmd.ProcessState == nil {
+		return e, fmt.Errorf("run the tests of %s: %w", s, errors.Join(ctx.Err(), err))
 	}
 	output, err := os.ReadFile(out.Name())
 	state := cmd.ProcessState
 	return execution{output: string(output), failed: !state.Success(), cpu: state.UserTime() + state.SystemTime()}, err
+}
+
+func (s *suite) command(ctx context.Context, selected, pattern string, l limits) *exec.Cmd {
+	script := `exec "$@"`
+	if selected != probe.Record { // a recording may have to build Kubernetes
+		script = fmt.Sprintf("ulimit -d %d; %s", memoryLimit, script)
+	}
+	// A mutant that ignores a test's kubeconfig must not find the developer's cluster.
+	env := append(os.Environ(), probe.Variable+"="+selected, "KUBECONFIG="+os.DevNull, "KUBERNETES_SERVICE_HOST=")
+	if s.stage != integration { // whose API server would inherit these settings
+		script = fmt.Sprintf("ulimit -t %.0f; %s", l.cpu.Seconds(), script)
+		env = append(env, "GOMAXPROCS=1", "GOGC=400", "TMPDIR="+filepath.Dir(s.binary))
+	}
+	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh", s.binary, "-test.v=test2json", "-test.parallel=1",
+		fmt.Sprintf("-test.failfast=%t", selected != probe.Record), "-test.timeout="+l.real.String(), "-test.skip="+s.stage.skip, "-test.run="+pattern)
+	if s.stage == simulator {
+		cmd.Args = append(cmd.Args, "-shrink=false")
+	}
+	cmd.Dir, cmd.Env, cmd.SysProcAttr = s.dir, env, &syscall.SysProcAttr{Setpgid: true}
+	return cmd
 }
 
 // patternOf returns the pattern of -test.run that selects these tests.

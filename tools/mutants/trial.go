@@ -1,77 +1,114 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/rollcall-dev/rollcall/tools/mutants/probe"
 )
-
-// batchSize bounds the tests of one process. Batches grow to it, because the first test often suffices.
-const batchSize = 8
 
 // result is what the tests have shown of a mutant.
 type result struct {
-	noticedBy string // empty for a survivor
-	// reaching is the number of tests in which it differs, and tried how many of them have passed.
-	reaching, tried int
+	NoticedBy string // empty for a survivor
+	// Reaching is the number of tests in which it differs, and Passed how many of them have passed.
+	Reaching, Passed int
+	Suites           []string // that it has met
 }
 
 // trial runs mutants against one suite after the other.
 type trial struct {
 	mutants []*mutant
-	results map[*mutant]*result
-	limit   int // of a sampled mutant's simulator tests; 0 for none
+	results map[string]result // by ID
+	state   state
+	limit   int    // of a sampled mutant's simulator tests; 0 for none
+	pattern string // of the tests; empty for all
 }
 
-func newTrial(mutants []*mutant, limit int) *trial {
-	t := &trial{mutants: mutants, results: map[*mutant]*result{}, limit: limit}
-	for _, m := range mutants {
-		t.results[m] = &result{}
-	}
-	return t
-}
+const resultsName = "results"
 
-func (t *trial) survivors() []*mutant {
-	return slices.DeleteFunc(slices.Clone(t.mutants), func(m *mutant) bool { return t.results[m].noticedBy != "" })
-}
+func (t *trial) noticed(m *mutant) bool { return t.results[m.id].NoticedBy != "" }
 
-// targets returns the survivors that run against a suite: those of its package, or all for the simulator.
+func (t *trial) survivors() []*mutant { return slices.DeleteFunc(slices.Clone(t.mutants), t.noticed) }
+
+// targets returns the survivors that are in a suite's binary, and have not met the suite yet.
 func (t *trial) targets(s *suite) []*mutant {
-	return slices.DeleteFunc(t.survivors(), func(m *mutant) bool { return s.dir != simulatorDir && s.dir != filepath.Dir(m.file) })
+	return slices.DeleteFunc(t.survivors(), func(m *mutant) bool { return !s.links[m.dir()] || slices.Contains(t.results[m.id].Suites, s.String()) })
 }
 
-// attack runs the targets against the tests of a suite that match a pattern.
-func (t *trial) attack(ctx context.Context, s *suite, pattern string) error {
-	unmutated, err := s.run(ctx, probe.Record, pattern, recordingLimits)
+// run continues from the stored results. A broken suite does not stop the others, and is left for the next run.
+func (t *trial) run(ctx context.Context, suites []*suite, build func(*suite) error) error {
+	t.results = map[string]result{}
+	if err := t.state.read(resultsName, &t.results); err != nil {
+		return err
+	}
+	var broken []error
+	for i, s := range suites {
+		if len(t.targets(s)) == 0 {
+			continue
+		}
+		progressf("suite %d of %d: %s; %d of %d mutants are left", i+1, len(suites), s, len(t.survivors()), len(t.mutants))
+		err := build(s)
+		if err == nil {
+			err = t.attack(ctx, s)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			progressf("  error: %v", err)
+			broken = append(broken, fmt.Errorf("suite %s did not finish", s))
+		}
+	}
+	return errors.Join(broken...)
+}
+
+// attack runs the targets against the tests of a suite that reach them.
+func (t *trial) attack(ctx context.Context, s *suite) error {
+	recorded, err := t.recordingOf(ctx, s)
 	if err != nil {
 		return err
 	}
-	if unmutated.failed {
-		return fmt.Errorf("%s of %s fails without a mutant:\n%s", unmutated.culprit(), s.dir, unmutated.tail())
-	}
-	r := readRecording(unmutated.output)
-	fmt.Printf("--- %s: %d tests reach mutants, in %s of CPU time\n", s.dir, len(r.byTest), unmutated.cpu.Round(time.Second/10))
-	passing := map[string]bool{}
-	for _, m := range t.targets(s) {
-		tests := r.reaching(m.id)
-		t.results[m].reaching += len(tests)
-		if s.dir == simulatorDir {
+	targets := t.targets(s)
+	for i, m := range targets {
+		r, tests := t.results[m.id], recorded.reaching(m.id)
+		r.Reaching += len(tests)
+		if s.stage == simulator {
 			tests = t.prioritize(m, tests)
 		}
-		if err := t.replay(ctx, s, m, tests, passing); err != nil {
+		// Times vary between runs, so they decide only the order of the tests, and not their choice.
+		slices.SortStableFunc(tests, func(a, b string) int { return cmp.Compare(recorded.Took[a], recorded.Took[b]) })
+		noticedBy, passed, err := replayer{s, recorded}.replay(ctx, m, tests)
+		if err != nil {
+			return err
+		}
+		r.NoticedBy, r.Passed, r.Suites = noticedBy, r.Passed+passed, append(r.Suites, s.String())
+		t.results[m.id] = r
+		if len(tests) == 0 {
+			continue
+		}
+		progressf("  %d of %d: %s %s:%d: %s", i+1, len(targets), m.id, m.file, m.line, cmp.Or(noticedBy, fmt.Sprintf("%d tests pass", passed)))
+		if err := t.state.write(resultsName, t.results); err != nil {
 			return err
 		}
 	}
-	return nil
+	return t.state.write(resultsName, t.results)
+}
+
+func (t *trial) recordingOf(ctx context.Context, s *suite) (r *recording, err error) {
+	name := s.stage.name + "-" + strings.ReplaceAll(s.dir, "/", "_")
+	if err := t.state.read(name, &r); r != nil || err != nil {
+		return r, err
+	}
+	if r, err = s.record(ctx, t.pattern); err != nil {
+		return nil, err
+	}
+	return r, t.state.write(name, r)
 }
 
 // prioritize returns the simulator tests that a mutant runs: in turn a test that asserts an outcome,
-// and a history that checks only the invariants.
+// and a history.
 func (t *trial) prioritize(m *mutant, tests []string) (ordered []string) {
 	var outcomes, histories []string
 	for _, name := range tests {
@@ -85,45 +122,8 @@ func (t *trial) prioritize(m *mutant, tests []string) (ordered []string) {
 		ordered = append(ordered, outcomes[min(i, len(outcomes)):min(i+1, len(outcomes))]...)
 		ordered = append(ordered, histories[min(i, len(histories)):min(i+1, len(histories))]...)
 	}
-	if m.area == fixedArea || t.limit == 0 {
+	if m.fixed || t.limit == 0 {
 		return ordered
 	}
 	return ordered[:min(t.limit, len(ordered))]
-}
-
-// replay runs tests with a mutant until one fails. passing has the patterns that have passed without a mutant.
-func (t *trial) replay(ctx context.Context, s *suite, m *mutant, tests []string, passing map[string]bool) error {
-	r := t.results[m]
-	for size := 1; len(tests) > 0; size = min(2*size, batchSize) {
-		batch := tests[:min(size, len(tests))]
-		tests = tests[len(batch):]
-		e, err := s.run(ctx, m.id, patternOf(batch...), mutantLimits)
-		if err != nil {
-			return err
-		}
-		if !e.failed {
-			r.tried += len(batch)
-			continue
-		}
-		// A test that depends on other tests fails alone, and a long batch reaches the limit, whatever the mutant.
-		control := patternOf(e.culprit())
-		if e.culprit() == "" || e.symptom() == hangs {
-			control = patternOf(batch...)
-		}
-		if !passing[control] {
-			unmutated, err := s.run(ctx, "", control, mutantLimits)
-			if err != nil {
-				return err
-			}
-			if unmutated.failed || e.symptom() == hangs && unmutated.cpu > mutantLimits.cpu/2 {
-				fmt.Printf("warning: %s does not count for %s, because it fails or is slow without the mutant\n", control, m.id)
-				continue
-			}
-			passing[control] = true
-		}
-		r.noticedBy = fmt.Sprintf("%s %s %s", s.dir, e.culprit(), e.symptom())
-		fmt.Printf("noticed %s\n        %s\n", m, r.noticedBy)
-		return nil
-	}
-	return nil
 }

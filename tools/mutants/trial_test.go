@@ -1,29 +1,114 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyATestThatPassesUnmutatedNoticesAMutant(t *testing.T) {
+func fakeSuite(t *testing.T) *suite {
+	t.Helper()
 	script, err := filepath.Abs("testdata/fake-suite.sh")
 	require.NoError(t, err)
-	s := &suite{dir: ".", binary: filepath.Join(t.TempDir(), "suite")}
+	s := &suite{stage: unit, dir: ".", binary: filepath.Join(t.TempDir(), "suite"), links: map[string]bool{".": true}}
 	require.NoError(t, os.Symlink(script, s.binary))
-	all := []*mutant{{id: "asserted"}, {id: "crashing"}, {id: "ignored"}, {id: "dependent"}, {id: "unreached"}}
-	trial := newTrial(all, 0)
-	require.NoError(t, trial.attack(t.Context(), s, ""))
-	got := map[string]result{}
-	for m, r := range trial.results {
-		got[m.id] = *r
+	return s
+}
+
+// calls returns the mutant and the tests of each process of a fake suite.
+func calls(t *testing.T, s *suite) string {
+	t.Helper()
+	log, err := os.ReadFile(s.binary + ".calls")
+	require.NoError(t, err)
+	return string(log)
+}
+
+func trialOf(dir string, ids ...string) *trial {
+	t := &trial{state: state(dir)}
+	for _, id := range ids {
+		t.mutants = append(t.mutants, &mutant{id: id})
 	}
-	require.Equal(t, map[string]result{
-		"asserted": {noticedBy: ". TestA/case fails", reaching: 1}, "crashing": {noticedBy: ". TestA/case panics", reaching: 1},
-		"ignored": {reaching: 1, tried: 1}, "dependent": {reaching: 1}, "unreached": {},
-	}, got)
+	return t
+}
+
+func prebuilt(*suite) error { return nil }
+
+func TestOnlyAFailureThatDependsOnTheMutantNoticesIt(t *testing.T) {
+	for id, want := range map[string]result{
+		"asserted":  {NoticedBy: ". (unit) TestA/case fails", Reaching: 1},
+		"crashing":  {NoticedBy: ". (unit) TestA/case panics", Reaching: 1},
+		"ignored":   {Reaching: 1, Passed: 1},
+		"dependent": {Reaching: 1},
+		"flaky":     {Reaching: 1},
+		"unreached": {},
+		// It reaches every test, and TestA/case shares a batch with the failing TestB.
+		"initial": {NoticedBy: ". (unit) TestA/case fails", Reaching: 3, Passed: 1},
+	} {
+		trial := trialOf(t.TempDir(), id)
+		require.NoError(t, trial.run(t.Context(), []*suite{fakeSuite(t)}, prebuilt))
+		want.Suites = []string{". (unit)"}
+		require.Equal(t, want, trial.results[id], id)
+	}
+}
+
+func TestTheQuickestTestRunsFirstAndItsFailureEndsTheSearch(t *testing.T) {
+	s := fakeSuite(t)
+	require.NoError(t, trialOf(t.TempDir(), "obvious").run(t.Context(), []*suite{s}, prebuilt))
+	require.Equal(t, "record:\nobvious:^TestC$\n:^TestC$\nobvious:^TestC$\n", calls(t, s))
+}
+
+func TestAResumedRunRepeatsNothing(t *testing.T) {
+	dir, s := t.TempDir(), fakeSuite(t)
+	require.NoError(t, trialOf(dir, "asserted").run(t.Context(), []*suite{s}, prebuilt))
+	before, resumed := calls(t, s), trialOf(dir, "asserted", "ignored", "unreached")
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.ErrorIs(t, resumed.run(interrupted, []*suite{s}, prebuilt), context.Canceled)
+	require.NoError(t, resumed.run(t.Context(), []*suite{s}, prebuilt))
+	require.Equal(t, before+"ignored:^TestA$/^case$\n", calls(t, s))
+	require.NoError(t, resumed.run(t.Context(), []*suite{s}, func(*suite) error { return os.ErrInvalid }))
+	require.Len(t, resumed.survivors(), 2)
+}
+
+func TestABrokenSuiteIsLeftForTheNextRun(t *testing.T) {
+	broken, flaky := fakeSuite(t), fakeSuite(t)
+	broken.stage, broken.tests, flaky.tests = integration, []string{"TestB"}, []string{"TestFlaky"}
+	trial := trialOf(t.TempDir(), "ignored")
+	require.EqualError(t, trial.run(t.Context(), []*suite{broken, flaky}, prebuilt), "suite . (integration) did not finish")
+	require.Len(t, trial.targets(broken), 1)
+	require.Empty(t, trial.targets(flaky))
+}
+
+func TestResultsBelongToTheSourceAndTheSettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	after := func(file, content, settings string) state {
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
+		s, err := openState(settings)
+		require.NoError(t, err)
+		return s
+	}
+	first := after("p_test.go", "old", "seed 1")
+	require.Equal(t, first, after("run.log", "", "seed 1"))
+	require.NotEqual(t, first, after("run.log", "", "seed 2"))
+	require.NotEqual(t, first, after("p_test.go", "new", "seed 1"))
+}
+
+func TestSurvivorsAreGroupedByKindAndPackage(t *testing.T) {
+	trial := trialOf("", "a", "b", "c", "d", "e")
+	for i, file := range []string{"q/f.go", "p/f.go", "p/f.go", "p/f.go", "p/f.go"} {
+		trial.mutants[i].file = file
+	}
+	trial.results = map[string]result{"b": {Reaching: 2, Passed: 2}, "d": {Reaching: 2, Passed: 1}, "e": {NoticedBy: "a test"}}
+	var out strings.Builder
+	trial.summarize(&out)
+	require.Regexp(t, `all tests .*\n  p\n    b .*\n\n.*no test .*\n  p\n    c .*\n  q\n    a .*\n\n.*left out\n  p\n    d `, out.String())
+	require.Contains(t, out.String(), "1 of   4  25.0%  p\n")
+	require.Contains(t, out.String(), "1 of   5  20.0%  sample\n")
 }
 
 func TestTheVerdict(t *testing.T) {
@@ -34,19 +119,18 @@ func TestTheVerdict(t *testing.T) {
 	}{
 		"exactly enough":              {noticed: 180, survivors: 20},
 		"one survivor too many":       {noticed: 179, survivors: 21, want: "notice 179 of 200"},
-		"too few mutants":             {noticed: 199, want: "has 199 mutants"},
 		"a fixed mutant survives":     {noticed: 200, fixedSurvives: true, want: "no test notices"},
 		"a named mutant is noticed":   {noticed: 1, all: true},
 		"a named mutant has survived": {noticed: 99, survivors: 1, all: true, want: "no test notices"},
 	} {
-		all := []*mutant{{area: fixedArea}}
-		for range c.noticed + c.survivors {
-			all = append(all, &mutant{})
+		all := []*mutant{{fixed: true}}
+		for i := range c.noticed + c.survivors {
+			all = append(all, &mutant{id: strconv.Itoa(i)})
 		}
-		trial := newTrial(all, 0)
+		trial := &trial{mutants: all, results: map[string]result{}}
 		for i, m := range all[:c.noticed+1] {
 			if i > 0 || !c.fixedSurvives {
-				trial.results[m].noticedBy = "a test"
+				trial.results[m.id] = result{NoticedBy: "a test"}
 			}
 		}
 		if err := trial.verdict(c.all); c.want == "" {

@@ -29,7 +29,11 @@ var recorder = reporter{out: os.Stdout, counts: map[string]uint{}}
 func (r *reporter) note(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if offset, _ := r.out.Seek(0, io.SeekCurrent); offset != r.offset {
+	offset, err := r.out.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return // a child of the test, which reads this output from a pipe
+	}
+	if offset != r.offset {
 		r.offset = offset
 		clear(r.counts)
 	}

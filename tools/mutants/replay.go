@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// replayer runs the tests of a recorded suite with mutants.
+type replayer struct {
+	suite     *suite
+	recording *recording
+}
+
+// replay runs tests with a mutant until one notices it. noticedBy is empty if none does.
+func (r replayer) replay(ctx context.Context, m *mutant, tests []string) (noticedBy string, passed int, err error) {
+	for size := r.suite.stage.firstBatch; len(tests) > 0; size = min(2*size, r.suite.stage.largestBatch) {
+		batch := tests[:min(size, len(tests))]
+		e, err := r.run(ctx, m.id, batch...)
+		if err != nil {
+			return "", 0, err
+		}
+		if !e.failed {
+			tests, passed = tests[len(batch):], passed+len(batch)
+			continue
+		}
+		culprit := e.culprit()
+		suspect := max(0, slices.IndexFunc(batch, func(test string) bool { return within(culprit, test) || within(test, culprit) }))
+		if noticedBy, err := r.confirm(ctx, m, batch[suspect]); noticedBy != "" || err != nil {
+			return noticedBy, passed, err
+		}
+		progressf("  warning: %s does not count for %s, because its failure does not depend on the mutant", batch[suspect], m.id)
+		tests = slices.Concat(tests[:suspect], tests[suspect+1:])
+	}
+	return "", passed, nil
+}
+
+// confirm describes a test's failure if the test passes without the mutant, and then fails with it
+// again. A test can also fail because the host is busy, or because it depends on another test.
+func (r replayer) confirm(ctx context.Context, m *mutant, test string) (string, error) {
+	control, err := r.run(ctx, "", test)
+	if err != nil || control.failed {
+		return "", err
+	}
+	e, err := r.run(ctx, m.id, test)
+	if err != nil || !e.failed || e.symptom() == hangs && control.cpu > r.recording.limits(r.suite.stage, test).cpu/2 {
+		return "", err
+	}
+	return fmt.Sprintf("%s %s %s", r.suite, test, e.symptom()), nil
+}
+
+func (r replayer) run(ctx context.Context, selected string, tests ...string) (execution, error) {
+	return r.suite.run(ctx, selected, patternOf(tests...), r.recording.limits(r.suite.stage, tests...))
+}
