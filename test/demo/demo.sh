@@ -13,7 +13,6 @@ WORKLOADS=${WORKLOADS:-one}           # one StatefulSet for all validators, or e
 CLUSTERS=${CLUSTERS:-1}               # number of embedded clusters
 IMAGES=${IMAGES:-}                    # a folder with the images, which aren't built then
 NS=rollcall-demo
-argo_later=                           # set while the demo runs without Argo
 VERSION=$(git describe --tags --always --dirty 2>/dev/null || echo dev)
 
 # Every program is built with the same flags, here and in test/: packages that two
@@ -35,8 +34,8 @@ Usage: test/demo/demo.sh COMMAND
            build only an API server and the demo chain, as make test needs them
   build    build the binaries and the images
   up       start the cluster, Argo, a chain of 4 validators and Rollcall
-  run      scale from 4 to 5 validators and show which validators sign
-  demo     up, then run; if Argo is not built yet, a Job scales first, and Argo follows
+  run      scale from 4 to 5 validators with argo submit, and show the proof
+  demo     up, then run
   down     stop the embedded cluster and remove its files
   env      print the shell settings that point kubectl and argo at the cluster
 
@@ -72,14 +71,8 @@ compile() {
 	go -C "$1" build -ldflags "-s -w -X github.com/rollcall-dev/rollcall/internal/version.Version=$VERSION" -o "$PWD/bin/" "${@:2}"
 }
 
-tools() {
-	phase "building the test cluster's tools" "first run: about 1 min"
-	compile test/cluster ./cmd/cluster
-	compile test/argo ./cmd/argo-testbed
-}
-
 cluster_tool() {
-	phase "building the test cluster's tool" "first run: about 40 s"
+	phase "building the test cluster's tool" "first run: about 30 s"
 	compile test/cluster ./cmd/cluster
 }
 
@@ -90,7 +83,6 @@ from_source() {
 }
 
 # install_kubernetes [FLAG] installs a prebuilt release, and replaces KUBERNETES=auto by what is available.
-# shellcheck disable=SC2120 # most callers have no flag
 install_kubernetes() {
 	local asked=${KUBERNETES:-}
 	if [ "$asked" = auto ]; then
@@ -108,17 +100,31 @@ install_kubernetes() {
 	note "the installation failed${log_file:+ (see $log_file)}, so Kubernetes is built from source"
 }
 
+# build_kubernetes [FLAG] installs or builds the release that KUBERNETES names.
+build_kubernetes() {
+	install_kubernetes "$@"
+	from_source || return 0
+	phase "building Kubernetes" "first run: about 8 min"
+	cluster build "$@"
+}
+
+install_packages() {
+	phase "installing missing Debian packages" "first run: about 20 s"
+	cluster packages
+}
+
+# build_argo [FLAG...] builds Argo's binaries and images.
 build_argo() {
 	local estimate="about 3 min"
 	! from_source || estimate="about 1 min" # Kubernetes has compiled the packages that both use
-	[ -z "$argo_later" ] || estimate="about 2 min" # so has Rollcall
 	[ "${ARGO:-lean}" = lean ] || estimate="about 7 min"
 	phase "building Argo Workflows" "first run: $estimate"
-	bin/argo-testbed "$@" build >/dev/null
+	compile test/argo ./cmd/argo-testbed
+	bin/argo-testbed "$@" images >/dev/null
 }
 
-# The demo chain shares few packages with the other builds. At the lowest priority, it is
-# downloaded and compiled while they download, link, or wait for the cluster.
+# The other builds leave a core idle while they download, link or compress. At the lowest priority,
+# the demo chain's packages are downloaded and compiled in those gaps.
 precompiler='' precompiler_dir=''
 start_precompiler() {
 	precompiler_dir=$(mktemp -d)
@@ -146,13 +152,9 @@ build_chain() {
 # prepare installs Debian's packages and builds what takes long, once: it is all
 # kept in the cache folder.
 prepare() {
-	tools
-	cluster packages
-	install_kubernetes
-	if from_source; then
-		phase "building Kubernetes" "first run: about 8 min"
-		cluster build
-	fi
+	cluster_tool
+	install_packages
+	build_kubernetes
 	build_argo
 	build_chain
 }
@@ -161,25 +163,29 @@ prepare() {
 # Kubernetes to out/kubernetes.
 control_plane() {
 	cluster_tool
-	install_kubernetes --control-plane
-	if from_source; then
-		phase "building Kubernetes" "first run: about 8 min"
-		cluster build --control-plane
-	fi
+	build_kubernetes --control-plane
 	build_chain
 	echo "${KUBERNETES:-source}" >out/kubernetes
 }
 
 build() {
 	kind_of_chain
-	local estimate="about 40 s"
-	[ -z "$argo_later" ] || from_source || estimate="about 3 min" # with the client libraries of Kubernetes
-	phase "building Rollcall" "first run: $estimate"
+	build_binaries
+	pack_chain
+}
+
+# build_binaries compiles Rollcall and the demo chain. It packs Rollcall's image while the precompiler still runs.
+build_binaries() {
+	phase "building Rollcall" "first run: about 1 min"
 	mkdir -p out
 	compile . ./cmd/rollcall ./cmd/rollcall-node ./cmd/kubectl-rollcall
 	images/rollcall/image.sh bin --tag local.test/rollcall:dev --output out/rollcall.tar >out/rollcall.image
 	build_chain
 	install -m 0755 "$(cat out/demo-chain.path)" bin/demo-chain
+}
+
+# pack_chain writes the images that contain the demo chain.
+pack_chain() {
 	if [ "$CHAIN" = exec ]; then
 		images/rollcall/image.sh bin --file "$PWD/bin/demo-chain:/usr/bin/demo-chain" --tag local.test/rollcall-exec:dev --output out/rollcall-exec.tar >out/rollcall-exec.image
 	fi
@@ -189,42 +195,65 @@ build() {
 # The cluster outlives this script, and must not keep the caller's output open.
 cluster() { bin/cluster --name "$NAME" "$@" 3>&- 4>&-; }
 
-start_cluster() {
-	local text="starting the cluster" estimate="about 20 s"
-	if cluster env >/dev/null 2>&1; then
-		[ "${KUBERNETES:-auto}${ARGO:-}" = auto ] || note "cluster $NAME exists and keeps its releases; to change them, run make down first"
-		KUBERNETES=
-	else
-		install_kubernetes
-		! from_source || text="building Kubernetes and $text" estimate="first run: about 8 min"
-	fi
-	phase "$text" "$estimate"
-	cluster up
-}
-
 # argo_testbed works on the embedded cluster, whose Argo it keeps.
 argo_testbed() { bin/argo-testbed --kubeconfig "$KUBECONFIG" "$@"; }
 
-argo_is_built() { [ -x bin/argo-testbed ] && [ "$(bin/argo-testbed paths built)" = true ]; }
+# beside COMMAND... runs a short command during a wait for the cluster. await_beside returns its exit code.
+background=
+beside() {
+	"$@" &
+	background=$!
+}
 
-install_argo() {
-	build_argo --kubeconfig "$KUBECONFIG"
-	phase "installing Argo Workflows" "about 15 s"
+await_beside() {
+	local pid=$background
+	background=
+	[ -z "$pid" ] || wait "$pid"
+}
+
+# up_embedded ARCHIVE... leaves the embedded cluster running with Argo and these images. A new cluster
+# starts after the last build, because even an idle cluster takes CPU time from the compilers.
+up_embedded() {
+	cluster_tool
+	[ -n "$IMAGES" ] || start_precompiler
+	if cluster env >/dev/null 2>&1; then
+		[ "${KUBERNETES:-auto}${ARGO:-}" = auto ] || note "cluster $NAME exists and keeps its releases; to change them, run make down first"
+		KUBERNETES=
+		phase "checking cluster $NAME"
+		cluster up # only a running cluster reports its release of Argo
+		eval "$(cluster env)"
+		build_argo --kubeconfig "$KUBECONFIG"
+	else
+		install_packages
+		build_kubernetes
+		build_argo
+	fi
+	[ -n "$IMAGES" ] || build_binaries
+	phase "starting the cluster and Argo Workflows" "about 30 s"
+	[ -n "$IMAGES" ] || beside pack_chain
+	cluster up
+	target
 	# shellcheck disable=SC2046 # one archive a word
 	cluster load $(argo_testbed images)
+	await_beside
+	beside cluster load "$@"
 	argo_testbed install
+	await_beside
 }
 
-# argo_objects 1|0 prints the overlay's objects that need Argo's CRDs, or the others.
-argo_objects() {
-	kubectl kustomize "$OVERLAY" | awk -v wanted="$1" '
-		/^apiVersion: / { selected = ($2 ~ /^argoproj.io/) == wanted } # the first line of each object
-		selected'
-}
-
-# overlay prints the objects that the cluster can accept now.
-overlay() {
-	if [ -n "$argo_later" ]; then argo_objects 0; else kubectl kustomize "$OVERLAY"; fi
+# up_context ARCHIVE... checks the cluster of KUBE_CONTEXT, and loads these images into it.
+up_context() {
+	local archive
+	phase "checking cluster $CONTEXT"
+	target
+	kubectl get crd workflows.argoproj.io >/dev/null || die "Argo Workflows is not installed in cluster $CONTEXT"
+	[ -n "$IMAGES" ] || build
+	if [ -z "${LOAD:-}" ]; then
+		note "not loading images: set LOAD to the command that loads an archive into $CONTEXT"
+		return
+	fi
+	phase "loading the images"
+	for archive; do $LOAD "$archive"; done
 }
 
 # target sets kubectl's and argo's cluster.
@@ -242,19 +271,8 @@ target() {
 		return
 	fi
 	eval "$(cluster env)"
-	[ -z "$argo_later" ] || return 0
 	PATH=$(dirname "$(argo_testbed paths argo)"):$PATH
 	export PATH
-}
-
-load() {
-	if [ -z "$CONTEXT" ]; then
-		cluster load "$@"
-	elif [ -n "${LOAD:-}" ]; then
-		for f in "$@"; do $LOAD "$f"; done
-	else
-		note "not loading images: set LOAD to the command that loads an archive into $CONTEXT"
-	fi
 }
 
 # kind_of_chain sets what differs from one to the other.
@@ -295,19 +313,11 @@ up() {
 		up_clusters "${archives[@]}"
 		return
 	elif [ -z "$CONTEXT" ]; then
-		if [ -n "$argo_later" ]; then cluster_tool; else tools; fi
-		[ -n "$IMAGES" ] || start_precompiler
-		start_cluster
-		target
-		[ -n "$argo_later" ] || install_argo
+		up_embedded "${archives[@]}"
 	else
-		phase "checking cluster $CONTEXT"
-		target
-		kubectl get crd workflows.argoproj.io >/dev/null || die "Argo Workflows is not installed in cluster $CONTEXT"
+		up_context "${archives[@]}"
 	fi
-	[ -n "$IMAGES" ] || build
-	phase "starting the chain and Rollcall" "about 30 s"
-	load "${archives[@]}"
+	phase "starting the chain and Rollcall" "about 20 s"
 	kubectl apply --server-side --force-conflicts -k manifests/crds
 	kubectl apply --server-side -f manifests/overlays/demo/namespace.yaml
 	# So that "argo submit" and "kubectl get vnet" need no -n.
@@ -344,10 +354,10 @@ check_clusters() {
 up_clusters() {
 	local members
 	cluster_tool
-	install_kubernetes
+	build_kubernetes
 	[ -n "$IMAGES" ] || build
 	have_plugin
-	phase "starting $CLUSTERS clusters" "about 20 s each, once Kubernetes is built"
+	phase "starting $CLUSTERS clusters" "about 20 s each"
 	clusters up "$@"
 	target
 	mapfile -t members < <(clusters members)
@@ -369,11 +379,11 @@ shared() {
 	local replicas
 	replicas=$(number statefulset/validator .spec.replicas)
 	if keep_replicas "$replicas"; then
-		overlay | apply_nodes validator
+		kubectl kustomize "$OVERLAY" | apply_nodes validator
 	else
 		# Nothing keeps the number here: the manifest's 4 would stop validators that are
 		# still in consensus.
-		overlay | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
+		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
 	fi
 	await_genesis
 	await_pods validator
@@ -386,7 +396,7 @@ each() {
 	for node in 0 1 2 3; do
 		kubectl kustomize "$OVERLAY/node" | sed "s/validator-0/validator-$node/g" | apply_nodes "validator-$node-node" >/dev/null
 	done
-	overlay | kubectl apply --server-side --force-conflicts -f -
+	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
 	await_genesis
 	for node in 0 1 2 3; do
 		await_pods "validator-$node-node"
@@ -463,6 +473,15 @@ plugin() {
 	bin/kubectl-rollcall -n $NS "${@:2}"
 }
 
+# submit VALIDATORS starts the scale-up with Argo's CLI, and prints each step up to the proof.
+submit() {
+	local workflow command=(argo submit workflows/scale-up.yaml -p "validators=$1")
+	phase "${command[*]}"
+	# With ARGO_SERVER, the CLI would ignore the kubeconfig and submit to another cluster.
+	workflow=$(env -u ARGO_SERVER "${command[@]}" -n $NS -o name)
+	plugin "about 25 s" follow "$workflow"
+}
+
 run() {
 	target
 	have_plugin
@@ -470,23 +489,14 @@ run() {
 	wanted=$(number statefulset/validator .spec.replicas)
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
 	[ "$wanted" -ge 5 ] || wanted=5
-	plugin "about 25 s" scale "$wanted" --reason demo ${argo_later:+--without-argo}
+	if ! has_members && command -v argo >/dev/null; then
+		submit "$wanted"
+	else
+		has_members || note "argo is not on the PATH, so the plugin submits the workflow"
+		plugin "about 25 s" scale "$wanted" --reason demo
+	fi
 	phase "kubectl get vnet"
 	kubectl -n $NS get vnet
-	plugin "" verify
-}
-
-# add_argo completes a demo that has started without Argo, and ends it with a workflow.
-add_argo() {
-	[ -n "${VERBOSE:-}" ] || resume_log out/demo.log
-	phase "the scale-up is proven; adding Argo Workflows" "first run: about 20 s"
-	renice -n 10 -p $$ >/dev/null # the compilers must not make the validators miss blocks
-	compile test/argo ./cmd/argo-testbed
-	install_argo
-	argo_objects 1 | kubectl apply --server-side --force-conflicts -f -
-	await_signatures
-	stop_log
-	plugin "a workflow; about 25 s" roll validator-4 --reason demo
 }
 
 # suggest VALIDATORS prints the commands to try next.
@@ -515,6 +525,7 @@ down() {
 finish() {
 	local code=$?
 	stop_precompiler
+	await_beside || true
 	report_exit "$code"
 }
 trap finish EXIT
@@ -528,10 +539,8 @@ up)
 	suggest 5
 	;;
 demo)
-	[ -n "$CONTEXT" ] || [ "$CLUSTERS" != 1 ] || argo_is_built || argo_later=yes
 	up
 	run
-	[ -z "$argo_later" ] || add_argo
 	suggest 7
 	;;
 env)

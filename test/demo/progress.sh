@@ -41,11 +41,6 @@ stop_ticker() {
 start_log() {
 	mkdir -p "$(dirname "$1")"
 	: >"$1"
-	resume_log "$1"
-}
-
-# resume_log FILE
-resume_log() {
 	log_file=$1
 	exec >>"$1" 2>&1
 }
