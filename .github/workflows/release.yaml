@@ -39,7 +39,7 @@ jobs:
           for suffix in "" -node; do
             # The chart and the manifests name the image by its digest.
             skopeo copy --all --preserve-digests --digestfile "$RUNNER_TEMP/digest" \
-              "oci-archive:dist/rollcall$suffix-image.tar" "docker://$IMAGE$suffix:$VERSION"
+              "oci-archive:dist/rollcall$suffix-image.tar:$VERSION" "docker://$IMAGE$suffix:$VERSION"
             cosign sign --yes "$IMAGE$suffix@$(cat "$RUNNER_TEMP/digest")"
           done
       - name: Sign the checksums

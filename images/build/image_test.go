@@ -326,10 +326,12 @@ func TestIndexGivesEachPlatformItsImageUnderOneDigest(t *testing.T) {
 	require.NoError(t, err)
 	list, err := outer.IndexManifest()
 	require.NoError(t, err)
-	require.Len(t, list.Manifests, 1, "tools that push an archive want one entry")
-	require.Equal(t, digest, list.Manifests[0].Digest)
-	require.Equal(t, "registry.example/rollcall@"+digest.String(), list.Manifests[0].Annotations["io.containerd.image.name"], "a node finds it by the digest that manifests name")
-	require.Equal(t, "registry.example/rollcall:v1", list.Manifests[0].Annotations["org.opencontainers.image.ref.name"])
+	require.Len(t, list.Manifests, 2)
+	for i, name := range []string{"registry.example/rollcall:v1", "registry.example/rollcall@" + digest.String()} {
+		require.Equal(t, digest, list.Manifests[i].Digest)
+		require.Equal(t, name, list.Manifests[i].Annotations["io.containerd.image.name"], "the plugin uses the tag, and the chart the digest")
+	}
+	require.Equal(t, "v1", list.Manifests[0].Annotations["org.opencontainers.image.ref.name"], "skopeo selects the entry by this name")
 
 	inner, err := outer.ImageIndex(digest)
 	require.NoError(t, err)

@@ -45,20 +45,22 @@ func WriteArchive(file, tag string, img v1.Image) error {
 // WriteOCI writes an image or an [Index] as an OCI image layout: a tar file if target
 // ends in ".tar", else a folder, which must not exist yet or be empty.
 //
-// containerd imports an image by its tag and an index by its digest, since that is how
-// manifests name one that is for several platforms.
+// containerd imports one name for each entry of the layout, and a pod must use exactly such a name. An
+// image has its tag. An index also has its digest, which the manifests of a release use. Tools that copy
+// an index select it by the tag alone, as in "oci-archive:FILE:v1".
 func WriteOCI(target, tag string, content mutate.Appendable) (err error) {
 	ref, err := name.NewTag(tag)
 	if err != nil {
 		return fmt.Errorf("parse tag: %w", err)
 	}
-	names := map[string]string{refNameAnnotation: tag, containerdAnnotation: containerdName(ref)}
+	names := []map[string]string{{refNameAnnotation: tag, containerdAnnotation: containerdName(ref)}}
 	if _, ok := content.(v1.ImageIndex); ok {
 		digest, err := content.Digest()
 		if err != nil {
 			return fmt.Errorf("compute digest: %w", err)
 		}
-		names[containerdAnnotation] = containerdName(ref.Digest(digest.String()))
+		names[0][refNameAnnotation] = ref.TagStr()
+		names = append(names, map[string]string{containerdAnnotation: containerdName(ref.Digest(digest.String()))})
 	}
 	if !strings.HasSuffix(target, ".tar") {
 		return writeLayout(target, names, content)
@@ -79,14 +81,14 @@ func containerdName(r name.Reference) string {
 	return strings.Replace(r.Name(), name.DefaultRegistry+"/", "docker.io/", 1)
 }
 
-func writeLayout(dir string, names map[string]string, content mutate.Appendable) error {
+func writeLayout(dir string, names []map[string]string, content mutate.Appendable) error {
 	if old, err := os.ReadDir(dir); err == nil && len(old) > 0 {
 		return fmt.Errorf("write OCI layout: folder %s is not empty; remove it or name another", dir)
 	}
-	index := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{
-		Add:        content,
-		Descriptor: v1.Descriptor{Annotations: names},
-	})
+	var index v1.ImageIndex = empty.Index
+	for _, annotations := range names {
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: content, Descriptor: v1.Descriptor{Annotations: annotations}})
+	}
 	if _, err := layout.Write(dir, index); err != nil {
 		return fmt.Errorf("write OCI layout: %w", err)
 	}

@@ -5,7 +5,7 @@ package interactions
 import (
 	"os"
 	"path/filepath"
-	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -22,24 +22,24 @@ type chartRelease struct {
 
 const chartArchive = "rollcall-1.2.3.tgz"
 
-// chartPackage builds a release as make dist does, for this host's architecture only, and loads its image.
+// makeDist runs make dist with these variables, imports both images, and unpacks the plugin. It returns
+// the directory with the files, which is outside the checkout.
+func makeDist(t *testing.T, variables ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	execute(t, "", "make", append([]string{"-C", "../..", "dist", "NATIVE=1", "DIST=" + dir}, variables...)...)
+	execute(t, "", "cluster", clusterArgs("load", filepath.Join(dir, "rollcall-image.tar"), filepath.Join(dir, "rollcall-node-image.tar"))...)
+	execute(t, "", "tar", "-C", dir, "-xzf", filepath.Join(dir, "kubectl-rollcall-linux-"+runtime.GOARCH+".tar.gz"))
+	return dir
+}
+
+// chartPackage builds a release, and installs both versions of Helm.
 func chartPackage(t *testing.T) chartRelease {
 	t.Helper()
-	const image = "local.test/rollcall-release"
-	r, work := chartRelease{dir: t.TempDir(), helms: t.TempDir()}, t.TempDir()
-	inCheckout := func(args ...string) string {
-		return execute(t, "", "env", append([]string{"--chdir=../.."}, args...)...)
-	}
-	native, archive := filepath.Join(work, "native"), filepath.Join(work, "image.tar")
-	inCheckout("images/rollcall/image.sh", "bin", "--tag", image+":v1.2.3", "--oci", native)
-	index := inCheckout("go", "-C", "images/build", "run", "./cmd/image", "index", "--tag", image+":v1.2.3", "--oci", archive, native)
-	digest := regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindString(index)
-	inCheckout("go", "run", "./tools/dist", "-image", image, "-digest", digest, "-version", "v1.2.3", "-output", r.dir)
-	execute(t, "", "cluster", clusterArgs("load", archive)...)
-	execute(t, "", "cp", binary(t, "kubectl-rollcall"), r.dir)
+	r := chartRelease{dir: makeDist(t, "IMAGE=local.test/rollcall-release", "VERSION=v1.2.3"), helms: t.TempDir()}
 	for _, name := range []string{"helm3", "helm4"} {
 		require.NoError(t, os.Mkdir(filepath.Join(r.helms, name), 0o755))
-		require.NoError(t, os.Symlink(strings.TrimSpace(inCheckout("test/tool.sh", name)), filepath.Join(r.helms, name, "helm")))
+		require.NoError(t, os.Symlink(strings.TrimSpace(execute(t, "", "../tool.sh", name)), filepath.Join(r.helms, name, "helm")))
 	}
 	return r
 }

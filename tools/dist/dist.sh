@@ -7,8 +7,8 @@
 #   install.yaml                              both, the namespace, and permissions for the default names
 #   install-argo.yaml                         the workflow templates, for a cluster with Argo Workflows
 #   rollcall-image.tar                        the image as an OCI archive, for linux/amd64 and linux/arm64;
-#                                             the chart and the manifests name it by its digest
-#   rollcall-node-image.tar                   that of rollcall-node, for the pods of new devnets
+#                                             the chart and the manifests name it by its digest, the plugin by its tag
+#   rollcall-node-image.tar                   that of rollcall-node, for the pods of "new devnet" and "new node"
 #   kubectl-rollcall-OS-ARCH.tar.gz           the plugin and its completion script
 #   rollcall.yaml                             its manifest for krew
 #   *.cdx.json                                SBOMs of the binaries (CycloneDX)
@@ -16,11 +16,17 @@
 #
 # The same sources give the same bytes. IMAGE names the image in a registry, URL is
 # where the archives will be, NAMESPACE is the one in the manifests. PLUGINS limits the
-# plugin to some platforms.
+# plugin to some platforms. NATIVE=1 builds only for this host's platform, and omits the SBOMs.
+# DIST is an empty or new directory to use instead of dist/.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 IMAGE=${IMAGE:-ghcr.io/rollcall-dev/rollcall}
 NAMESPACE=${NAMESPACE:-rollcall}
+architectures=(amd64 arm64)
+if [ -n "${NATIVE:-}" ]; then
+	architectures=("$(go env GOHOSTARCH)")
+	PLUGINS=${PLUGINS:-$(go env GOHOSTOS)-${architectures[0]}}
+fi
 PLUGINS=${PLUGINS:-linux-amd64 linux-arm64 darwin-amd64 darwin-arm64}
 # krew wants a semantic version with a leading v; commits before the first tag get one
 # that sorts below every release.
@@ -29,23 +35,27 @@ VERSION=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null |
 number='(0|[1-9][0-9]*)'
 [[ $VERSION =~ ^v$number\.$number\.$number(-[0-9A-Za-z.-]+)?$ ]] || { echo "dist: VERSION is $VERSION; write it like v1.2.3" >&2; exit 2; }
 URL=${URL:-https://github.com/rollcall-dev/rollcall/releases/download/$VERSION}
-OUT=$PWD/dist
+[[ $IMAGE =~ ^([a-z0-9.-]+(:[0-9]+)?/)?[a-z0-9]([a-z0-9._/-]*[a-z0-9])?$ ]] ||
+	{ echo "dist: IMAGE is $IMAGE; write it like registry.example.com/rollcall, in lowercase and without a tag" >&2; exit 2; }
+[ -n "${DIST:-}" ] || rm -rf dist
+mkdir -p "${DIST:=dist}"
+OUT=$(cd "$DIST" && pwd)
+[ -z "$(ls -A "$OUT")" ] || { echo "dist: DIST is $DIST, which is not empty; specify a new directory" >&2; exit 2; }
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
-rm -rf "$OUT"
-mkdir -p "$OUT"
 say() { echo "==> $*"; }
 
 # program OS ARCH PACKAGE OUTPUT
 program() {
+	local module=github.com/rollcall-dev/rollcall
 	CGO_ENABLED=0 GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -o "$4" \
-		-ldflags "-s -w -buildid= -X github.com/rollcall-dev/rollcall/internal/version.Version=$VERSION" "$3"
+		-ldflags "-s -w -buildid= -X $module/internal/version.Version=$VERSION -X $module/cmd/kubectl-rollcall/cli.imageRepository=$IMAGE" "$3"
 }
 
 # The list of steps is asked of a program that runs here.
 mkdir "$tmp/native"
 program "$(go env GOOS)" "$(go env GOARCH)" ./cmd/rollcall "$tmp/native/rollcall"
-for arch in amd64 arm64; do
+for arch in "${architectures[@]}"; do
 	say "image for linux/$arch"
 	mkdir "$tmp/$arch"
 	program linux "$arch" ./cmd/rollcall "$tmp/$arch/rollcall"
@@ -55,8 +65,8 @@ for arch in amd64 arm64; do
 	images/rollcall-node/image.sh "$tmp/$arch" --arch "$arch" --tag "$IMAGE-node:$VERSION" --oci "$tmp/$arch/node-image"
 done
 CGO_ENABLED=0 go -C images/build build -trimpath -buildvcs=false -o "$tmp/image" ./cmd/image
-"$tmp/image" index --tag "$IMAGE:$VERSION" --oci "$OUT/rollcall-image.tar" "$tmp/amd64/image" "$tmp/arm64/image" | tee "$tmp/index"
-"$tmp/image" index --tag "$IMAGE-node:$VERSION" --oci "$OUT/rollcall-node-image.tar" "$tmp/amd64/node-image" "$tmp/arm64/node-image"
+"$tmp/image" index --tag "$IMAGE:$VERSION" --oci "$OUT/rollcall-image.tar" "$tmp"/*/image | tee "$tmp/index"
+"$tmp/image" index --tag "$IMAGE-node:$VERSION" --oci "$OUT/rollcall-node-image.tar" "$tmp"/*/node-image
 
 say "the chart and the manifests"
 go run ./tools/dist -image "$IMAGE" -digest "$(sed -n 's/^digest=//p' "$tmp/index")" -version "$VERSION" -namespace "$NAMESPACE" -output "$OUT"
@@ -95,13 +105,16 @@ spec:
 $platforms
 YAML
 
-say "SBOMs"
-go -C tools/sbom build -o "$tmp/cyclonedx-gomod" github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
-for cmd in rollcall rollcall-node kubectl-rollcall; do
-	CGO_ENABLED=0 "$tmp/cyclonedx-gomod" app -json -licenses=false -noserial -notimestamp -main "cmd/$cmd" -output "$OUT/$cmd.cdx.json" . 2>"$tmp/sbom.log" || {
-		cat "$tmp/sbom.log" >&2
-		[ -d .git ] || echo "dist: cyclonedx-gomod cannot read a linked worktree or an export; run make dist in a clone" >&2
-		exit 1
-	}
-done
+if [ -z "${NATIVE:-}" ]; then
+	say "SBOMs"
+	go -C tools/sbom build -o "$tmp/cyclonedx-gomod" github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
+	for cmd in rollcall rollcall-node kubectl-rollcall; do
+		CGO_ENABLED=0 "$tmp/cyclonedx-gomod" app -json -licenses=false -noserial -notimestamp -main "cmd/$cmd" -output "$OUT/$cmd.cdx.json" . 2>"$tmp/sbom.log" || {
+			cat "$tmp/sbom.log" >&2
+			[ -d .git ] || echo "dist: cyclonedx-gomod cannot read a linked worktree or an export; run make dist in a clone, or add NATIVE=1" >&2
+			exit 1
+		}
+	done
+fi
 (cd "$OUT" && sha256sum -- * >SHA256SUMS && cat SHA256SUMS)
+say "version $VERSION is in $DIST, with the images $IMAGE:$VERSION and $IMAGE-node:$VERSION"

@@ -27,6 +27,33 @@ func TestReleaseNotesAreOneSectionOfTheChangelog(t *testing.T) {
 	require.Contains(t, string(message), `no section "## 0.0.9"`)
 }
 
+// "go install PACKAGE@VERSION" refuses a module with either directive.
+func TestGoInstallAcceptsTheModule(t *testing.T) {
+	t.Parallel()
+	module, err := os.ReadFile("../../go.mod")
+	require.NoError(t, err)
+	require.NotRegexp(t, `(?m)^(replace|exclude)\b`, string(module))
+}
+
+func TestDistRefusesBadSettingsAndKeepsOtherFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "notes.txt")
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	for image, want := range map[string]string{
+		"registry.example.com/rollcall:v1": "without a tag",
+		"ghcr.io/Team/rollcall":            "in lowercase",
+		"localhost:5000/team/rollcall":     "is not empty",
+	} {
+		cmd := exec.CommandContext(t.Context(), "./dist.sh")
+		cmd.Env = append(cmd.Environ(), "VERSION=v1.2.3", "DIST="+dir, "IMAGE="+image)
+		message, err := cmd.CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(message), want)
+		require.FileExists(t, file)
+	}
+}
+
 // actionlint does not know the Makefile.
 func TestTheGitHubWorkflowsCallExistingTargets(t *testing.T) {
 	t.Parallel()

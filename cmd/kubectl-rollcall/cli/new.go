@@ -47,8 +47,8 @@ func (o *options) create() *cobra.Command {
 	return cmd
 }
 
-// published is where releases have their image.
-const published = "ghcr.io/rollcall-dev/rollcall"
+// imageRepository is the name of this build's image, without a tag. make dist sets it to IMAGE (-ldflags -X).
+var imageRepository = "ghcr.io/rollcall-dev/rollcall"
 
 // The parts of the file.
 const (
@@ -158,9 +158,10 @@ func chosen(chain, file string) (profile.Profile, error) {
 func images(d *devnet.Options) error {
 	if d.RollcallImage == "" {
 		if !version.HasImage(version.Version) {
-			return fault.New(fault.Config, "--rollcall-image is required").Because("version %s has no published image", version.Version).Hint("build an image with make dist")
+			return fault.New(fault.Config, "--rollcall-image is required").Because("version %s has no published image", version.Version).
+				Hint("build the images with make dist and use the plugin from dist/, or add --rollcall-image NAME:TAG")
 		}
-		d.RollcallImage = published + ":" + version.Version
+		d.RollcallImage = imageRepository + ":" + version.Version
 	}
 	if d.NodeImage != "" {
 		return nil

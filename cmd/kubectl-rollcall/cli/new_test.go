@@ -39,7 +39,7 @@ func TestNewDevnetRefuses(t *testing.T) {
 		"no time between blocks":    {"--chain=osmosis --block-time=0s", "invalid block time 0s: must be from 100ms to 1h"},
 		"no image":                  {"--chain=osmosis --image=", "--image is required: specify an image that contains osmosisd; the chain publishes osmolabs/osmosis, with a tag for each version"},
 		"an image that is none":     {"--chain=osmosis --image=a;b", `--image "a;b" is not a valid image name; use the form registry.example.com/chain:v1`},
-		"no image of this build":    {"--chain=osmosis --rollcall-image=", "--rollcall-image is required: version dev has no published image; build an image with make dist"},
+		"no image of this build":    {"--chain=osmosis --rollcall-image=", "--rollcall-image is required: version dev has no published image; build the images with make dist and use the plugin from dist/, or add --rollcall-image NAME:TAG"},
 		"an unknown part":           {"--chain=osmosis --part=half", `invalid --part "half": must be network or rollcall`},
 		"a bad profile":             {"--profile=" + own, `chain options: denom "u" is not a denomination such as stake`},
 		"a profile's bad name":      {"--name=mine --profile=" + unnamed, `invalid name "My Chain": must consist of lowercase letters, digits and "-", with at most 63 characters; try my-chain`},
