@@ -29,7 +29,7 @@ var (
 		firstBatch: 1, largestBatch: 8, patience: 10 * time.Minute,
 		// These are the suites that TestHistory divides into subtests, the enumerations, and the tests of
 		// the simulator itself. A changed trace must not count as noticed.
-		skip: `^Test(Scenarios|RandomHistories|Families|Pairs|Replay|Statistics|SameSeedGivesSameTrace.*|Shrink)$`,
+		skip: `^Test(Scenarios|RandomHistories|Families|Pairs|SingleFaults|Replay|Statistics|SameSeedGivesSameTrace.*|Shrink)$`,
 	}
 	// Each process of this stage starts an API server.
 	integration = &stage{name: "integration", module: ".", tags: "integration", firstBatch: 16, largestBatch: 64, patience: 5 * time.Minute}
