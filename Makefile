@@ -332,7 +332,7 @@ bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; n
 	$(call need,lz4,lz4)
 	@test/gotest.sh . -tags bench -count=1 -timeout 30m -v -run '^TestSnapshot$$' ./test/bench
 
-bench-cold: ### a first `make demo` with empty caches, against version 0.3.0 or AGAINST: the phases, and the ratio of the times until a proven scale-up
+bench-cold: ### a first `make demo` with empty caches, against version 0.3.0 or AGAINST: the phases, and the ratio of the total times
 	@test/bench-cold.sh
 
 session: ### run README's quick start on the embedded cluster and record it in test/e2e/testdata/session.txt
@@ -342,7 +342,7 @@ FUZZTIME ?= 20s
 test-fuzz: ### every parser of outside input for FUZZTIME each
 	@nice test/fuzz.sh $(FUZZTIME)
 
-dist: ## make what a release consists of, in dist/
+dist: ## make what a release consists of, in dist/; NATIVE=1 builds only for this platform; IMAGE names the image
 	@tools/dist/dist.sh
 
 release-notes: ### print the changelog's section for VERSION
