@@ -9,6 +9,7 @@ COPY go.mod go.sum ./
 COPY images/build/go.mod images/build/go.sum images/build/
 COPY images/demo-chain/go.mod images/demo-chain/go.sum images/demo-chain/
 COPY images/demo-chain/nogetter images/demo-chain/nogetter/
+COPY images/demo-chain/nosonic images/demo-chain/nosonic/
 RUN go mod download && go -C images/build mod download && go -C images/demo-chain mod download
 COPY . .
 ENV CGO_ENABLED=0

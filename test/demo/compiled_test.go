@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -36,7 +37,7 @@ func TestTheFirstRunCompilesLittleTwice(t *testing.T) {
 	for _, part := range []struct {
 		name, folder string
 		programs     []string
-		ownVersions  bool
+		ownVersions  []string // modules that may differ
 	}{
 		{name: "the cluster's tool", folder: "../cluster", programs: []string{"./cmd/cluster", "./cmd/pause"}},
 		{name: "Argo's tool", folder: "../argo", programs: []string{"./cmd/argo-testbed"}},
@@ -45,8 +46,10 @@ func TestTheFirstRunCompilesLittleTwice(t *testing.T) {
 		{name: "Argo Workflows", folder: argo, programs: []string{"-modfile=lean.mod", "./cmd/argo", "./cmd/argoexec", "./cmd/workflow-controller"}},
 		{name: "Rollcall", folder: "../..", programs: []string{"./cmd/...", "./test/localnet/cmd/demo-chain-binary"}},
 		{name: "the images' tool", folder: "../../images/build", programs: []string{"./cmd/image"}},
-		// The Cosmos SDK needs a package that newer versions of x/crypto lack.
-		{name: "the demo chain", folder: "../../images/demo-chain", ownVersions: true},
+		// The Cosmos SDK requires newer versions of these small modules.
+		{name: "the demo chain", folder: "../../images/demo-chain", ownVersions: []string{
+			"github.com/sagikazarmark/locafero", "github.com/sourcegraph/conc", "github.com/spf13/cast", "github.com/spf13/viper", "github.com/syndtr/goleveldb",
+		}},
 	} {
 		before, digests, differ := len(compiled), map[string]string{}, map[string]string{}
 		for _, p := range packagesOf(t, part.folder, part.programs) {
@@ -61,7 +64,7 @@ func TestTheFirstRunCompilesLittleTwice(t *testing.T) {
 			switch first := versions[p.Module.Path]; {
 			case first == "":
 				versions[p.Module.Path] = p.Module.Version
-			case p.Module.Version != "" && p.Module.Version != first && !part.ownVersions:
+			case p.Module.Version != "" && p.Module.Version != first && !slices.Contains(part.ownVersions, p.Module.Path):
 				differ[p.Module.Path] = p.Module.Version + ", not " + first
 			}
 		}
