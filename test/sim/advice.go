@@ -93,7 +93,7 @@ func (w *world) repairData() {
 // hasOtherDamage reports whether a validator lacks its key, its pod or its data.
 func (w *world) hasOtherDamage() bool {
 	return slices.ContainsFunc(w.validators, func(v *validator) bool {
-		missedUpgrade := v.stranded && v.disk.Executed < w.chain.Upgraded().Height-1
+		missedUpgrade := v.awaitsRepair() && v.disk.Executed < w.chain.Upgraded().Height-1
 		return (v.disk.Damage != "" || missedUpgrade) && v.cluster.Pod(v.pod) != nil || w.mustSign(v) && (w.lacksKey(v) || v.lostState > v.disk.Signed || v.cluster.Pod(v.pod) == nil)
 	})
 }
@@ -330,7 +330,7 @@ func (w *world) needsRepair() bool {
 		if v.disk.Damage != "" && v.cluster.Pod(v.pod) != nil && !w.Resyncs {
 			return true
 		}
-		return r.Power > 0 && v.elsewhere == nil && (w.lacksKey(v) || (v.stranded || v.disk.Damage != "") && !w.available(v, r.Key))
+		return r.Power > 0 && v.elsewhere == nil && (w.lacksKey(v) || (v.awaitsRepair() || v.disk.Damage != "") && !w.available(v, r.Key))
 	})
 }
 

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"time"
-
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -55,7 +53,8 @@ func (w *world) releaseKey(a history.Action, v *validator) (continues bool) {
 			w.tracef("the source stops the node of %s", v.name)
 			w.stoppedByFault(v, 0, visibleOnChain)
 			w.chain.Stop(v.elsewhere)
-			v.elsewhere, v.stranded = nil, true // until Rollcall has accepted the key
+			v.elsewhere = nil
+			v.recordWhile(releasedKey, func(v *validator) bool { return v.arriving })
 		}
 	})
 	if !continues {
@@ -85,9 +84,7 @@ func (w *world) noteArrival(v *validator) {
 		w.violate(OneSigner, "Rollcall accepts the key of %s, which signs at its source", v.name)
 	}
 	if accepted && v.restart != nil { // a run that ends earlier leaves the restart to the user
-		// The source has chosen the time of the outage, and the pod with the temporary key must stop first.
-		v.arriving, v.stranded, v.faulted = false, false, true
-		v.extendFault(time.Now().Add(w.stopTime()))
+		v.arriving = false
 	}
 }
 

@@ -81,7 +81,7 @@ func (w *world) survives() bool {
 func (w *world) checkSurvival(j *job, a history.Action) {
 	changesMembers := slices.Contains([]history.Kind{history.Scale, history.Remove, history.RemoveConfirmed, history.Replace, history.Reinstate}, a.Kind)
 	repaired := slices.ContainsFunc(w.validators, func(v *validator) bool { return !v.lastFault.IsZero() || v.missed > 0 || v.handover })
-	if w.Survive && j.survived && changesMembers && !repaired && !w.survives() {
+	if w.Survive && j.survived && changesMembers && !w.survives() && !w.excused(repaired, "result: a change after an outage may break spec.safety.survive") {
 		w.violate(NoHalt, "%s exits 0, and the loss of one %s would halt the chain", j.name, w.surviveKind())
 	}
 }

@@ -94,9 +94,7 @@ func (w *world) creditFollowers() {
 	for _, v := range w.followers() {
 		if w.follows(v) {
 			v.container.signed = true
-			if w.chain.Height() > v.stoppedAt+1 && time.Now().After(v.faultEnds) {
-				v.blame = blame{lastFault: v.lastFault}
-			}
+			w.endDowntime(v)
 		}
 	}
 }
@@ -112,18 +110,19 @@ func (w *world) followerTransition(v *validator) *v1alpha1.Transition {
 
 // spared reports whether an operation on all nodes may leave out a follower.
 func (w *world) spared(v *validator) bool {
-	return w.isFollower(v.index) && (v.excluded || slices.ContainsFunc(w.followers(), func(f *validator) bool {
+	hit := slices.ContainsFunc(w.followers(), func(f *validator) bool {
 		return !f.lastFault.IsZero() && (f == v || f.index != history.RPCNode) // the other sentry has then become the last
-	}))
+	})
+	return w.isFollower(v.index) && (v.excluded || w.excused(hit, "result: a follower is left out after a fault of its own or of a sentry"))
 }
 
 // checkFollowers checks a command that has exited 0 (I5).
 func (w *world) checkFollowers(j *job, began time.Time) {
 	for _, v := range w.followers() {
 		switch restarted := slices.Contains(j.restarted, v); {
-		case restarted && v.lastFault.Before(began) && !v.container.signed:
+		case restarted && !v.container.signed && !w.faultSince(v, began):
 			w.violate(Proven, "%s exits 0, but %s has executed no new block since its restart", j.name, v.name)
-		case (j.common.Operation == operation.Upgrade || j.common.Operation == operation.Recover) && !w.spared(v) && !w.follows(v):
+		case (j.common.Operation == operation.Upgrade || j.common.Operation == operation.Recover) && !w.follows(v) && !w.spared(v):
 			w.violate(Proven, "%s exits 0, but has left %s behind", j.name, v.name)
 		}
 	}

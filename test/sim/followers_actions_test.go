@@ -54,6 +54,7 @@ func init() {
 		stopFollower: func(w *world, _ history.Action, v *validator) {
 			set, replica := w.followerPlace(v.index)
 			w.stoppedByFault(v, 0, visibleInAPI)
+			v.recordWhile(removedPod, (*validator).lacksPod)
 			w.patch(cluster.StatefulSets, set, cluster.Options{Manager: "kubectl", Subresource: "scale"}, `{"spec":{"replicas":%d}}`, replica)
 		},
 		startFollower: func(w *world, _ history.Action, v *validator) {

@@ -114,7 +114,7 @@ func (w *world) noteTransaction(tx chainmodel.Tx, v *validator) {
 		v.signatures, w.writer.bonded = 0, append(w.writer.bonded, v)
 	}
 	if tx.Message == chainmodel.Rotate {
-		v.byRollcall, v.stoppedAt, v.rotatedAt = true, w.chain.Height()+2, time.Now()
+		v.byRollcall, v.stoppedAt, v.rotation = true, w.chain.Height()+2, rotation{tx.Key, time.Now()}
 	}
 }
 
@@ -124,7 +124,7 @@ const longestProof = 10
 // checkSuccess checks a command that has exited 0. undisturbed is false if the user has acted since its start.
 func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undisturbed bool) {
 	for _, v := range j.restarted {
-		if w.mustSign(v) && v.lastFault.Before(began) && !(v.container.running() && v.container.signed) {
+		if w.mustSign(v) && !(v.container.running() && v.container.signed) && !w.faultSince(v, began) {
 			w.violate(Proven, "%s exits 0, but %s has not signed since its restart", j.name, v.name)
 		}
 	}
@@ -224,10 +224,10 @@ func (w *world) unrolled(j *job, began time.Time) string {
 		if p == nil || p.DeletionTimestamp != nil || len(j.common.Names) > 0 && !slices.Contains(j.common.Names, v.name) {
 			continue
 		}
-		if w.spared(v) || w.Each && !w.isFollower(v.index) && w.chain.Validator(v.operator).Power == 0 {
+		if w.Each && !w.isFollower(v.index) && w.chain.Validator(v.operator).Power == 0 {
 			continue // without a stake, and its revision affects no other pod
 		}
-		if set := v.cluster.StatefulSet(w.setName(v.index)); set != nil && p.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision && v.lastFault.Before(began) {
+		if set := v.cluster.StatefulSet(w.setName(v.index)); set != nil && p.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision && !w.spared(v) && !w.faultSince(v, began) {
 			return "pod " + p.Name + " lacks the template"
 		}
 		if slices.Contains(j.restarted, v) && w.mustSign(v) && v.container.fellBack {
@@ -287,15 +287,19 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	if newer {
 		w.triedEdit = editOf(&p.Spec)
 	}
+	violate := func(i Invariant, what string) {
+		if !w.excused(w.editedAt.After(r.at.Add(-visibleInAPI)), "template: the user's edit came after Rollcall's check") {
+			w.violate(i, "%s gives %s %s", r.job.name, v.name, what)
+		}
+	}
 	switch upgrading := version(&p.Spec) > version(&r.pod.Spec) || forked(&p.Spec) && !forked(&r.pod.Spec); {
-	case w.editedAt.After(r.at.Add(-visibleInAPI)): // the user's edit came after Rollcall's check
 	case version(&p.Spec) < w.currentVersion() && v.disk.Executed >= upgrade:
-		w.violate(Restartable, "%s gives %s the binary from before the upgrade", r.job.name, v.name)
+		violate(Restartable, "the binary from before the upgrade")
 	case !newer || upgrading:
 	case w.rolledBack && r.job.common.Operation == "" && editOf(&p.Spec) == w.template.edits && broken(&p.Spec):
-		w.violate(NoJail, "%s gives %s a template that was rolled back", r.job.name, v.name)
+		violate(NoJail, "a template that was rolled back")
 	case !w.mayRoll && !w.DriftRoll && !w.exposed(w.setName(v.index)) && editOf(&p.Spec) == w.template.edits:
-		w.violate(Proven, "%s gives %s a template for which no roll was requested", r.job.name, v.name)
+		violate(Proven, "a template for which no roll was requested")
 	}
 }
 
@@ -308,20 +312,28 @@ func onDelete(set *appsv1.StatefulSet) bool {
 // once the network has settled.
 func (w *world) checkNextImages(settled bool) {
 	upgrade := w.chain.Upgraded().Height
-	if upgrade > 0 && (w.chain.Height() == upgrade || w.reverted && (!settled || w.OnDelete)) {
+	if upgrade > 0 && w.chain.Height() == upgrade {
 		return
 	}
 	for _, set := range w.allSets() {
-		if upgrade == 0 && (w.editedOnDelete[set.Name] || version(&set.Spec.Template.Spec) == 1) {
+		if upgrade == 0 && version(&set.Spec.Template.Spec) == 1 {
 			continue
 		}
 		for ordinal := range int(*set.Spec.Replicas) {
 			v := w.owner(roster.PodName(set.Name, ordinal))
-			if t := v.cluster.NextTemplate(set, ordinal); t != nil && !v.excluded && !w.fits(v, version(&t.Spec)) {
+			if t := v.cluster.NextTemplate(set, ordinal); t != nil && !v.excluded && !w.fits(v, version(&t.Spec)) && !w.imageIsTheUsers(v, settled) {
 				w.violate(Restartable, "pod %s would come back with %s at height %d", v.pod, cluster.Main(&t.Spec).Image, w.chain.Height())
 			}
 		}
 	}
+}
+
+// imageIsTheUsers excuses a wrong image that no update strategy keeps from a pod.
+func (w *world) imageIsTheUsers(v *validator, settled bool) bool {
+	if w.chain.Upgraded().Height == 0 {
+		return w.excused(w.editedOnDelete[w.setName(v.index)] || v.editedUnborn, "template: the user has staged an image under OnDelete, or before the first revision")
+	}
+	return w.excused(w.reverted && (!settled || w.OnDelete), "template: the user has applied the image from before an upgrade")
 }
 
 // fits reports whether a pod may be recreated with a version of the binary. A node that has not
@@ -330,7 +342,7 @@ func (w *world) checkNextImages(settled bool) {
 func (w *world) fits(v *validator, next int) bool {
 	upgrade := w.chain.Upgraded().Height
 	if upgrade == 0 {
-		return next == 1 || v.editedUnborn
+		return next == 1
 	}
 	current, p := w.currentVersion(), v.cluster.Pod(v.pod)
 	// A new node that has been waiting since before the upgrade executes the blocks from the start.
@@ -340,6 +352,9 @@ func (w *world) fits(v *validator, next int) bool {
 	if w.sharesSet(v) && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == current
 	}
-	// The old revision is gone once the validator was removed, the user has asked for current data, or the user's template has reached it.
-	return next < current || v.resyncRequested || v.disk.Executed == upgrade-1 || v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.stranded && version(&p.Spec) == current
+	if next < current || v.resyncRequested || v.disk.Executed == upgrade-1 {
+		return true
+	}
+	gone := v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.awaitsRepair() && version(&p.Spec) == current
+	return w.excused(gone, "template: a removal or an edit has taken the old revision from a node below an upgrade's height")
 }

@@ -72,6 +72,7 @@ func (w *world) injectLive(a history.Action, v *validator) {
 		if v.container.running() && v.container.node.Synced && v.container.node.Failure == "" {
 			w.stoppedByFault(v, time.Second, visibleOnChain)
 			v.container.node.Failure = diskFull
+			v.recordWhile(fullDisk, func(v *validator) bool { return v.container.node.Failure == diskFull })
 		}
 		return
 	}
@@ -85,8 +86,7 @@ func (w *world) injectLive(a history.Action, v *validator) {
 	// These faults leave no evidence, or stop every run by design. A sole validator whose node is
 	// down meanwhile may be jailed. Rollcall must cope with all other faults of witnesses.
 	if w.witnessesDown() || a.Kind == history.WitnessForked || a.Kind == history.WitnessOtherChain {
-		v.faulted = true
-		v.extendFault(broken.until)
+		v.recordUntil(noWitness, broken.until)
 	}
 }
 

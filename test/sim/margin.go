@@ -75,12 +75,8 @@ func (w *world) checkGap() {
 	if time.Since(w.lastBlock) < w.blockTime() {
 		return
 	}
-	// A validator counts as up unless Rollcall alone has stopped it.
-	spared := func(v *validator, key string) bool {
-		return !v.byRollcall || v.paused || v.faulted || v.stranded || w.available(v, key)
-	}
-	if w.haltedAt != w.chain.Height() && !w.quorum(w.chain.Validators(), spared) && !w.haltIsPlanned() {
-		w.violate(NoHalt, "the chain halts at height %d, because Rollcall has stopped a third of the power", w.chain.Height())
+	if w.haltedAt != w.chain.Height() && !w.haltIsPlanned() {
+		w.checkHaltStart()
 	}
 	w.haltedAt = w.chain.Height()
 	if min(time.Since(w.lastBlock), time.Since(w.faultsUntil), time.Since(w.editedAt), time.Since(w.unattendedAt)) > haltLimit+2*w.startTime() {

@@ -99,7 +99,7 @@ func (w *world) unmoved(a history.Action) string {
 	switch {
 	case v.cluster.index != a.Other:
 		return v.name + " still belongs to cluster " + v.cluster.name
-	case w.mustSign(v) && !v.container.signed && v.lastFault.IsZero():
+	case w.mustSign(v) && !v.container.signed && !w.faultSince(v, w.began):
 		return v.name + " has not signed" + v.cluster.suffix()
 	}
 	for _, c := range w.counterparts {

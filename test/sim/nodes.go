@@ -86,13 +86,12 @@ func (p *process) reach(ctx context.Context) error {
 	}
 }
 
-// blameUnscheduled excuses the outage of a pod on a cordoned node, unless Rollcall has chosen to restart it
+// blameUnscheduled records the cause for a pod on a cordoned node, unless Rollcall has chosen to restart it
 // and could read the cordon. An upgrade leaves no choice.
 func (w *world) blameUnscheduled(p *corev1.Pod) {
 	v := w.owner(p.Name)
 	foreseeable := w.NodeReader && v.restart != nil && w.cordonedAt.Before(w.editedAt) && w.chain.Upgraded().Height == 0
 	if workload.Unscheduled(p) && !foreseeable {
-		v.faulted = true
-		v.extendFault(w.cordonedUntil)
+		v.recordUntil(cordon, w.cordonedUntil)
 	}
 }

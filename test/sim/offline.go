@@ -150,7 +150,7 @@ func (w *world) checkOperatorSuccess(j *job, began time.Time) {
 	if j.common.Operation == operation.Unjail {
 		v := w.named(j.common.Names[0])
 		// checkSuccess counts the signatures after the job's own transaction.
-		if v.lastFault.Before(began) && (!w.mustSign(v) || v.missed > 0 && !slices.Contains(j.bonded, v)) {
+		if (!w.mustSign(v) || v.missed > 0 && !slices.Contains(j.bonded, v)) && !w.faultSince(v, began) {
 			w.violate(Proven, "%s exits 0, but %s does not sign", j.name, v.name)
 		}
 	}

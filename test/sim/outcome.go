@@ -18,9 +18,11 @@ type Outcome struct {
 	Commands []Exit `json:"commands,omitempty"`
 	Advised  []Exit `json:"advised,omitempty"`
 	// Settled is the state of the network before the advised commands, and Final the state after them.
-	Settled    string   `json:"settled"`
-	Final      string   `json:"final"`
-	Nodes      []string `json:"nodes"`
+	Settled string   `json:"settled"`
+	Final   string   `json:"final"`
+	Nodes   []string `json:"nodes"`
+	// Attributed are the halts and jailings with a recorded cause, and Exemptions the other excuses.
+	Attributed []string `json:"attributed,omitempty"`
 	Exemptions []string `json:"exemptions,omitempty"`
 }
 
@@ -43,6 +45,9 @@ func (o Outcome) String() string {
 	fmt.Fprintf(&text, "at the end: %s\n", o.Final)
 	for _, nodes := range o.Nodes {
 		fmt.Fprintln(&text, nodes)
+	}
+	for _, harm := range o.Attributed {
+		fmt.Fprintf(&text, "attributed: %s\n", harm)
 	}
 	for _, exemption := range o.Exemptions {
 		fmt.Fprintf(&text, "exempt: %s\n", exemption)
@@ -75,6 +80,8 @@ func (w *world) noteCommand(j *job) (ended func()) {
 func (w *world) noteEnd() {
 	w.Outcome.Final, w.Outcome.Nodes = w.state(), w.describeNodes()
 	w.Outcome.Exemptions = slices.Sorted(maps.Keys(w.Statistics[exemptionTable]))
+	w.Outcome.Attributed = slices.Sorted(maps.Keys(w.Statistics[causeTable]))
+	w.countShares()
 	w.Conditions = w.network().Status.Conditions
 	for _, v := range w.followers() {
 		if !w.follows(v) {

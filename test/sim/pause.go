@@ -17,7 +17,7 @@ func (w *world) mayPause(v *validator) bool {
 		v.paused = true
 	}
 	if v.paused {
-		w.exempt("halt: the user has accepted a pause for this restart")
+		w.exempt(acceptedPause)
 	}
 	return v.paused
 }

@@ -34,11 +34,31 @@ func (w *world) linked(a, b *chainmodel.Node) bool {
 	if w.Topology == history.PodNames {
 		return w.resolved(w.owner(a.Host), w.owner(b.Host)) || w.resolved(w.owner(b.Host), w.owner(a.Host))
 	}
-	i, j := w.owner(a.Host).index, w.owner(b.Host).index
-	if w.Topology == history.Star {
+	return w.adjacent(w.owner(a.Host).index, w.owner(b.Host).index)
+}
+
+func (w *world) adjacent(i, j int) bool {
+	switch w.Topology {
+	case history.Star:
 		return i == 0 || j == 0
+	case history.Line:
+		return i == j+1 || j == i+1
 	}
-	return i == j+1 || j == i+1
+	return true
+}
+
+// configured reports whether the user has made two nodes peers. Peers by pod name are a full mesh, whatever they have resolved.
+func (w *world) configured(a, b *validator) bool {
+	if w.Topology == "" && w.Followers != "" {
+		sentry := func(v *validator) bool { return v.index == history.SentryA || v.index == history.SentryB }
+		return sentry(a) || sentry(b) || a.elsewhere != nil && b.elsewhere != nil
+	}
+	return a.elsewhere != nil || b.elsewhere != nil || w.adjacent(a.index, b.index)
+}
+
+// isCutOff reports whether a running node has no path to the strongest group.
+func (w *world) isCutOff(v *validator) bool {
+	return v.container.running() && v.container.node.Failure == "" && !slices.Contains(w.chain.Core(nil), &v.container.node)
 }
 
 // cutOffBy reports whether the stop of one validator's node separates another from the strongest group.

@@ -24,7 +24,7 @@ const (
 
 func fixed(p *corev1.PodSpec) bool { return strings.Contains(cluster.Main(p).Image, fixedTag) }
 
-// injectDamage injects a fault that no restart ends. Only the user can end it, so the validator is stranded.
+// injectDamage injects a fault that no restart ends.
 func (w *world) injectDamage(a history.Action, v *validator) {
 	if a.Kind == history.PanicSoon {
 		if w.chain.PanicHeight == 0 {
@@ -38,7 +38,8 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		return
 	}
 	w.stoppedByFault(v, 0, visibleOnChain)
-	switch v.stranded = true; a.Kind {
+	v.recordWhile(damagedData, w.lacksData)
+	switch a.Kind {
 	case history.CorruptData:
 		v.disk.Damage = "failed to load the application database"
 		c.exit(exitFailure, v.disk.Damage)
@@ -51,15 +52,6 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		v.lostState, v.result.ID = max(v.lostState, v.disk.Signed), ""
 		v.disk, v.diskKey = chainmodel.Disk{}, ""
 		v.current.ID, v.verifying = "", false
-	}
-}
-
-// blamePanics strands the validators whose binary cannot execute their next block.
-func (w *world) blamePanics() {
-	for _, v := range w.validators {
-		if c := v.container; c != nil && w.chain.Panics(&c.node) {
-			v.stranded, v.stoppedAt = true, w.chain.Height()
-		}
 	}
 }
 

@@ -39,7 +39,7 @@ func init() {
 	topicActions[withholdKey] = func(w *world, a history.Action, v *validator) { there(w, a, v).keyDueAt = time.Now().Add(seconds(a)) }
 	topicActions[restoreSourceKey] = func(w *world, a history.Action, v *validator) {
 		w.putPrivateKey(there(w, a, v), w.chain.Validator(v.operator).Key)
-		v.stranded = true // until the user has removed the copy
+		v.recordWhile(secondCopy, func(v *validator) bool { return !w.available(v, w.chain.Validator(v.operator).Key) })
 	}
 	topicActions[signElsewhere] = func(w *world, a history.Action, v *validator) {
 		height := w.chain.Height()

@@ -106,9 +106,10 @@ func (w *world) checkLastNode(v *validator) {
 	if w.writer == nil || w.writer.action.Kind != history.Roll || w.writer.inherited || len(others) == 0 || !v.container.running() {
 		return
 	}
-	if !slices.ContainsFunc(others, func(node *validator) bool {
-		return node.container.running() || slices.Contains(w.writer.restarted, node) || node.lastFault.After(w.writer.began)
-	}) {
+	served := slices.ContainsFunc(others, func(node *validator) bool {
+		return node.container.running() || slices.Contains(w.writer.restarted, node)
+	})
+	if !served && !slices.ContainsFunc(others, func(node *validator) bool { return w.faultSince(node, w.writer.began) }) {
 		w.violate(NoJail, "%s stops %s, the last running node of its validator, before the failed nodes", w.writer.name, v.name)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/test/history"
 )
 
 const (
@@ -35,6 +34,8 @@ func (w *world) settle() {
 	w.do(w.stopNoise)
 	w.endPartitions()
 	w.tracef("> reconcile until the network has settled")
+	w.settling = true
+	defer func() { w.settling = false }()
 	deadline, failures, timeouts, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {
 		w.awaitWatcher()
@@ -166,42 +167,19 @@ func (w *world) awaitedUser() string {
 	return ""
 }
 
-// checkHalt checks a halt that reconcile does not end.
-func (w *world) checkHalt() {
-	if why := w.awaitedUser(); why != "" {
-		w.exempt("halt: " + why)
-		return
-	}
-	if w.chain.Split(time.Now()) {
-		w.violate(NoHalt, "the validators are split between two binaries at height %d", w.chain.Height())
-	}
-	// A stranded node may be the only connection of others.
-	relays := (w.Topology == history.Star || w.Topology == history.Line || len(w.allPods()) == 2) && slices.ContainsFunc(w.validators, func(v *validator) bool { return v.stranded })
-	keyless := !w.quorum(w.chain.Validators(), func(v *validator, _ string) bool { return !w.lacksKey(v) || v.elsewhere != nil })
-	upOrExcused := func(v *validator, key string) bool {
-		return v.stranded || w.available(v, key) || relays && v.container.running() && v.container.node.Failure == ""
-	}
-	if !keyless && !w.quorum(w.chain.Validators(), upOrExcused) {
-		w.violate(NoHalt, "the chain stays halted at height %d", w.chain.Height())
-	}
-	w.exempt("halt: the user or damaged data has stranded a third of the power")
-}
-
 // checkStrategy checks that a StatefulSet is left with its owner's strategy, and recreates sound pods.
 func (w *world) checkStrategy(set *appsv1.StatefulSet, stalled bool) {
 	// A copy belongs to Rollcall.
 	if w.OnDelete && !onDelete(set) && set.Labels[workload.ValidatorLabel] == "" {
 		w.violate(Finished, "StatefulSet %s has lost its owner's OnDelete strategy", set.Name)
 	}
-	if w.exposed(set.Name) || stalled {
-		return
-	}
 	for _, p := range w.allPods() {
 		v := w.owner(p.Name)
 		if w.setName(v.index) != set.Name || !w.mustSign(v) || broken(&p.Spec) {
 			continue
 		}
-		if t := v.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) && !w.kept(&t.Spec) {
+		if t := v.cluster.NextTemplate(set, 0); t != nil && broken(&t.Spec) && !w.kept(&t.Spec) &&
+			!w.excused(w.exposed(set.Name) || stalled, "template: a broken one is pending under OnDelete, or in a stalled network") {
 			w.violate(Restartable, "pod %s would come back with a broken template: %s", p.Name, describe(&t.Spec))
 		}
 	}

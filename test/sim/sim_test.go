@@ -104,7 +104,7 @@ func (s *suite) check(name string, h history.History) {
 		checkStored(s.t, name, r.Outcome)
 	}
 	r.Statistics.Add(s.statistics)
-	if s.statistics = r.Statistics; r.Violation == nil {
+	if s.statistics = r.Statistics; s.isExpected(name, r.Violation) || r.Violation == nil {
 		return
 	}
 	v := r.Violation

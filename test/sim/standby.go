@@ -40,6 +40,7 @@ func (w *world) runStandby(v *validator) {
 		w.tracef("the user stops the standby of %s", v.name)
 		w.stoppedByFault(v, 0, visibleOnChain)
 		w.chain.Stop(s.node)
-		s.node, v.stranded = nil, true // its pod has no key
+		s.node = nil
+		v.recordWhile(secondCopy, w.awaitsKey)
 	})
 }

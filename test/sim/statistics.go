@@ -28,6 +28,8 @@ const (
 	worldTable        Table = "network"
 	interruptionTable Table = "interruption"
 	exemptionTable    Table = "exemption"
+	causeTable        Table = "halt or jailing with a recorded cause"
+	shareTable        Table = "share of the histories"
 	endTable          Table = "state of the network"
 	adviceTable       Table = "command after the history"
 )
@@ -43,7 +45,7 @@ const (
 	histories = "histories"
 )
 
-var tables = []Table{worldTable, commandTable, editTable, faultTable, noiseTable, interruptionTable, exemptionTable, endTable, adviceTable}
+var tables = []Table{worldTable, commandTable, editTable, faultTable, noiseTable, interruptionTable, causeTable, exemptionTable, endTable, adviceTable}
 
 func (s Statistics) add(t Table, row, column string, n int) {
 	if s[t] == nil {
@@ -128,7 +130,42 @@ func (s Statistics) String() string {
 		})
 		_ = out.Flush() // a strings.Builder does not fail
 	}
-	return text.String()
+	return text.String() + s.shares()
+}
+
+// The rows of shareTable.
+const (
+	anyHistory    = "all"
+	withCause     = "with a halt or jailing that has a recorded cause"
+	withExemption = "with an exemption other than an accepted pause"
+	withEither    = "with either"
+	withPause     = "with an accepted pause"
+)
+
+func (s Statistics) shares() string {
+	text, all := "\n"+strings.ToUpper(string(shareTable))+"\n", s[shareTable][anyHistory][histories]
+	for _, row := range []string{withCause, withExemption, withEither, withPause} {
+		n := s[shareTable][row][histories]
+		text += fmt.Sprintf("%s: %d of %d (%.1f%%)\n", row, n, all, 100*float64(n)/float64(max(1, all)))
+	}
+	return text
+}
+
+func (w *world) countShares() {
+	attributed, paused := len(w.Outcome.Attributed) > 0, slices.Contains(w.Outcome.Exemptions, acceptedPause)
+	exempt := slices.ContainsFunc(w.Outcome.Exemptions, func(e string) bool { return e != acceptedPause })
+	for row, applies := range map[string]bool{anyHistory: true, withCause: attributed, withExemption: exempt, withEither: attributed || exempt, withPause: paused} {
+		if applies {
+			w.countOnce(shareTable, row)
+		}
+	}
+}
+
+// countOnce counts a history in a row.
+func (w *world) countOnce(t Table, row string) {
+	if w.Statistics[t][row] == nil {
+		w.count(t, row, histories)
+	}
 }
 
 func (w *world) count(t Table, row, column string) { w.Statistics.add(t, row, column, 1) }

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -34,7 +35,14 @@ var stored = map[string]storedHistory{}
 
 // loadStored adds the stored histories to the scenarios.
 func loadStored() error {
-	files, err := os.ReadDir(storedDir)
+	return errors.Join(loadDir(failuresDir, expectFailure), loadDir(storedDir, func(name string, s storedHistory) error {
+		stored[name] = s
+		return nil
+	}))
+}
+
+func loadDir(dir string, register func(name string, s storedHistory) error) error {
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
@@ -43,7 +51,7 @@ func loadStored() error {
 		if !ok {
 			continue
 		}
-		s, err := readStored(filepath.Join(storedDir, file.Name()))
+		s, err := readStored(filepath.Join(dir, file.Name()))
 		if err != nil {
 			return err
 		}
@@ -51,7 +59,9 @@ func loadStored() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.path, err)
 		}
-		stored[name] = s
+		if err := register(name, s); err != nil {
+			return err
+		}
 		addScenarios(map[string]history.History{name: h})
 	}
 	return nil

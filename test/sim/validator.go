@@ -36,6 +36,7 @@ type validator struct {
 	released release
 	// container is the running container, or the last one.
 	container      *container
+	started        start
 	isolatedUntil  time.Time
 	secretEditedAt time.Time
 	// shelved is true from a scale to zero of the validator's own StatefulSet until it signs again.

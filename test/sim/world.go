@@ -69,6 +69,8 @@ type world struct {
 	verbose bool
 	// installed is true once the network is healthy for the first time.
 	installed bool
+	// settling is true while reconcile runs again and again.
+	settling bool
 
 	clusters []*member
 	// cluster is the user's current context.
@@ -292,8 +294,8 @@ func (w *world) tick() {
 		m.Probe()
 	}
 	w.blamePartitions()
+	w.reviewCauses()
 	w.account(produced)
-	w.blamePanics()
 	w.checkNextImages(false)
 	w.checkFormats()
 	w.checkGap()
