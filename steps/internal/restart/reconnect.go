@@ -65,6 +65,9 @@ func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
 // Reconnecting reports whether the last call of Reconnect found a cut-off that it can still repair.
 func (g *Runner) Reconnecting() bool { return g.links.active }
 
+// Redialed returns the nodes that this run has restarted only because they were cut off or stuck.
+func (g *Runner) Redialed() roster.Ordinals { return slices.Sorted(maps.Keys(g.links.redials)) }
+
 // Reconnect is one poll of a wait for restarted validators. It decides to restart a node that cannot be
 // contributing to blocks because it is cut off: one of restarted, one that signed before, or any on a
 // halted chain. It chooses one node at a time, because nodes that start together do not find each

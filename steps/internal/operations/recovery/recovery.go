@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -49,6 +50,9 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	}
 	if err == nil {
 		err = Verify(ctx, s, p.Recovering.Image)
+	}
+	if err == nil {
+		err = upgrade.BypassHub(ctx, s, r.Runner)
 	}
 	if err != nil {
 		return step.Result{}, err

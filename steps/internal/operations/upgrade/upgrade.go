@@ -37,6 +37,9 @@ func Run(ctx context.Context, s *step.Session, g *restart.Runner, handovers Hand
 		return step.Result{}, err
 	}
 	out, err := deploy(ctx, s, g, handovers, u, stragglers, !s.Common.Resume)
+	if err == nil {
+		err = BypassHub(ctx, s, g)
+	}
 	if err != nil {
 		return step.Result{}, err
 	}

@@ -1,0 +1,77 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+)
+
+// BypassHub follows the restart of all nodes. If the run had to reconnect them, only the node that it has
+// restarted for that knows the others' addresses, and its loss would halt the chain. The restart of a
+// second node gives them another path. If the chain can spare none, BypassHub only warns.
+func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
+	hubs := g.Redialed()
+	if len(hubs) == 0 {
+		return nil
+	}
+	batch, err := awaitBypass(ctx, s, g, hubs)
+	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.LockLost) {
+		warning := remedy.New("the validators may be connected only through %s; to connect them directly, restart another validator: %s", g.Names(hubs), remedy.Roll("NAME"))
+		s.Log.Warn(warning.String(), "error", step.Line(err))
+		return nil
+	}
+	if err != nil || len(batch) == 0 {
+		return err
+	}
+	s.Event(ctx, network.Warning, "Reconnecting", "the validators are connected only through "+g.Names(hubs)+", so another node is restarted to resolve its peers' names again")
+	if _, err := g.Restart(ctx, batch, nil); err != nil {
+		return err
+	}
+	return g.Settle(ctx)
+}
+
+// awaitBypass returns the restart of a validator that depends on a hub; none if the quorum needs no hub.
+func awaitBypass(ctx context.Context, s *step.Session, g *restart.Runner, hubs roster.Ordinals) (batch map[int]*v1alpha1.Transition, err error) {
+	err = s.Wait(ctx, "a second connection between the validators", restart.DNSCacheTime, time.Second, func(ctx context.Context) (bool, string, error) {
+		c, err := g.Decide(ctx)
+		if err != nil {
+			return false, "", err
+		}
+		batch = nil
+		refusal := plan.RefuseHubs(c, hubs)
+		if !errors.As(refusal, new(*plan.DependentsError)) {
+			return refusal == nil, "", refusal
+		}
+		v := plan.Redial(s.Network, c, refusal, nil, 1)
+		if v == nil || restart.FreshAddresses(c.Units, s.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
+			return false, "a validator that the chain can spare", nil
+		}
+		t, err := admitBypass(ctx, s, g, c, *v)
+		batch = map[int]*v1alpha1.Transition{v.Ordinal: t}
+		return err == nil, "", err
+	})
+	return batch, err
+}
+
+func admitBypass(ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, v census.Validator) (*v1alpha1.Transition, error) {
+	planned, err := RefuseNear(ctx, s, c)
+	if err != nil {
+		return nil, err
+	}
+	t, err := gate.PlanRestart(ctx, s, c, v, gate.Intent{Planned: planned})
+	if err != nil {
+		return nil, err
+	}
+	return t, g.CheckJailRisk(ctx, c, v, t)
+}
