@@ -9,7 +9,8 @@
 //
 // A staked validator's consensus key is the key registered on the chain, or the target of
 // its pending rotation or handover. If the chain responds, the step also checks
-// spec.chain.options against it.
+// spec.chain.options against it. Before it refuses a scale-up for another key, it starts the missing
+// pods of the other members.
 //
 // The step records the public identities in the roster, so that later read-only steps need no
 // permission to read Secrets. Key material never leaves the process: validators mount their own
@@ -18,6 +19,7 @@ package loadkeys
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,6 +39,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
@@ -73,9 +76,11 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 		return step.Result{}, err
 	}
 	rotated, err := compare(ctx, s, ids)
-	if err == nil {
-		err = check(ctx, s, ids)
+	if err != nil {
+		restoreOthers(ctx, s, units, err)
+		return step.Result{}, err
 	}
+	err = check(ctx, s, ids)
 	if err == nil {
 		err = handover.UnfenceSuccessors(ctx, s, units, successors)
 	}
@@ -105,6 +110,18 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 	}
 	return result(ks), nil
 }
+
+// restoreOthers keeps the refusal of one validator's key from holding back the missing pods of a scale-up.
+func restoreOthers(ctx context.Context, s *step.Session, units *workload.Units, cause error) {
+	if s.Held == nil || !errors.Is(cause, errOtherKey) || !operation.Of(s.Common.Operation).OnlyStakes() {
+		return
+	}
+	if err := membership.RestoreUnchanged(ctx, s, units); err != nil {
+		s.Log.Warn("the missing pods of the other validators were not started", "error", step.Line(err))
+	}
+}
+
+var errOtherKey = errors.New("differs from the staked key")
 
 // movesKey reports whether a roster entry has a pending rotation or handover.
 func movesKey(e *v1alpha1.RosterEntry) bool {
@@ -328,7 +345,7 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 	if err == nil && r.Address != "" {
 		staked = r.Address
 	}
-	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s differs from the staked key (%s): %s instead of %s", s.Order.Title(ordinal), e.State, id.Address, staked).
+	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s %w (%s): %s instead of %s", s.Order.Title(ordinal), errOtherKey, e.State, id.Address, staked).
 		Hint("restore the staked key, or register the new key with: %s; losing the staked key loses its stake", remedy.Rotate(s.Order.Name(ordinal)))
 	if err != nil {
 		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)

@@ -33,6 +33,13 @@ func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
 	return missing, err
 }
 
+// RequireHalt returns an error unless the chain is proven to be halted. It needs no census.
+func RequireHalt(ctx context.Context, s *step.Session) error {
+	r := &recovery{restart.New(s, readiness.Patience{}), s} // the proof has its own limits
+	_, err := r.proveHalt(ctx)
+	return err
+}
+
 // RestoreMembers starts the missing pods of a network whose remaining nodes are too few for a
 // census, as after the recreation of a StatefulSet. It returns once a census is possible.
 func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) error {
