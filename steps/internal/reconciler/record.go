@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
 // recordDrift writes the status when the Drifted condition, Ready or a validator's state has
@@ -22,13 +23,17 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
 	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Summary())
-	if !news && !network.GiveUpRetry(s.Network.DeepCopy(), s.Now()) && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
+	review := func(n *v1alpha1.ValidatorNetwork) bool { // of the last operation's failure
+		gaveUp := network.GiveUpRetry(n, s.Now())
+		return upgrade.ClearWithdrawn(n, found) || gaveUp
+	}
+	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
 		return nil
 	}
 	was := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
 	n, err := s.Store.Settle(ctx, token, facts, func(n *v1alpha1.ValidatorNetwork) bool {
-		changed := network.GiveUpRetry(n, s.Now())
+		changed := review(n)
 		changed = network.SetDrifted(n, drifted, r.Reason(), r.Summary()) || changed
 		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, found)
 		network.Record(n, found)

@@ -27,6 +27,7 @@ const (
 func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, error) {
 	p, err := AdmittedDraft(ctx, s, t)
 	if err != nil {
+		recordRefusal(ctx, s, err)
 		return step.Result{}, err
 	}
 	if err := s.PrintPlan(p); err != nil {
