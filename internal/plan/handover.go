@@ -98,6 +98,16 @@ func handoverBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census) int64 {
 	return Silence + start
 }
 
+// RefuseSlowArrival refuses a handover into a network whose nodes start so slowly that the validator would be
+// jailed. The source network knows only its own start time. mayMiss is negative if the chain does not jail.
+func RefuseSlowArrival(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int, mayMiss int64) error {
+	if need := handoverBlocks(n, c); mayMiss >= 0 && mayMiss < need {
+		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and a handover into this network takes at least %d", c.Title(ordinal), mayMiss, need).
+			Hint("keep the key in the source network; once the validator has signed more blocks, or the nodes start faster and spec.safety.restartSeconds is lower, %s", remedy.CommandAgain)
+	}
+	return nil
+}
+
 // MakeArrival plans what the new one of two networks does: to run a node without the key or,
 // once the old one has let go, with it.
 func MakeArrival(order roster.Order, m Moving, id chain.Identity, wanted, running int) *Plan {

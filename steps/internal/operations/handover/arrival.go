@@ -77,7 +77,7 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 	}
 	r, err := m.s.Adapter.Record(ctx, id)
 	if err == nil {
-		err = MayArrive(m.s, m.Ordinal, id, r)
+		err = admitArrival(ctx, m.s, m.Ordinal, id, r)
 	}
 	return err
 }

@@ -118,15 +118,37 @@ func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, i
 			Hint("%s", hint)
 	}
 	r, err := s.Adapter.Record(ctx, id)
+	if err == nil {
+		err = admitArrival(ctx, s, k.Ordinal, id, r)
+	}
 	if fault.Is(err, fault.Transient) {
 		if u, listed := s.Workload.List(ctx); listed == nil && u.Each[k.Ordinal].Asked {
 			return nil // it may be the first node here; the step handover queries it once it is synced
 		}
 	}
+	return err
+}
+
+// admitArrival is MayArrive with the check of the jail risk, while the source network still has the key.
+func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
+	jailer, jails := s.Adapter.(chain.Jailer)
+	// Without a stated restart time, the source network's check is at least as strict.
+	if err := MayArrive(s, ordinal, id, r); err != nil || !jails || r.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
+		return err
+	}
+	c, err := censusWithNodeKey(ctx, s, ordinal)
 	if err != nil {
 		return err
 	}
-	return MayArrive(s, k.Ordinal, id, r)
+	mayMiss, err := jailer.MayMiss(ctx, chain.Identity{Operator: id.Operator, Address: cmp.Or(r.Address, id.Address)})
+	switch {
+	case chain.Elsewhere(err) || fault.Is(err, fault.TimedOut):
+		return err
+	case err != nil: // the chain rejects the query
+		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(ordinal), "error", step.Line(err))
+		return nil
+	}
+	return plan.RefuseSlowArrival(s.Network, c, ordinal, mayMiss)
 }
 
 // MayArrive refuses a validator whose operator has no stake under another consensus key. id has
