@@ -317,15 +317,16 @@ func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 		return errors.Join(halt.Hint("check which validators are not signing: %s", remedy.Status()), err)
 	}
 	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
-		return errors.Join(halt, err)
+		return errors.Join(halt.Hint("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
 	}
+	halt = halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s", remedy.Status(), remedy.Scale(len(s.Wanted)))
 	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		return network.NotePodsRestored(n, s.Common.RunUID)
 	}); err != nil {
 		return errors.Join(halt, err)
 	}
 	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
-	return halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s", remedy.Status(), remedy.Scale(len(s.Wanted)))
+	return halt
 }
 
 func address(s *step.Session, ordinal int) string {

@@ -267,13 +267,25 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision, ByUpgrade: true})
 	}
 	d.retry = false
+	return d.replace(ctx, u, pods)
+}
+
+// replace deletes pods. If another writer has changed a pod template since u, the next poll sets the image again.
+func (d *deployment) replace(ctx context.Context, u *workload.Units, pods []gate.Order) error {
 	if len(pods) == 0 {
 		return nil
 	}
 	d.s.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.Count(len(pods), "pod"), d.record.Height))
 	began := time.Now()
-	err = d.gate.Replace(ctx, u, pods...)
+	err := d.gate.Replace(ctx, u, pods...)
 	d.deadline = d.deadline.Add(time.Since(began)) // a slow stop must not use up the time for the start
+	if !fault.Is(err, fault.Refused) {
+		return err
+	}
+	now, unread := d.gate.Units(ctx)
+	if unread != nil || slices.ContainsFunc(pods, func(p gate.Order) bool { return now.Each[p.Ordinal].Template != u.Each[p.Ordinal].Template }) {
+		return unread
+	}
 	return err
 }
 

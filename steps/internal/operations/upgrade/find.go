@@ -136,9 +136,9 @@ func registered(n *v1alpha1.ValidatorNetwork, image string) bool {
 	return slices.ContainsFunc(rollout.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
 }
 
-// refuseLaterImage refuses to give an applied upgrade the image of a later one, which the chain does not plan yet.
+// refuseLaterImage refuses to give a started upgrade the image of a later one, which the chain does not plan yet.
 func refuseLaterImage(n *v1alpha1.ValidatorNetwork, name, image string) error {
-	if r := network.UpgradeRecord(n, name); r == nil || !r.Applied || image == "" || image == r.Image || !registered(n, image) {
+	if r := network.UpgradeRecord(n, name); r == nil || image == "" || image == r.Image || !registered(n, image) {
 		return nil
 	}
 	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete", image, name).
@@ -269,8 +269,11 @@ func staged(s *step.Session, next Next, u *workload.Units) string {
 	if entry == nil || entry.Image == "" || s.Common.Resume {
 		return ""
 	}
+	fits := func(image string) bool {
+		return rollout.Predates(s.Network, "", image) == nil && refuseLaterImage(s.Network, next.Name, image) == nil
+	}
 	for _, o := range roster.WithoutFollowers(u.AskedNodes()) {
-		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && rollout.Predates(s.Network, "", unit.Image) == nil {
+		if unit := u.Each[o]; unit.Old && unit.Image != workload.NodeContainer(unit.Pod).Image && fits(unit.Image) {
 			return unit.Image
 		}
 	}
