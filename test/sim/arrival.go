@@ -94,7 +94,17 @@ func (w *world) checkArrival(j *job, a history.Action) {
 	switch {
 	case a.Kind == history.HandoverIn:
 		v.destinationSynced = true
+		if need := silentBlocks + int64(w.RestartSeconds/max(1, w.BlockSeconds)); need > w.chain.MaxMissed() && v.elsewhere != nil {
+			w.violate(NoJail, "%s asks for the key of %s, which cannot miss the %d blocks of its move", j.name, v.name, need)
+		}
 	case w.mustSign(v) && !v.container.signed:
 		w.violate(Proven, "%s exits 0, but %s has not signed in this network", j.name, v.name)
+	}
+}
+
+// checkNewSigner checks a handover that reports that its validator signs.
+func (w *world) checkNewSigner(j *job, a history.Action) {
+	if v := w.validators[a.Validator]; (a.Kind == history.TakeKey || a.Kind == history.Handover) && w.chain.Validator(v.operator).Status == chain.Jailed {
+		w.violate(Proven, "%s exits 0, but %s is jailed", j.name, v.name)
 	}
 }

@@ -29,6 +29,7 @@ const (
 	removedPod     cause = "the user has scaled the pod away"
 	exposedPod     cause = "OnDelete has given the user's broken template to a lost pod"
 	keptTemplate   cause = "the user has deployed a broken template without a rollback"
+	newValidator   cause = "a validator has joined with the user's untried template"
 	migratedData   cause = "the user has returned to a binary from before a migration"
 )
 
@@ -187,9 +188,21 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	if v.predatesData() && !w.migrationIsKept(v) {
 		v.recordWhile(migratedData, (*validator).predatesData)
 	}
-	// An upgrade or a recovery deploys a template without a trial if the user has asked for it.
-	if broken(&p.Spec) && (w.kept(&p.Spec) || (upgrading || w.recovering(v)) && slices.Contains(w.requested, editOf(&p.Spec))) {
-		v.recordWhile(keptTemplate, func(v *validator) bool { return broken(v.started.pod) })
+	if broken(&p.Spec) {
+		w.blameTemplate(v, upgrading || w.recovering(v))
+	}
+}
+
+// blameTemplate records why a node has a broken template that no rollback ends. untried is true in an upgrade
+// or a recovery, which deploys a template without a trial if the user has asked for it.
+func (w *world) blameTemplate(v *validator, untried bool) {
+	lasts := func(v *validator) bool { return broken(v.started.pod) }
+	switch p := v.started.pod; {
+	case w.kept(p) || untried && slices.Contains(w.requested, editOf(p)):
+		v.recordWhile(keptTemplate, lasts)
+	// Only its stake shows that a node does not vote.
+	case w.chain.Validator(v.operator).Power == 0 && !w.isFollower(v.index) && !w.rolledBack:
+		v.recordWhile(newValidator, lasts)
 	}
 }
 

@@ -136,6 +136,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 	if a.Kind.IsUpgrade() {
 		w.checkUpgraded(j, a)
 	}
+	w.checkNewSigner(j, a)
 	if j.common.Side == step.In {
 		w.checkArrival(j, a)
 	}
@@ -349,7 +350,8 @@ func (w *world) fits(v *validator, next int) bool {
 	if w.Each && v.disk.Executed == 0 && p != nil && p.CreationTimestamp.Time.Before(w.chain.Commit(upgrade).Time) {
 		return true
 	}
-	if w.sharesSet(v) && !w.Sole || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
+	// Without an image, the nodes stay at the height while external validators continue.
+	if w.sharesSet(v) && !w.Sole && (w.upgradeAccepted() || next == current) || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == current
 	}
 	if next < current || v.resyncRequested || v.disk.Executed == upgrade-1 {

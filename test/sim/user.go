@@ -243,7 +243,7 @@ func (w *world) setTemplate(t template) {
 	w.mayRoll = slices.ContainsFunc(w.jobs, func(j *job) bool {
 		return j.common.Operation == operation.Roll && len(j.restarted) == 0 || j.common.Operation == operation.Recover
 	})
-	if slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j.variables["NoRollback"] == true }) {
+	if slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && j.variables["NoRollback"] == true }) || w.resumesWithoutRollback() {
 		w.noRollback = append(w.noRollback, t.edits)
 	}
 	for _, set := range w.allSets() {
@@ -255,6 +255,14 @@ func (w *world) setTemplate(t template) {
 		}
 		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"containers":%s}}}}`, containers)
 	}
+}
+
+// resumesWithoutRollback reports whether a restart that the user has requested with --no-rollback is pending, in whichever run.
+func (w *world) resumesWithoutRollback() bool {
+	return len(w.noRollback) > 0 && slices.ContainsFunc(w.validators, func(v *validator) bool {
+		t := w.entry(v).Transition
+		return t != nil && t.Kind == v1alpha1.TransitionRestart && t.NoRollback && t.Stalled == ""
+	})
 }
 
 // needsNewBinary reports whether the chain has stopped, or a node has yet to get an upgrade's binary.
