@@ -55,6 +55,7 @@ func badInput(t *testing.T, d *demo) {
 		all[i].parameters = []string{"network=" + networkName}
 	}
 	d.otherNetworks(t, all)
+	d.scene(t, "a refused run without the parameter user is recorded with its creator", d.refusedWithoutUser)
 	d.badKeys(t)
 	if *whole {
 		// These take the network's one lock, so one after another.
@@ -89,6 +90,21 @@ func (d *demo) refused(t *testing.T, what string, all []asked) {
 	})
 }
 
+// refusedWithoutUser submits a scale-down that is refused under the lock, so that the history has it.
+func (d *demo) refusedWithoutUser(t *testing.T) string {
+	t.Helper()
+	d.at(t, base)
+	w := d.named(t, d.ok(t, "argo", "submit", "-n", namespace, "-o", "name", "workflows/scale-down.yaml",
+		"-p", "network="+networkName, "-p", fmt.Sprint("validators=", base+1)))
+	d.requireRefused(t, w.wait(t), asked{code: 2, says: []string{`scale-up`}})
+	u, err := d.dynamic.Resource(workflowResource).Namespace(namespace).Get(request(t), w.name, metav1.GetOptions{})
+	require.NoError(t, err)
+	op := d.network(t, networkName).Status.LastOperation
+	require.Equal(t, w.name, op.Run.Name)
+	require.Equal(t, cmp.Or(u.GetLabels()["workflows.argoproj.io/creator"], "Argo"), op.User)
+	return "by " + op.User
+}
+
 // requireRefused checks how a run failed, and returns its one line.
 func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	t.Helper()
@@ -98,6 +114,7 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	for _, says := range a.says {
 		require.Regexp(t, says, f.Message)
 	}
+	require.Regexp(t, `(?m)^  result: +`+regexp.QuoteMeta(f.Message)+`$`, d.ok(t, "argo", "get", "-n", namespace, o.name), "the cause as a sentence")
 	d.requireFree(t, cmp.Or(a.network, networkName))
 	return fmt.Sprintf("exit %d in %s: %s", f.ExitCode, f.Step, clip(f.Message))
 }

@@ -14,6 +14,7 @@ metadata:
       and never overwrites a running operation or a key. A restore can be repeated.
 spec:
   entrypoint: restore-state
+  onExit: end
   serviceAccountName: rollcall-restore
   # lockWait has its own timeout. This deadline ends only a run whose pod never starts.
   activeDeadlineSeconds: 86400
@@ -127,6 +128,7 @@ spec:
               - {name: ROLLCALL_RUN_KIND, value: Workflow}
               - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
               - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
               - name: ROLLCALL_POD
                 valueFrom: {fieldRef: {fieldPath: metadata.name}}
               - name: ROLLCALL_HOST
@@ -166,3 +168,28 @@ spec:
           - {name: backup, mountPath: /backup, readOnly: true}
         containers:
           - *restore
+    - name: end
+      annotations:
+        workflows.argoproj.io/description: Reports the result.
+      steps:
+        # A template must have a step.
+        - - {name: no-cleanup, template: end, when: "false"}
+      # argo get prints this parameter. Argo sets the workflow's own message, and the message of a
+      # failed pod is the step's JSON report.
+      outputs:
+        parameters:
+          - name: result
+            globalName: result
+            valueFrom:
+              # An error in the expression must not fail the workflow.
+              default: see the messages of the steps
+              # Selects a step's final report, or else the last attempt of a pod. Base64 keeps Argo from
+              # evaluating the text of a message.
+              expression: |
+                let decoded = fromJSON(fromBase64('{{=toBase64(workflow.failures)}}'));
+                let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+                let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+                let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+                '{{=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+                cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+                cause.message

@@ -142,6 +142,7 @@ spec:
               - {name: ROLLCALL_RUN_KIND, value: Workflow}
               - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
               - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
               - name: ROLLCALL_POD
                 valueFrom: {fieldRef: {fieldPath: metadata.name}}
               - name: ROLLCALL_HOST
@@ -161,12 +162,34 @@ spec:
               limits: {memory: 128Mi}
     - name: end
       annotations:
-        workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+        workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
       steps:
         - - name: release-lock
             template: release-lock
             # A step that reported its own failure has already released the lock.
-            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-8][)]: [{]')}}"
+            # The condition must stay true after this step's own failure, or Argo never ends the workflow.
+            when: "{{=workflow.status != 'Succeeded' && (!(workflow.failures matches 'exit code [1-8][)]: [{]') || workflow.failures matches 'release-lock[(]')}}"
+            # The workflow has failed in any case, and its result must still be reported.
+            continueOn: {failed: true, error: true}
+      # argo get prints this parameter. Argo sets the workflow's own message, and the message of a
+      # failed pod is the step's JSON report.
+      outputs:
+        parameters:
+          - name: result
+            globalName: result
+            valueFrom:
+              # An error in the expression must not fail the workflow.
+              default: see the messages of the steps
+              # Selects a step's final report, or else the last attempt of a pod. Base64 keeps Argo from
+              # evaluating the text of a message.
+              expression: |
+                let decoded = fromJSON(fromBase64('{{=toBase64(workflow.failures)}}'));
+                let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+                let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+                let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+                '{{=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+                cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+                cause.message
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
@@ -187,6 +210,7 @@ spec:
               - {name: ROLLCALL_RUN_KIND, value: Workflow}
               - {name: ROLLCALL_RUN_NAME, value: "{{workflow.name}}"}
               - {name: ROLLCALL_RUN_UID, value: "{{workflow.uid}}"}
+              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
               - name: ROLLCALL_POD
                 valueFrom: {fieldRef: {fieldPath: metadata.name}}
               - name: ROLLCALL_HOST

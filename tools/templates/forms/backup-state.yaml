@@ -13,6 +13,7 @@ metadata:
       to a file on a PersistentVolume. Keys are included only if *recipients* is set, and are encrypted.
 spec:
   entrypoint: backup-state
+  onExit: end
   serviceAccountName: rollcall
   activeDeadlineSeconds: 600
 [[include "workflowPod" "backup-state" 2]]
@@ -79,3 +80,4 @@ spec:
           - {name: backup, mountPath: /backup}
         containers:
           - *backup
+[[include "resultOnly" . 4]]

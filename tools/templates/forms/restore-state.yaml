@@ -13,6 +13,7 @@ metadata:
       and never overwrites a running operation or a key. A restore can be repeated.
 spec:
   entrypoint: restore-state
+  onExit: end
   serviceAccountName: rollcall-restore
   # lockWait has its own timeout. This deadline ends only a run whose pod never starts.
   activeDeadlineSeconds: 86400
@@ -79,6 +80,7 @@ spec:
               - {name: ROLLCALL_LOCK_WAIT, value: "{{workflow.parameters.lockWait}}"}
               - {name: ROLLCALL_USER, value: "{{workflow.parameters.user}}"}
 [[include "identity" "Workflow" 14]]
+              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
 [[include "location" . 14]]
 [[include "workflowContainer" . 12]]
     - name: from-volume
@@ -97,3 +99,4 @@ spec:
           - {name: backup, mountPath: /backup, readOnly: true}
         containers:
           - *restore
+[[include "resultOnly" . 4]]

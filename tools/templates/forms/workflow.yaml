@@ -79,6 +79,7 @@ spec:
 [[end]][[if $.IsRepair]]              - {name: ROLLCALL_LOCK_WAIT, value: 0s}
               - {name: ROLLCALL_REPAIR, value: "true"}
 [[end]][[include "identity" "Workflow" 14]]
+              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
 [[if $.SharesOutput]]              - {name: ROLLCALL_OUT, value: /out}
 [[end]][[if $.ContainerPerStep]]              # The containers start together, and each step waits for the previous step.
               - name: ROLLCALL_ORDER
@@ -173,12 +174,16 @@ spec:
             resources: *resources
 [[end]]    - name: end
       annotations:
-        workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+        workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
       steps:
         - - name: release-lock
             template: release-lock
             # A step that reported its own failure has already released the lock.
-            when: "{{=workflow.status != 'Succeeded' && !(workflow.failures matches 'exit code [1-8][)]: [{]')}}"
+            # The condition must stay true after this step's own failure, or Argo never ends the workflow.
+            when: "{{=workflow.status != 'Succeeded' && (!(workflow.failures matches 'exit code [1-8][)]: [{]') || workflow.failures matches 'release-lock[(]')}}"
+            # The workflow has failed in any case, and its result must still be reported.
+            continueOn: {failed: true, error: true}
+[[include "result" . 6]]
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
@@ -197,6 +202,7 @@ spec:
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}
               - {name: ROLLCALL_USER, value: "{{workflow.parameters.user}}"}
 [[include "identity" "Workflow" 14]]
+              - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
 [[include "location" . 14]]
             envFrom: *settings
             securityContext: *restricted

@@ -159,6 +159,7 @@ spec:
     configMap: rollcall-artifacts
     key: none
   entrypoint: backup-state
+  onExit: end
   podMetadata:
     annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
     labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"backup-state"}`)) }}
@@ -336,6 +337,27 @@ spec:
       persistentVolumeClaim:
         claimName: '{{"{{"}}workflow.parameters.claim}}'
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Reports the result.
+    name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
+    steps:
+    - - name: no-cleanup
+        template: end
+        when: "false"
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:
@@ -393,6 +415,7 @@ spec:
     configMap: rollcall-artifacts
     key: none
   entrypoint: restore-state
+  onExit: end
   podMetadata:
     annotations: {{ include "rollcall.merged" (list (fromYaml `{"linkerd.io/inject":"disabled","sidecar.istio.io/inject":"false"}`) .Values.podAnnotations) }}
     labels: {{ include "rollcall.merged" (list .Values.podLabels (fromYaml `{"app.kubernetes.io/name":"rollcall","app.kubernetes.io/part-of":"rollcall","rollcall.dev/operation":"restore-state"}`)) }}
@@ -444,6 +467,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -527,6 +552,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -594,6 +621,27 @@ spec:
         claimName: '{{"{{"}}workflow.parameters.claim}}'
         readOnly: true
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
+  - annotations:
+      workflows.argoproj.io/description: Reports the result.
+    name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
+    steps:
+    - - name: no-cleanup
+        template: end
+        when: "false"
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:

@@ -1701,6 +1701,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -1762,6 +1764,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -1823,6 +1827,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -1884,6 +1890,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -1945,6 +1953,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2006,6 +2016,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2067,6 +2079,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2128,6 +2142,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2189,6 +2205,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2253,12 +2271,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -2278,6 +2313,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -2370,6 +2407,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2578,6 +2617,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2641,6 +2682,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2704,6 +2747,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2767,6 +2812,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2830,6 +2877,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2893,6 +2942,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -2956,6 +3007,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -3019,6 +3072,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -3082,6 +3137,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -3146,12 +3203,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -3171,6 +3245,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -3265,6 +3341,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_ORDER
@@ -3474,6 +3552,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -3528,12 +3608,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -3553,6 +3650,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -3751,6 +3850,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -3805,12 +3906,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -3830,6 +3948,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -4039,6 +4159,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -4093,12 +4215,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -4118,6 +4257,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -4324,6 +4465,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_POD
@@ -4442,6 +4585,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_OUT
           value: /out
         - name: ROLLCALL_POD
@@ -4564,12 +4709,29 @@ spec:
       retryPolicy: Always
     serviceAccountName: rollcall-try
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -4589,6 +4751,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -4809,6 +4973,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -4863,12 +5029,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -4888,6 +5071,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5080,6 +5265,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5134,12 +5321,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -5159,6 +5363,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5350,6 +5556,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5404,12 +5612,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -5429,6 +5654,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5675,6 +5902,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5729,12 +5958,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -5754,6 +6000,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5942,6 +6190,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -5996,12 +6246,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -6021,6 +6288,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -6221,6 +6490,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
@@ -6275,12 +6546,29 @@ spec:
       name: ca
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
-      workflows.argoproj.io/description: Releases the lock of a run that was killed. Other runs release the lock themselves.
+      workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
     name: end
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        valueFrom:
+          default: see the messages of the steps
+          expression: |
+            let decoded = fromJSON(fromBase64('{{"{{"}}=toBase64(workflow.failures)}}'));
+            let nodes = (type(decoded) == 'string' ? fromJSON(decoded) : decoded) ?? [];
+            let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
+            let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
+            '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
+            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
+            cause.message
     steps:
-    - - name: release-lock
+    - - continueOn:
+          error: true
+          failed: true
+        name: release-lock
         template: release-lock
-        when: '{{"{{"}}=workflow.status != ''Succeeded'' && !(workflow.failures matches ''exit code [1-8][)]: [{]'')}}'
+        when: '{{"{{"}}=workflow.status != ''Succeeded'' && (!(workflow.failures matches ''exit code [1-8][)]: [{]'') || workflow.failures matches ''release-lock[(]'')}}'
   - annotations:
       workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
     containerSet:
@@ -6300,6 +6588,8 @@ spec:
           value: '{{"{{"}}workflow.name}}'
         - name: ROLLCALL_RUN_UID
           value: '{{"{{"}}workflow.uid}}'
+        - name: ROLLCALL_RUN_LABELS
+          value: '{{"{{"}}workflow.labels.json}}'
         - name: ROLLCALL_POD
           valueFrom:
             fieldRef:
