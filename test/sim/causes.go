@@ -274,7 +274,8 @@ func (w *world) scaledAway(replicas int) {
 			if (w.watching() || w.settling) && w.lockHolder() == "" && !w.waitsForKey(v) {
 				idle += time.Second
 			}
-			return v.lacksPod() && idle < repairLimit
+			surplus := w.setName(v.index) == sharedSet && int(*v.cluster.StatefulSet(sharedSet).Spec.Replicas) <= v.index
+			return (surplus || v.lacksPod()) && idle < repairLimit
 		})
 	}
 }

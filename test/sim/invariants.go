@@ -350,13 +350,23 @@ func (w *world) fits(v *validator, next int) bool {
 	if w.Each && v.disk.Executed == 0 && p != nil && p.CreationTimestamp.Time.Before(w.chain.Commit(upgrade).Time) {
 		return true
 	}
-	// Without an image, the nodes stay at the height while external validators continue.
-	if w.sharesSet(v) && !w.Sole && (w.upgradeAccepted() || next == current) || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
+	if w.sharesSet(v) && !w.Sole && (next == current || !w.overtaken()) || v.disk.Executed == 0 || v.disk.Executed >= upgrade {
 		return next == current
 	}
+	return w.fitsBelowHeight(v, next)
+}
+
+// fitsBelowHeight is fits for a node that has not executed the upgrade.
+func (w *world) fitsBelowHeight(v *validator, next int) bool {
+	upgrade, current, p := w.chain.Upgraded().Height, w.currentVersion(), v.cluster.Pod(v.pod)
 	if next < current || v.resyncRequested || v.disk.Executed == upgrade-1 {
 		return true
 	}
 	gone := v.shelved || w.editedOnDelete[w.setName(v.index)] || p != nil && v.awaitsRepair() && version(&p.Spec) == current
 	return w.excused(gone, "template: a removal or an edit has taken the old revision from a node below an upgrade's height")
+}
+
+// overtaken reports whether external validators have passed the last upgrade without any node of the network.
+func (w *world) overtaken() bool {
+	return !slices.ContainsFunc(w.validators, func(v *validator) bool { return v.elsewhere == nil && v.disk.Executed >= w.chain.Upgraded().Height })
 }

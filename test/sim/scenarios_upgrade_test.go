@@ -15,7 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -266,4 +268,11 @@ func TestAnUpgradeOnALostNodeGetsNoValidatorJailed(t *testing.T) {
 		}
 	}
 	require.Positive(t, partial, "no run was lost before its last deletion")
+}
+
+func TestStalledHasTheRefusalOfARepeatedUpgrade(t *testing.T) {
+	upgrade := on(history.Upgrade, 0)
+	r := playWith(t, scenario(history.Setup{}, upgrade.interrupted(history.Terminated, 7), on(history.PrepareHandover, 1), upgrade), Options{Unsettled: true})
+	require.ErrorContains(t, r.LastErr, "the Secret of validator-1")
+	require.Contains(t, meta.FindStatusCondition(r.Conditions, v1alpha1.ConditionStalled).Message, "the Secret of validator-1")
 }

@@ -107,7 +107,7 @@ func (w *world) jailed(r chainmodel.Validator) {
 	case v.unattended > unattendedLimit && time.Since(v.unattendedAt) < 2*comeback+w.stopTime()+w.startTime()+4*w.blockTime():
 		w.exempt("jailing: no process of Rollcall has run until it was too late")
 	// External validators have continued after an upgrade for which Rollcall has accepted no image.
-	case v.disk.Executed < w.chain.Upgraded().Height && !w.upgradeAccepted():
+	case v.disk.Executed < w.chain.Upgraded().Height && w.overtaken() && !w.upgradeAccepted():
 		w.exempt("jailing: the user has given no image for the upgrade")
 	default:
 		w.violate(NoJail, "%s is jailed after missing %d blocks in restarts, %d for a recorded cause and %d for none", v.name, t.planned, t.recorded, t.unknown)

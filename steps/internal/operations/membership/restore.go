@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -50,7 +51,7 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) e
 	}
 	changed, err := runPods(ctx, s, c, missing.And(c.Units.Asked()))
 	if changed && err == nil {
-		s.Event(ctx, network.Normal, "Scaled", "started the missing members "+fault.Several(s.Order.Names(missing)))
+		s.Event(ctx, network.Normal, "Scaled", "started the missing members "+strings.Join(s.Order.Names(missing), ", "))
 	}
 	return err
 }

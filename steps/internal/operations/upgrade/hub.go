@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -22,6 +23,9 @@ import (
 // second node gives them another path. If the chain can spare none, BypassHub only warns.
 func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
 	hubs := g.Redialed()
+	if len(hubs) == 0 && g.Last != nil {
+		hubs = restartedLater(g.Last.Units)
+	}
 	if len(hubs) == 0 {
 		return nil
 	}
@@ -39,6 +43,18 @@ func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
 		return err
 	}
 	return g.Settle(ctx)
+}
+
+// restartedLater returns the node that an interrupted run may have restarted to reconnect the others: its pod
+// was created once the DNS caches had all other addresses.
+func restartedLater(u *workload.Units) roster.Ordinals {
+	pods := u.Pods()
+	for o, pod := range pods {
+		if len(pods) > 2 && !roster.IsFollower(o) && !restart.FreshAddresses(u, pod.CreationTimestamp.Time, o) {
+			return roster.Ordinals{o}
+		}
+	}
+	return nil
 }
 
 // awaitBypass returns the restart of a validator that depends on a hub; none if the quorum needs no hub.
