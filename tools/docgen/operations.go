@@ -14,6 +14,8 @@ func writeOperations(p *page, _ fs.FS) error {
 	p.paragraph("Each operation has a plugin command, a WorkflowTemplate and a [CronJob](../guides/without-argo.md). " +
 		"Set a value with the plugin's flag, with `argo submit -p`, or with the Job's variable. " +
 		"In a workflow parameter, write `$$` for a dollar sign, because Kubernetes expands `$(NAME)`.")
+	p.paragraph("A Workflow that has ended has the output parameter `result`, which `argo get` prints: `succeeded`, or the cause of the failure. " +
+		"Without the parameter `user`, the run's user is the creator that Argo has recorded, or else `Argo`.")
 	var index [][]string
 	for _, o := range operation.All {
 		index = append(index, []string{link("", string(o.Name)), link("cli.md", o.Command.Name), plain(o.Title)})

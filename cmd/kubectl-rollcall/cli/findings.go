@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -59,12 +60,21 @@ func (s *similar) absorb(message string) bool {
 	}
 	for i, name := range own {
 		isNumber := name[0] >= '0' && name[0] <= '9'
-		if !isNumber && (s.name == "" || s.name == name) && strings.ReplaceAll(s.message, name, other[i]) == message {
+		if name != other[i] && !isNumber && (s.name == "" || s.name == name) && replaceName(s.message, name, other[i]) == message {
 			s.name, s.others = name, appendNew(s.others, other[i])
 			return true
 		}
 	}
 	return false
+}
+
+// replaceName replaces a name, also in derived names such as NAME-data, but not inside a word.
+func replaceName(text, name, other string) string {
+	word, err := regexp.Compile(`\b` + regexp.QuoteMeta(name) + `\b`)
+	if err != nil { // a quoted log may not be UTF-8
+		return text
+	}
+	return word.ReplaceAllLiteralString(text, other)
 }
 
 // appendNew appends a text, unless it is empty or already in the list.

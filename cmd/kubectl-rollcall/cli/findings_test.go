@@ -39,14 +39,14 @@ CRDs      ok       served
 func TestAdoptPrintsAHazardOfSeveralNodesOnce(t *testing.T) {
 	t.Parallel()
 	var hazards []adopt.Hazard
-	for _, message := range []string{"alice deletes alice-data", "bob deletes bob-data", "carol deletes shared-data", "dave deletes dave-data"} {
+	for _, message := range []string{"a deletes a-data", "bob deletes bob-data", "carol deletes shared-data", "dave deletes dave-data"} {
 		hazards = append(hazards, adopt.Hazard{Message: "helm uninstall " + message, Fix: remedy.Text("retain the volume")})
 	}
 	var out strings.Builder
 	writeHazards(&out, remedy.Caller{}, hazards)
 	require.Equal(t, `
 Hazards:
-- helm uninstall alice deletes alice-data (likewise bob, dave)
+- helm uninstall a deletes a-data (likewise bob, dave)
   helm uninstall carol deletes shared-data
   fix: retain the volume
 `, out.String())
