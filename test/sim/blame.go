@@ -32,8 +32,8 @@ type blame struct {
 	// misses are the blocks of the slashing window without its signature.
 	misses    []miss
 	lastFault time.Time
-	// chosenAt is the last height at which Rollcall has stopped it while it voted.
-	chosenAt int64
+	// chosenAt is when Rollcall has begun its last restart.
+	chosenAt time.Time
 	rotation rotation
 }
 
@@ -140,10 +140,8 @@ func (w *world) stoppedByRollcall(v *validator, verb string) {
 	if _, private := keyIn(v.cluster.Secret(secretName(v.index))); !private && v.signerKey == "" && !v.byRollcall && !v.container.running() {
 		v.recordWhile(editedSecret, w.awaitsKey)
 	}
-	if c := v.container; c.running() && w.chain.Votes(&c.node, time.Now()) {
-		v.chosenAt = w.chain.Height()
-	}
 	v.byRollcall, v.stoppedAt, v.deletedAt = true, w.chain.Height(), cmp.Or(v.deletedAt, time.Now())
+	v.chosenAt = v.deletedAt
 }
 
 // controllerDeletes blames Rollcall for a deletion by the StatefulSet controller, unless the user

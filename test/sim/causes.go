@@ -274,9 +274,19 @@ func (w *world) scaledAway(replicas int) {
 			if (w.watching() || w.settling) && w.lockHolder() == "" && !w.waitsForKey(v) {
 				idle += time.Second
 			}
-			surplus := w.setName(v.index) == sharedSet && int(*v.cluster.StatefulSet(sharedSet).Spec.Replicas) <= v.index
-			return (surplus || v.lacksPod()) && idle < repairLimit
+			return (w.isSurplus(v) || v.lacksPod()) && idle < repairLimit
 		})
+	}
+}
+
+func (w *world) isSurplus(v *validator) bool {
+	return w.setName(v.index) == sharedSet && int(*v.cluster.StatefulSet(sharedSet).Spec.Replicas) <= v.index
+}
+
+// blameUnrestored ends the user's responsibility for the pods that reconcile could have restored, and has not.
+func (w *world) blameUnrestored() {
+	for _, v := range w.validators {
+		v.findings = slices.DeleteFunc(v.findings, func(f finding) bool { return f.cause == removedPod && w.isSurplus(v) && !w.waitsForKey(v) })
 	}
 }
 

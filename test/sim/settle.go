@@ -111,6 +111,7 @@ func (w *world) checkSettled() {
 	n, stalled := w.network(), w.condition(v1alpha1.ConditionStalled)
 	halted := w.halted()
 	if halted {
+		w.blameUnrestored()
 		w.checkHalt()
 	}
 	if w.condition(v1alpha1.ConditionReady) {

@@ -36,13 +36,19 @@ func (w *world) attribute(harm string, c cause) { w.countOnce(causeTable, harm+"
 type miss struct {
 	height int64
 	cause  cause
+	// faultBegan is zero once the state of the cause has ended.
+	faultBegan time.Time
 	// planned is true during a restart by Rollcall, until that stalls.
 	planned bool
 }
 
 // noteMiss records why a validator has not signed the last block.
 func (w *world) noteMiss(v *validator, key string) {
-	m := miss{height: w.chain.Height(), cause: w.explain(v).cause}
+	f := w.explain(v)
+	m := miss{height: w.chain.Height(), cause: f.cause}
+	if !f.until.Before(time.Now()) {
+		m.faultBegan = f.since
+	}
 	if m.cause == "" && w.available(v, key) {
 		m.cause = lateVote
 	} else if m.cause == "" {
@@ -64,7 +70,7 @@ func (w *world) restarts(v *validator) bool {
 // tally counts the blocks of a window by their cause.
 type tally struct {
 	recorded, planned, unknown int64
-	// afterStop are the recorded ones since Rollcall has last chosen to stop the validator.
+	// afterStop are the recorded ones during a fault that has followed the last restart.
 	afterStop int64
 }
 
@@ -72,7 +78,7 @@ func (v *validator) tally() (t tally) {
 	for _, m := range v.misses {
 		switch {
 		case m.cause != "":
-			if t.recorded++; m.height > v.chosenAt && m.cause != lateVote {
+			if t.recorded++; v.unforeseen(m.faultBegan) {
 				t.afterStop++
 			}
 		case m.planned:
@@ -82,6 +88,11 @@ func (v *validator) tally() (t tally) {
 		}
 	}
 	return t
+}
+
+// unforeseen reports whether a fault has begun too late for the decision on the last restart.
+func (v *validator) unforeseen(began time.Time) bool {
+	return !began.IsZero() && began.After(v.chosenAt.Add(-visibleOnChain))
 }
 
 // suffices reports whether a cause jails a validator that has missed only so many blocks.
@@ -101,7 +112,7 @@ func (w *world) jailed(r chainmodel.Validator) {
 	switch v.misses = nil; {
 	case w.suffices(f, t.recorded):
 		w.attribute("jailing", f.cause)
-	case t.unknown == 0 && (f.cause != "" && f.cause != lateVote && t.afterStop > 0 || t.afterStop > w.chain.MaxMissed()/2):
+	case t.unknown == 0 && (v.unforeseen(f.since) || t.afterStop > w.chain.MaxMissed()/2):
 		w.exempt("jailing: a fault has followed a restart, and both have used the window")
 	// A successor needs the time for a rollback.
 	case v.unattended > unattendedLimit && time.Since(v.unattendedAt) < 2*comeback+w.stopTime()+w.startTime()+4*w.blockTime():
