@@ -42,10 +42,10 @@ var Codes = []struct {
 }{
 	{OK, "OK", "succeeded, or nothing to do"},
 	{Unexpected, "Unexpected", "unexpected error; see the log"},
-	{Config, "BadConfiguration", "invalid configuration or parameter; nothing was changed"},
+	{Config, "BadConfiguration", "invalid configuration or parameter; correct it first"},
 	{LockBusy, "LockBusy", "another run holds the lock; nothing was changed"},
 	{LockLost, "LockLost", "the lock was lost or taken over; this run stopped"},
-	{Refused, "Refused", "refused for the safety of the network; nothing was changed by this step"},
+	{Refused, "Refused", "refused for the safety of the network; earlier changes stay"},
 	{TimedOut, "TimedOut", "a wait timed out; run again to resume"},
 	{Chain, "ChainRefused", "the chain rejected a transaction or a query"},
 	{SignatureRequired, "SignatureRequired", "a transaction is prepared; sign it offline, and submit it"},
