@@ -253,13 +253,14 @@ func (w *world) panics(v *validator) bool {
 	return v.container != nil && w.chain.Panics(&v.container.node)
 }
 
-// lacksData reports whether damage to a node's data persists, or its resync is unproven.
+// lacksData reports whether damage to a node's data persists, or the node has yet to catch up in a resync.
 func (w *world) lacksData(v *validator) bool {
-	if v.disk.Damage != "" || v.lostState > v.disk.Signed || v.current.ID != "" {
+	if v.disk.Damage != "" || v.lostState > v.disk.Signed {
 		return true
 	}
-	t := w.entry(v).Transition
-	return t != nil && t.Kind == v1alpha1.TransitionResync
+	t, c := w.entry(v).Transition, v.container
+	resyncing := v.current.ID != "" || t != nil && t.Kind == v1alpha1.TransitionResync
+	return resyncing && !(c.running() && c.node.Synced && c.node.Failure == "")
 }
 
 // scaledAway records that the user has taken the pods above so many replicas. Reconcile must restore them.
