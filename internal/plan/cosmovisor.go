@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -15,9 +16,9 @@ const UnconfirmedCosmovisor = "the upgrade has no new image, and only DAEMON_NAM
 
 // CosmovisorWarnings returns the warning for a plan that gives these nodes a new binary; none if no
 // node runs Cosmovisor. Charts often copy the image's binary to the volume only at the first start.
-func CosmovisorWarnings(u *workload.Units, nodes roster.Ordinals) []string {
+func CosmovisorWarnings(u *workload.Units, nodes roster.Ordinals) []remedy.Advice {
 	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Switches }) {
 		return nil
 	}
-	return []string{"Cosmovisor runs a binary in DAEMON_HOME/cosmovisor, which a new image does not replace if that directory is on a volume; " + CosmovisorAdvice}
+	return []remedy.Advice{remedy.Text("Cosmovisor runs a binary in DAEMON_HOME/cosmovisor, which a new image does not replace if that directory is on a volume; " + CosmovisorAdvice)}
 }

@@ -82,7 +82,7 @@ type Plan struct {
 	// TrialSeconds is how long the first validator of a roll must stay ready.
 	TrialSeconds int32 `json:"trialSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
-	Warnings []string `json:"-"`
+	Warnings []remedy.Advice `json:"-"`
 	// Takes says how long the changes of the set take on a slow chain.
 	Takes string `json:"takes,omitempty"`
 }

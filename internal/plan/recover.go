@@ -28,7 +28,7 @@ type Recovering struct {
 	// Run is the UID of the run that has proven the halt.
 	Run string `json:"run,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
-	Warnings []string `json:"-"`
+	Warnings []remedy.Advice `json:"-"`
 }
 
 // InSet reports whether a validator was in the consensus set when the roster was last written.

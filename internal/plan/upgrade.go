@@ -34,9 +34,9 @@ type Upgrading struct {
 	// LockSeconds shortens the lock's TTL for this run; 0 keeps it.
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
-	Warnings []string `json:"-"`
+	Warnings []remedy.Advice `json:"-"`
 	// cosmovisor is the result of CosmovisorWarnings.
-	cosmovisor []string
+	cosmovisor []remedy.Advice
 }
 
 // Asked is what is known when it is decided which upgrade a run is for.
@@ -104,7 +104,7 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 	if p.Empty() && len(itself) > 0 {
 		p.Rolling.Upgrade.Itself = true
 		if c.Units.MayHideCosmovisor(c.Units.Order.ValidatorsOf(scope)) {
-			up.cosmovisor = append(up.cosmovisor, UnconfirmedCosmovisor)
+			up.cosmovisor = append(up.cosmovisor, remedy.Text(UnconfirmedCosmovisor))
 		}
 		for _, v := range itself {
 			p.change(c, v, "self-upgrade", v.Power())
@@ -149,7 +149,7 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	writeWarnings(w, u.Warnings)
 }
 
-func writeWarnings(w io.Writer, warnings []string) {
+func writeWarnings(w io.Writer, warnings []remedy.Advice) {
 	for _, text := range warnings {
 		fmt.Fprintf(w, "Warning: %s\n", text)
 	}
@@ -172,11 +172,18 @@ func (p *Plan) Repeats(earlier *Plan) bool {
 	}
 	now, then := p.Rolling.Upgrade, earlier.Rolling.Upgrade
 	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Transaction == b.Transaction }
-	isNew := func(warning string) bool { return !slices.Contains(earlier.upgradeWarnings(), warning) }
+	isNew := func(warning remedy.Advice) bool { return !slices.Contains(earlier.AllWarnings(), warning) }
 	return now.Name == then.Name && now.Height == then.Height && now.Image == then.Image &&
-		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && !slices.ContainsFunc(p.upgradeWarnings(), isNew)
+		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && !slices.ContainsFunc(p.AllWarnings(), isNew)
 }
 
-func (p *Plan) upgradeWarnings() []string {
-	return slices.Concat(p.Rolling.Upgrade.cosmovisor, p.Rolling.Upgrade.Warnings, p.Warnings)
+// AllWarnings returns the warnings of the plan and of its parts.
+func (p *Plan) AllWarnings() (all []remedy.Advice) {
+	if p.Rolling != nil && p.Rolling.Upgrade != nil {
+		all = slices.Concat(p.Rolling.Upgrade.cosmovisor, p.Rolling.Upgrade.Warnings)
+	}
+	if p.Recovering != nil {
+		all = append(all, p.Recovering.Warnings...)
+	}
+	return append(all, p.Warnings...)
 }

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"path/filepath"
 	"regexp"
@@ -35,29 +36,65 @@ func isHelp(node ast.Node) bool {
 	return false
 }
 
-func writtenCommands(t *testing.T, path string, source any) (places []string) {
+func isWrittenCommand(node ast.Node) bool {
+	literal, ok := node.(*ast.BasicLit)
+	return ok && written.MatchString(literal.Value)
+}
+
+// flattening matches the calls that turn advice or an error into a string.
+var flattening = regexp.MustCompile(`\bLine\(|\.(String|Error)\(\)`)
+
+// isFlattenedWarning reports whether a node logs a warning whose message or error has lost its commands.
+func isFlattenedWarning(node ast.Node) bool {
+	call, ok := node.(*ast.CallExpr)
+	if !ok || !strings.HasSuffix(types.ExprString(call.Fun), ".Warn") {
+		return false
+	}
+	for i, arg := range call.Args {
+		if (i == 0 || types.ExprString(call.Args[i-1]) == `"error"`) && flattening.MatchString(types.ExprString(arg)) {
+			return !strings.Contains(types.ExprString(call), "Remedies(")
+		}
+	}
+	return false
+}
+
+func find(t *testing.T, matches func(ast.Node) bool, path string, source any) (places []string) {
 	t.Helper()
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, path, source, parser.SkipObjectResolution)
 	require.NoError(t, err)
 	ast.Inspect(file, func(node ast.Node) bool {
-		if literal, ok := node.(*ast.BasicLit); ok && written.MatchString(literal.Value) {
-			places = append(places, files.Position(literal.Pos()).String())
+		if matches(node) {
+			places = append(places, files.Position(node.Pos()).String())
 		}
 		return !isHelp(node)
 	})
 	return places
 }
 
-func TestNoCommandIsWrittenAsAString(t *testing.T) {
-	t.Parallel()
-	require.Len(t, writtenCommands(t, "sample.go", `package p; var a = "run: kubectl rollcall " + b`), 1)
-	for _, dir := range []string{"cmd", "internal", "steps"} {
+func findBelow(t *testing.T, matches func(ast.Node) bool, dirs ...string) (places []string) {
+	t.Helper()
+	for _, dir := range dirs {
 		require.NoError(t, filepath.WalkDir(filepath.Join("..", "..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
-				assert.Empty(t, writtenCommands(t, path, nil), "the command would lack the user's flags; pass a remedy.Command as an argument")
+				places = append(places, find(t, matches, path, nil)...)
 			}
 			return err
 		}))
 	}
+	return places
+}
+
+func TestNoCommandIsWrittenAsAString(t *testing.T) {
+	t.Parallel()
+	require.Len(t, find(t, isWrittenCommand, "sample.go", `package p; var a = "run: kubectl rollcall " + b`), 1)
+	assert.Empty(t, findBelow(t, isWrittenCommand, "cmd", "internal", "steps"), "the command would lack the user's flags; pass a remedy.Command as an argument")
+}
+
+func TestNoWarningOfAStepLosesItsCommands(t *testing.T) {
+	t.Parallel()
+	const sample = `package p; func f() { log.Warn(a.String()); log.Warn("a", "error", step.Line(err)); log.Warn("a", "error", err) }`
+	require.Len(t, find(t, isFlattenedWarning, "sample.go", sample), 2)
+	assert.Empty(t, findBelow(t, isFlattenedWarning, "internal/state", "internal/step", "steps"),
+		"a command would lack the user's flags; use Session.Warn for advice, and log the error itself")
 }

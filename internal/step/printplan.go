@@ -2,8 +2,10 @@ package step
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // printed is what the steps of one process have printed.
@@ -18,7 +20,16 @@ func (s *Session) PrintPlan(p *plan.Plan) error {
 		}
 		s.printed.plan = p
 	}
-	if err := p.Write(s.Out); err != nil {
+	var text strings.Builder
+	if err := p.Write(&text); err != nil {
+		return fmt.Errorf("format plan: %w", err)
+	}
+	warnings := remedy.Join("\n", p.AllWarnings()...)
+	// The plugin adds its user's flags to these commands in the text that follows. In a pod, both use one stream.
+	if warnings.HasCommandLine() {
+		s.Log.Warn("the plan has warnings", "planRemedies", warnings.Commands())
+	}
+	if _, err := fmt.Fprint(s.Out, s.Caller.Render(remedy.Attach(text.String(), warnings.Commands()))); err != nil {
 		return fmt.Errorf("write plan: %w", err)
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -45,6 +46,8 @@ type Session struct {
 	Reach Reach
 	// Out receives tables for users, such as the plan.
 	Out io.Writer
+	// Caller is the user who reads Out; zero in a pod.
+	Caller remedy.Caller
 	// Preview edits the network in memory when a dry run reads it; nil for none.
 	Preview func(*v1alpha1.ValidatorNetwork)
 	// MinToken is below the token of a lock that this run acquires, whatever the
@@ -117,7 +120,7 @@ func (s *Session) next(step string) (*Session, error) {
 		return nil, err
 	}
 	n.Way, n.Out, n.Preview, n.passed, n.part, n.earlier = s.Way, s.Out, s.Preview, s.passed, s.part, s.Store
-	n.printed = s.printed
+	n.printed, n.Caller = s.printed, s.Caller
 	n.join(s.Clients.Cluster, s.joined)
 	return n, nil
 }

@@ -160,7 +160,7 @@ func NewLogger(w io.Writer) *slog.Logger {
 	if err := l.UnmarshalText([]byte(os.Getenv(Prefix + "_LOG_LEVEL"))); err != nil {
 		l = slog.LevelInfo
 	}
-	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: l}))
+	return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: l, ReplaceAttr: expandError}))
 }
 
 // Line flattens an error into one line; empty for nil.
@@ -172,7 +172,7 @@ func Line(err error) string {
 }
 
 // tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime
-// reads the two streams independently, and a log line could split a table.
+// reads the two streams independently, and a log line could split a table. PrintPlan also relies on that order.
 func tableOutput() io.Writer {
 	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getenv(Prefix+"_POD") != "" {
 		return os.Stderr

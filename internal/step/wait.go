@@ -97,7 +97,8 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 			}
 		}
 		asked = true
-		asking, wasAllowed := kube.TraceDenials(ctx)
+		var q quoted
+		asking, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &q))
 		done, now, err := cond(asking)
 		if denied == nil {
 			deniedAt = s.Now()
@@ -107,19 +108,19 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
 		case wasAllowed(err) && s.Now().Sub(deniedAt) < denialGrace:
-			denied, now = err, Line(err)
+			denied, now = err, Quote(asking, err)
 		case err != nil:
 			if c := fault.CodeOf(err); c != fault.Transient && c != fault.TimedOut {
 				return err
 			}
-			now = Line(err)
+			now = Quote(asking, err)
 		case done:
 			return nil
 		}
 		last = now
 		if now != said || time.Since(saidAt) > progressEvery {
 			said, saidAt = now, time.Now()
-			s.Log.Info("waiting: "+w.what, "for", now, "elapsed", waited().Round(100*time.Millisecond).String())
+			s.Log.Info("waiting: "+w.what, "for", now, "elapsed", waited().Round(100*time.Millisecond).String(), Remedies(q.commands))
 		}
 		return retry.RetryableError(errWaiting)
 	})

@@ -117,7 +117,7 @@ func restoreOthers(ctx context.Context, s *step.Session, units *workload.Units, 
 		return
 	}
 	if err := membership.RestoreUnchanged(ctx, s, units); err != nil {
-		s.Log.Warn("the missing pods of the other validators were not started", "error", step.Line(err))
+		s.Log.Warn("the missing pods of the other validators were not started", "error", err)
 	}
 }
 
@@ -150,7 +150,7 @@ func check(ctx context.Context, s *step.Session, ids map[int]chain.Identity) err
 		return err
 	}
 	if err != nil {
-		s.Log.Warn("failed to check spec.chain.options against the chain", "error", step.Line(err))
+		s.Log.Warn("failed to check spec.chain.options against the chain", "error", err)
 	}
 	return nil
 }

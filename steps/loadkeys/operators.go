@@ -36,7 +36,7 @@ func findOperators(ctx context.Context, s *step.Session, ks map[int]keys.Validat
 		r, err := record(ctx, s, k)
 		switch {
 		case fault.Is(err, fault.Transient), fault.Is(err, fault.TimedOut):
-			s.Log.Warn("failed to find the operator addresses on the chain", "error", step.Line(err))
+			s.Log.Warn("failed to find the operator addresses on the chain", "error", err)
 			return fault.ByOrdinal(failed)
 		case err != nil && (k.OperatorAddress != "" || !fault.Is(err, fault.Config)):
 			return fmt.Errorf("%s: %w", s.Order.Title(o), err)

@@ -14,7 +14,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // extendAfter is longer than a reconciliation without drift, which must not write.
@@ -40,7 +39,7 @@ func extendDeadline(ctx context.Context, log *slog.Logger, jobs batchclient.JobI
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			log.Warn("cannot extend the deadline of the Job, which may interrupt a repair", "job", name, "error", step.Line(err), "do", remedy.Doctor().String())
+			log.Warn("cannot extend the deadline of the Job, which may interrupt a repair", "job", name, "error", err, "do", remedy.Doctor().String())
 		}
 	})
 	return func() {

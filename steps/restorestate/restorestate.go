@@ -150,7 +150,7 @@ func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.Validat
 		}
 		record, err := s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
 		if err != nil {
-			s.Log.Warn("the chain could not confirm that the backup's keys are current", "error", step.Line(err))
+			s.Log.Warn("the chain could not confirm that the backup's keys are current", "error", err)
 			break
 		}
 		if record.Foreign {

@@ -143,7 +143,7 @@ func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Valida
 	sent, failed, err := staking.SendBatch(ctx, s, batch, m)
 	for o, why := range failed {
 		if q.skip(o, why) {
-			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(o), "error", step.Line(why))
+			s.Log.Warn("skipping a validator that cannot be staked", "validator", s.ID(o), "error", why, step.Returned)
 			delete(failed, o)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
-	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // Other member clusters are polled: an informer would hide that its cluster has stopped responding.
@@ -29,7 +28,7 @@ func (w *watcher) firstRead(ctx context.Context) (*v1alpha1.ValidatorNetwork, er
 		if w.s.Common.Cluster == "" || !fault.Is(err, fault.Transient) {
 			return n, err
 		}
-		w.s.Log.Warn("waiting: for the member clusters", "for", "a majority", "error", step.Line(err))
+		w.s.Log.Warn("waiting: for the member clusters", "for", "a majority", "error", err)
 		if !pause(ctx, urgentPause) {
 			return nil, err
 		}

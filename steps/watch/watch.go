@@ -305,7 +305,7 @@ func (w *watcher) done(ctx context.Context, again *retrying, r result, next time
 	case r.err != nil:
 		// No node may answer because the chain has halted for an upgrade.
 		next = again.fail("", urgentPause, time.Now())
-		log.Warn("reconciliation failed", "error", step.Line(r.err), "again", next.String())
+		log.Warn("reconciliation failed", "error", r.err, "again", next.String())
 	case r.Ending == reconciler.Failed:
 		limit := maxPause
 		if urgent(r.Report.Repair) {

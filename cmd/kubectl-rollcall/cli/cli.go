@@ -114,7 +114,7 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 		// As the steps have it; only a network with spec.clusters needs them.
 		Cluster: os.Getenv(step.Prefix + "_CLUSTER"), ClustersKubeconfig: os.Getenv(step.Prefix + "_CLUSTERS_KUBECONFIG"),
 	}
-	s, err := step.Connect(cmd.Name(), *c, config, ns, slog.New(&notices{out: cmd.ErrOrStderr()}))
+	s, err := step.Connect(cmd.Name(), *c, config, ns, slog.New(&notices{out: cmd.ErrOrStderr(), caller: callerOf(cmd)}))
 	if err == nil && c.ClustersKubeconfig == "" {
 		s.Reach = o.contexts(s).Reach
 	}

@@ -8,12 +8,16 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // notices prints the log of the plugin's own session in the form of its other messages.
 type notices struct {
-	mu  sync.Mutex
-	out io.Writer
+	mu     sync.Mutex
+	out    io.Writer
+	caller remedy.Caller
 }
 
 // Enabled implements slog.Handler.
@@ -30,9 +34,13 @@ func (n *notices) Handle(_ context.Context, r slog.Record) error {
 	line, cause := r.Message, ""
 	var details []string
 	for a := range r.Attrs {
-		if a.Key == "error" {
+		switch err, isError := a.Value.Any().(error); {
+		case a.Key == "", a.Key == "remedies":
+		case a.Key == "error" && isError:
+			cause = ": " + n.caller.Render(step.Tolerated(err))
+		case a.Key == "error":
 			cause = ": " + a.Value.String()
-		} else {
+		default:
 			details = append(details, a.Key+" "+a.Value.String())
 		}
 	}

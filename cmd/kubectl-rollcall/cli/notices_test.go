@@ -14,6 +14,6 @@ func TestThePluginsOwnLogReadsLikeItsOtherMessages(t *testing.T) {
 	log := slog.New(&notices{out: &out}).With("step", "status")
 	log.Debug("hidden")
 	log.Info("took over the lock", "id", "demo-7")
-	log.Warn("member cluster is not responding", "cluster", "c", "error", errors.New("no route\nto host"))
-	require.Equal(t, "took over the lock (id demo-7)\nwarning: member cluster is not responding (cluster c): no route to host\n", out.String())
+	log.Warn("member cluster is not responding", "cluster", "c", "error", errors.New("no route\nno response"))
+	require.Equal(t, "took over the lock (id demo-7)\nwarning: member cluster is not responding (cluster c): no route; no response\n", out.String())
 }

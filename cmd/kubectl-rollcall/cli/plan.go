@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	planstep "github.com/rollcall-dev/rollcall/steps/plan"
@@ -59,21 +60,21 @@ func (t *target) plan(cmd *cobra.Command, flags runner, values operation.Values)
 		values[operation.ParamDryRun] = "true"
 		return t.submit(cmd, flags, values)
 	}
-	return t.planLocally(cmd.Context(), cmd.OutOrStdout())
+	return t.planLocally(cmd.Context(), callerOf(cmd), cmd.OutOrStdout())
 }
 
 // planLocally runs the steps of a dry run in this process.
-func (t *target) planLocally(ctx context.Context, out io.Writer) error {
+func (t *target) planLocally(ctx context.Context, to remedy.Caller, out io.Writer) error {
 	s := t.session
 	s.Common.DryRun, s.Common.AllowPause = true, t.planned.AllowPause
-	s.Way, s.Out = census.NewPodProxy(s.Clients, t.network), out
+	s.Way, s.Out, s.Caller = census.NewPodProxy(s.Clients, t.network), out, to
 	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
 	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
 		res, err := next.In(ctx, s)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, stepLine(next.Name(), res.Message))
+		fmt.Fprintln(out, stepLine(next.Name(), to.Render(remedy.Attach(res.Message, res.Commands))))
 		t.results.Plan = res.Outputs["plan"]
 	}
 	return nil

@@ -101,7 +101,7 @@ func (r *reinstatement) preview(cmd *cobra.Command, needsPlan bool) error {
 	dry := *r.session // planLocally turns its session into that of a dry run
 	dry.Preview = request.Apply
 	local := target{session: &dry, network: n}
-	err = local.planLocally(ctx, cmd.OutOrStdout())
+	err = local.planLocally(ctx, callerOf(cmd), cmd.OutOrStdout())
 	r.results = local.results
 	return err
 }

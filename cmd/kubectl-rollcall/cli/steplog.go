@@ -25,8 +25,25 @@ type logEntry struct {
 	Elapsed  string           `json:"elapsed"`
 	ExitCode int              `json:"exitCode"` // set in the last entry of a step that failed
 	Argo     bool             `json:"argo"`     // set by Argo's executor
-	Commands []remedy.Command `json:"remedies"` // in Message
+	Commands []remedy.Command `json:"remedies"` // in Message or For
+
+	Error         string           `json:"error"`
+	ErrorCommands []remedy.Command `json:"errorRemedies"`
+	Returned      bool             `json:"returned"`     // see step.Returned
+	PlanCommands  []remedy.Command `json:"planRemedies"` // in the plan that follows the entry
 	runResults
+}
+
+// text returns the message, with the cause of a warning.
+func (e logEntry) text() remedy.Advice {
+	message, cause := remedy.Attach(e.Message, e.Commands), remedy.Attach(e.Error, e.ErrorCommands)
+	switch {
+	case e.Level != "WARN" || e.Returned:
+		return message
+	case message.HasCommandLine(): // the command stays at the end of the line
+		return remedy.Join("; ", cause, message)
+	}
+	return remedy.Join(": ", message, cause)
 }
 
 // runResults are the structured results that steps write to their log.
@@ -56,14 +73,15 @@ type logPrinter struct {
 }
 
 // print prints a container's log, and reports whether its step failed. Lines that are not log
-// entries, such as tables, are printed unchanged.
+// entries, such as tables, are printed unchanged but for the user's flags.
 func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<20)
+	var planned []remedy.Command
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
 			if !executorLine.MatchString(text) {
-				l.println(text)
+				l.println(l.caller.Render(remedy.Attach(text, planned)))
 			}
 			continue
 		}
@@ -72,7 +90,12 @@ func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil && !errors.As(err, new(*json.UnmarshalTypeError)) || e.Argo {
 			continue
 		}
-		e.Step, e.Message = cmp.Or(e.Step, container), l.caller.Render(remedy.Attach(e.Message, e.Commands))
+		if e.PlanCommands != nil {
+			planned = e.PlanCommands
+			continue
+		}
+		e.For = l.caller.Render(remedy.Attach(e.For, e.Commands))
+		e.Step, e.Message = cmp.Or(e.Step, container), l.caller.Render(e.text())
 		if e.Level == "ERROR" && e.ExitCode != 0 {
 			l.hold(e)
 			failed = true

@@ -206,14 +206,14 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 
 // Warnings returns the lines that a plan prints about its restarts. It omits Scheduling, which only
 // refuses, and whose permission most installations lack, and Unguarded, which concerns other restarts.
-func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []string) {
+func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
 		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Unguarded})
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {
-			lines = append(lines, remedy.Join("; ", remedy.Text(r.Text()), r.Fix).String())
+			lines = append(lines, remedy.Join("; ", remedy.Text(r.Text()), r.Fix))
 		}
 	}
 	return lines

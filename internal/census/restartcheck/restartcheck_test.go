@@ -177,7 +177,7 @@ func TestARollIsTheRemedyForAPrunedConfigMap(t *testing.T) {
 	require.NoError(t, c.Refuse(t.Context(), roll...))
 	warnings := c.Warnings(t.Context(), roll, Digests)
 	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "v-0, v-1: the running revision cannot be restored")
+	require.Contains(t, warnings[0].String(), "v-0, v-1: the running revision cannot be restored")
 }
 
 func TestOnlyAMissingPermissionPermitsAnUncheckedRestart(t *testing.T) {

@@ -459,7 +459,7 @@ func (l *Lock) giveBack(ctx context.Context, members []*member, token int64) {
 			return o, nil
 		})
 		if err != nil {
-			l.log.Warn("failed to release a partially acquired lock", "cluster", m.name, "error", err.Error())
+			l.log.Warn("failed to release a partially acquired lock", "cluster", m.name, "error", err)
 		}
 		return err
 	}, func([]error) <-chan time.Time { return nil })

@@ -103,5 +103,5 @@ func (l *Lock) event(ctx context.Context, message string) {
 		}
 		errs = append(errs, err)
 	}
-	l.log.Warn("failed to record an event", "error", errors.Join(errs...).Error())
+	l.log.Warn("failed to record an event", "error", errors.Join(errs...))
 }

@@ -355,7 +355,7 @@ func (h *Held) keep(ctx context.Context) error {
 			return h.rememberLoss(h.silenced(err))
 		default:
 			if !failing {
-				h.l.log.Warn("lock renewal failed, retrying", "id", h.ID(), "error", err.Error(), "left", span(h.Deadline().Sub(h.l.clock.Now())))
+				h.l.log.Warn("lock renewal failed, retrying", "id", h.ID(), "error", err, "left", span(h.Deadline().Sub(h.l.clock.Now())))
 			}
 			failing = true
 		}
@@ -427,7 +427,7 @@ func (h *Held) releaseOnce(ctx context.Context) error {
 	}
 	for _, s := range answers {
 		if s.err != nil {
-			h.l.log.Warn("failed to release the lock in a member cluster, where it remains until its TTL expires", "id", h.ID(), "error", s.err.Error())
+			h.l.log.Warn("failed to release the lock in a member cluster, where it remains until its TTL expires", "id", h.ID(), "error", s.err)
 		}
 	}
 	return nil

@@ -344,7 +344,7 @@ func (l *Lock) reportTrouble(vs []view) {
 		switch {
 		case v.m.name == "":
 		case v.err != nil && l.once(l.trouble, v.m.name):
-			l.log.Warn("member cluster is not responding", "cluster", v.m.name, "error", v.err.Error())
+			l.log.Warn("member cluster is not responding", "cluster", v.m.name, "error", v.err)
 		case v.err == nil && slow && l.once(l.trouble, v.m.name):
 			l.log.Warn("member cluster is slow", "cluster", v.m.name, "took", v.took.Round(time.Millisecond).String())
 		case v.err == nil && !slow && l.forget(l.trouble, v.m.name):

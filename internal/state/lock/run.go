@@ -42,7 +42,7 @@ func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 		// A missing right or a missing API is the same for every look; say it once.
 		if (apierrors.IsForbidden(err) || apierrors.IsNotFound(err)) && l.once(l.unreadable, run.Kind+"/"+ns) {
 			l.log.Warn("cannot check the run that holds the lock, so a terminated run is detected only after the TTL expires",
-				"kind", run.Kind, "namespace", ns, "run", run.Name, "error", err.Error(),
+				"kind", run.Kind, "namespace", ns, "run", run.Name, "error", err,
 				"do", fmt.Sprintf("grant this service account permission to get %s in namespace %s", resource, ns))
 		}
 		return runState{}

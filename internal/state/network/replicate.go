@@ -143,7 +143,7 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 				code = fault.Config
 			}
 			if _, known := s.failing.Swap(a.cluster, true); !known {
-				s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", errs[len(errs)-1].Error())
+				s.log.Warn("failed to update the ValidatorNetwork in a member cluster", "error", errs[len(errs)-1])
 			}
 		}
 	}

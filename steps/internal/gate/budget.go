@@ -29,7 +29,7 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", c.Title(v.Ordinal)).Because("%w", err).
 			Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
 	}
-	s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
+	s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", err)
 	return -1, nil
 }
 
@@ -42,7 +42,7 @@ func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
 	}
 	blocks, err := a.MayMiss(ctx, v.Identity)
 	if err != nil {
-		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", step.Line(err))
+		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", err)
 		return -1
 	}
 	return blocks

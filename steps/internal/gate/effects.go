@@ -36,7 +36,7 @@ func WithEffects(s *step.Session, poll func(context.Context, *Effects) (done boo
 			failure = workload.StartHeldBack(ctx, s.Clients, then.HeldBack, s.Change())
 		}
 		if fault.Is(failure, fault.Config) { // the controller still starts the pods, one after another
-			waiting, failure = waiting+"; "+step.Line(failure), nil
+			waiting, failure = waiting+"; "+step.Quote(ctx, failure), nil
 		}
 		if failure == nil && then.Restart != nil {
 			failure = then.Restart(ctx)

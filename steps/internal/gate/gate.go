@@ -106,7 +106,7 @@ func (g *Gate) Begin(ctx context.Context, all map[int]*v1alpha1.Transition) erro
 				Hint("%s", updateCRDs)
 		}
 		if t.Before != nil && network.Transition(g.s.Network, o).Before == nil {
-			g.s.Log.Warn("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare " + g.s.Order.Name(o) + " with its previous pod; " + updateCRDs.String())
+			g.s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.roster.transition.before, so only this run can compare %s with its previous pod; %s", g.s.Order.Name(o), updateCRDs))
 		}
 	}
 	return nil

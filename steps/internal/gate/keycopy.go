@@ -28,7 +28,7 @@ func RefuseKeyCopies(ctx context.Context, s *step.Session, addresses map[int]str
 	}
 	found := keycopy.Search{Clients: s.Clients, Order: s.Order}.In(ctx, places)
 	if errs := slices.Concat(found.Unread, found.Denied); len(errs) > 0 {
-		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", step.Line(errs[0]))
+		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", errs[0])
 	}
 	if len(found.Copies) == 0 {
 		return nil

@@ -44,7 +44,7 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 	}
 	log, err := workload.LogHead(ctx, s.Clients, p)
 	if errors.Is(err, workload.ErrNoLogs) {
-		s.Log.Warn("the key that the pod has loaded is not checked", "pod", p.Name, "error", step.Line(err))
+		s.Log.Warn("the key that the pod has loaded is not checked", "pod", p.Name, "error", err)
 		return KeyUnreported
 	}
 	for line := range strings.Lines(log) {

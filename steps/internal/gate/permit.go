@@ -144,7 +144,7 @@ func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, skip SkipCheck) erro
 			return false, "", err
 		}
 		if refusal = g.refuseDeletion(ctx, c, ordinal); refusal != nil {
-			return false, step.Line(refusal), nil //nolint:nilerr // a refusal may pass
+			return false, step.Quote(ctx, refusal), nil //nolint:nilerr // a refusal may pass
 		}
 		return true, "", nil
 	})

@@ -131,7 +131,7 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 	}
 	b.g.begun[ordinal] = t
 	if s.Event(ctx, network.Warning, v1alpha1.EventDataLost, loss.Error()); accepted {
-		s.Log.Warn(loss.Error())
+		s.Warn(fault.Message(loss))
 		return nil
 	}
 	return &dataError{loss, advice}
@@ -146,7 +146,7 @@ func (b *Baselines) store(ctx context.Context, record v1alpha1.StorageStatus, ch
 	})
 	if s := b.g.s; err == nil && record.Layout != "" && len(s.Network.Status.Storage) == 0 {
 		s.Checks(nil).Cache.Remember(record)
-		s.Log.Warn("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; " + updateCRDs.String())
+		s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.storage, so only this run knows whether the data survives a restart; %s", updateCRDs))
 	}
 	return err
 }

@@ -37,9 +37,9 @@ func Pull(ctx context.Context, s *step.Session, u *workload.Units, ordinals rost
 	case ctx.Err() != nil || fault.Is(err, fault.LockLost):
 		return 0, "", false, err
 	case apierrors.IsForbidden(err) && kube.Refusal(err.Error()).Empty():
-		s.Log.Warn("images are not pulled in advance: permission to create pods is missing", "do", remedy.ApplyRBAC().String())
+		s.Warn(remedy.New("images are not pulled in advance: permission to create pods is missing; an administrator can grant it with: %s", remedy.ApplyRBAC()))
 	case err != nil:
-		s.Log.Warn("images are not pulled in advance", "error", step.Line(err))
+		s.Log.Warn("images are not pulled in advance", "error", err)
 	}
 	if len(started) == 0 {
 		return 0, "", false, nil
@@ -136,7 +136,7 @@ func await(ctx context.Context, s *step.Session, u *workload.Units, left roster.
 		return left[i], troubles[left[i]].Text, nil
 	}
 	if err != nil {
-		s.Log.Warn("the run continues although not all images are pulled", "error", step.Line(err))
+		s.Log.Warn("the run continues although not all images are pulled", "error", err)
 	}
 	return 0, "", nil
 }

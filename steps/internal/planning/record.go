@@ -90,7 +90,7 @@ func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		return network.Planned(n, s.Common.RunUID, string(b))
 	})
 	if r := p.Rolling; err == nil && r != nil && r.NoRollback && len(r.Revisions) > 0 && len(s.Network.Status.Rollouts) == 0 {
-		s.Log.Warn(remedy.New("the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s", remedy.UpdateCRDs()).String())
+		s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s", remedy.UpdateCRDs()))
 	}
 	return err
 }

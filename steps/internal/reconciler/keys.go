@@ -27,13 +27,13 @@ func checkKeys(ctx context.Context, s *step.Session, duringRun bool) error {
 	n := s.Network
 	found := keycopy.Search{Clients: s.Clients, Order: roster.OrderOf(n), OnlyInstalled: duringRun}.In(ctx, keycopy.Forbidden(n))
 	if len(found.Unread) > 0 && !duringRun {
-		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", step.Line(found.Unread[0]))
+		s.Log.Warn("the search for copies of consensus keys is incomplete", "error", found.Unread[0])
 	}
 	var lines []string
 	for _, c := range found.Copies {
 		line := c.Describe(n)
 		if err := stopSource(ctx, s, c); err != nil {
-			s.Log.Warn("failed to stop a workload with a returned key", "secret", c.Secret, "cluster", c.Cluster, "error", step.Line(err))
+			s.Log.Warn("failed to stop a workload with a returned key", "secret", c.Secret, "cluster", c.Cluster, "error", err)
 			line += "; Rollcall has not stopped that workload"
 		}
 		lines = append(lines, line)

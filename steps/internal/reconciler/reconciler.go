@@ -207,7 +207,7 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	}
 	upgrades, err := upgrade.Check(ctx, s, nil)
 	if err != nil {
-		s.Log.Warn("the state of upgrades is unknown", "error", step.Line(err))
+		s.Log.Warn("the state of upgrades is unknown", "error", err)
 	}
 	options := drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades, Now: s.Now()}
 	if errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
@@ -219,6 +219,6 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if o.Report, resumes = drift.Resume(s.Network, options); !resumes {
 		return o, cause
 	}
-	s.Log.Warn("no census could be taken", "error", step.Line(cause))
+	s.Log.Warn("no census could be taken", "error", cause)
 	return toRepair(s, c, o, is)
 }

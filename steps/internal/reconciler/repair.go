@@ -64,7 +64,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o
 		o.Ending, o.Message = Busy, "the repair is left to the next reconciliation: "+step.Line(err)
 		return nil
 	case errors.Is(err, errNotStarted):
-		s.Log.Warn("the repair runs in this process; the workflow is refused if it starts later", "repair", what, "why", step.Line(err))
+		s.Log.Warn("the repair runs in this process; the workflow is refused if it starts later", "repair", what, "why", err)
 		o.Workflow = ""
 	case runs.NoController(err) && ctx.Err() == nil:
 		s.Event(ctx, network.Warning, "NoController", err.Error())
@@ -72,7 +72,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o
 			o.Ending, o.Message, o.Failure = Failed, what+" did not start: "+step.Line(err), err
 			return nil
 		}
-		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller starts it later", "repair", what, "why", step.Line(err))
+		s.Log.Warn("the repair runs in this process; the workflow is refused if a controller starts it later", "repair", what, "why", err)
 		o.Workflow = ""
 	default:
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -25,7 +26,7 @@ const quickRestarts = 2
 // needs no quorum. The transition stays as it is, and the new pod has to prove it.
 //
 // If the pod must stay, warn gets the reason. The kubelet then still restarts the node, only later.
-func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int, then *gate.Effects, warn func(string)) {
+func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int, then *gate.Effects, warn func(remedy.Advice)) {
 	unit := c.Units.Each[ordinal]
 	if unit.Pod == nil {
 		then.HeldBack = c.Units
@@ -41,7 +42,7 @@ func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int
 			err = g.Replace(ctx, c.Units, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: unit.Revision, Deadline: g.Deadline(c.Taken)})
 		}
 		if g.WasLate(err) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			warn("pod " + unit.Pod.Name + " stays in the kubelet's restart back-off: " + step.Line(err))
+			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", unit.Pod.Name, step.Advice(err)))
 			return nil
 		}
 		return err

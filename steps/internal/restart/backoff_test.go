@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
@@ -35,7 +36,7 @@ func TestAPodThatCannotBeReplacedStaysInItsBackOff(t *testing.T) {
 			g := runnerOn(t, f)
 			var then gate.Effects
 			var note string
-			g.ResetBackOff(t.Context(), g.Last, 0, &then, func(text string) { note = text })
+			g.ResetBackOff(t.Context(), g.Last, 0, &then, func(text remedy.Advice) { note = text.String() })
 			require.Empty(t, f.Deleted, "a poll deletes no pod")
 			err := then.Restart(t.Context())
 			require.Equal(t, c.fails, err != nil, "%v", err)

@@ -207,7 +207,7 @@ func (g *Runner) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mes
 				if cause := census.DuplicateID(u, m, o); cause != "" && len(m.Stale(o)) >= len(m)-len(group) {
 					note = g.s.Order.Name(o) + " is not restarted: " + cause // every node that it could dial would reject it again
 				} else if err := g.refuseRedial(ctx, u, o); err != nil {
-					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", g.s.Order.Name(o), step.Line(err))
+					note = fmt.Sprintf("%s has no connection to the other validators, and is not restarted: %s", g.s.Order.Name(o), step.Quote(ctx, err))
 				} else {
 					return o, group, ""
 				}

@@ -51,7 +51,7 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 				Hint("%s", g.overtakenRemedy(o, u.Height)))
 		}
 	}
-	g.s.Log.Warn("rolling back "+all, "error", step.Line(cause))
+	g.s.Log.Warn("rolling back "+all, "error", cause, step.Returned)
 	var proven roster.Ordinals
 	err := errWrongRevision
 	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {

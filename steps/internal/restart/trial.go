@@ -42,7 +42,7 @@ func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal i
 	previous, previousErr := s.Checks(u).Template(ctx, ordinal, t.FromRevision)
 	next, nextErr := s.Checks(u).Template(ctx, ordinal, t.ToRevision)
 	if err := cmp.Or(previousErr, nextErr); fault.Is(err, fault.Config) {
-		s.Log.Warn("whether the pod template changes a probe is unknown", "error", step.Line(err))
+		s.Log.Warn("whether the pod template changes a probe is unknown", "error", err)
 		return nil
 	} else if err != nil {
 		return err

@@ -90,7 +90,7 @@ func LearnOutcomes(ctx context.Context, s *step.Session) error {
 		}
 		switch o, err := outcome(ctx, s, ordinal); {
 		case fault.Is(err, fault.Transient): // no node responds, so the others would only delay a remedy
-			s.Log.Warn("the outcome of a transaction is unknown", "validator", s.ID(ordinal), "error", step.Line(err))
+			s.Log.Warn("the outcome of a transaction is unknown", "validator", s.ID(ordinal), "error", err)
 			return ctx.Err()
 		case err == nil && o.State != chain.TxPending:
 			if err := settle(ctx, s, ordinal, o); err != nil {

@@ -80,7 +80,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 		case settle.Over(waited, pulse):
 			return false, "", p.Refusal
 		}
-		return false, step.Line(p.Refusal), nil
+		return false, step.Quote(ctx, p.Refusal), nil
 	})
 	return batch, err
 }

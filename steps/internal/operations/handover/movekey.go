@@ -82,7 +82,7 @@ func (m move) stopKeylessSource(ctx context.Context) bool {
 	defer cancel()
 	err := workload.Fence(ctx, m.s.Clients.In(t.FromCluster), m.s.Order.StatefulSet(m.ordinal), m.s.Change())
 	if err != nil {
-		m.s.Log.Warn("failed to stop and fence the node without a key", "cluster", t.FromCluster, "error", step.Line(err))
+		m.s.Log.Warn("failed to stop and fence the node without a key", "cluster", t.FromCluster, "error", err)
 	}
 	return err == nil
 }
@@ -173,7 +173,7 @@ func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.
 			return false, fmt.Sprintf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
 		}
 		if refusal := plan.RefuseRelay(c, *v); refusal != nil {
-			return false, step.Line(refusal), nil // a refusal may pass
+			return false, step.Quote(ctx, refusal), nil // a refusal may pass
 		}
 		return true, "", nil
 	})

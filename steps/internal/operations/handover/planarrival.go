@@ -145,7 +145,7 @@ func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	case chain.Elsewhere(err) || fault.Is(err, fault.TimedOut):
 		return err
 	case err != nil: // the chain rejects the query
-		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(ordinal), "error", step.Line(err))
+		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(ordinal), "error", err)
 		return nil
 	}
 	return plan.RefuseSlowArrival(s.Network, c, ordinal, mayMiss)

@@ -193,10 +193,10 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil {
 				return true, nil //nolint:nilerr // overtaken is returned after the wait
 			}
-			h.ResetBackOff(ctx, c, ordinal, then, func(note string) {
-				if note != warned {
-					warned = note
-					h.s.Log.Warn(note)
+			h.ResetBackOff(ctx, c, ordinal, then, func(note remedy.Advice) {
+				if note.String() != warned {
+					warned = note.String()
+					h.s.Warn(note)
 				}
 			})
 			return false, nil

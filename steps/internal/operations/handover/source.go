@@ -113,7 +113,7 @@ func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 		err = workload.Fence(ctx, s.ClientsOf(ordinal), set.Name, s.Change())
 	}
 	if err != nil {
-		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest", "error", step.Line(err))
+		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest", "error", err)
 		return
 	}
 	s.Log.Info("StatefulSet " + set.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)

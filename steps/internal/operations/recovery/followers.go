@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -18,7 +19,7 @@ import (
 )
 
 // recoveredFollowers returns the followers that restart with the validators, and warnings for the others and for stakes.
-func recoveredFollowers(ctx context.Context, s *step.Session, u *workload.Units, image string) (fit roster.Ordinals, warnings []string) {
+func recoveredFollowers(ctx context.Context, s *step.Session, u *workload.Units, image string) (fit roster.Ordinals, warnings []remedy.Advice) {
 	nodes, failures := s.Nodes(ctx, plan.RunningFollowers(u))
 	for _, o := range u.Order.Followers() {
 		err := failures[o] // a node of another chain
@@ -26,9 +27,9 @@ func recoveredFollowers(ctx context.Context, s *step.Session, u *workload.Units,
 			err = refuseFollower(ctx, s, u, o, image)
 		}
 		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			warnings = append(warnings, u.Order.Title(o)+" is left behind: "+step.Line(err))
+			warnings = append(warnings, remedy.New("%s is left behind: %s", u.Order.Title(o), step.Advice(err)))
 		} else if fit = append(fit, o); nodes[o].VotingPower > 0 { // the chain may need it
-			warnings = append(warnings, u.Order.Title(o)+" is restarted, although its key is in the consensus set")
+			warnings = append(warnings, remedy.Text(u.Order.Title(o)+" is restarted, although its key is in the consensus set"))
 		}
 	}
 	return fit, warnings

@@ -78,7 +78,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 }
 
 // admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
-func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []string, err error) {
+func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []remedy.Advice, err error) {
 	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.HasRunAccount() && len(missing) > 0 {
 		if err := s.Workload.MayRun(ctx, missing.And(u.Asked())); err != nil {
 			return nil, err

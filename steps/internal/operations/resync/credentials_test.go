@@ -9,6 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+func TestAStoredURLIsDescribedWithoutItsVariable(t *testing.T) {
+	t.Parallel()
+	r, err := Source{Snapshot: "{ROLLCALL_RPC_STORED_0_VRQB8T7L}"}.Request()
+	require.NoError(t, err)
+	require.Equal(t, "the specified snapshot URL", Describe(r))
+}
+
 func TestARequestKeepsTheReferenceToASecretURL(t *testing.T) {
 	const reference = "{ROLLCALL_RPC_SNAPSHOT}"
 	t.Setenv("ROLLCALL_RPC_SNAPSHOT", "https://ann:s3cret@example.com/a.tar")

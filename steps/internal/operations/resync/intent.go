@@ -143,7 +143,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		silent := !c.Halted() && (roster.IsFollower(ordinal) || gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
 		var pauses bool
 		if pauses, refused = plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause()); refused != nil {
-			return false, step.Line(refused), nil //nolint:nilerr // a refusal may pass
+			return false, step.Quote(ctx, refused), nil //nolint:nilerr // a refusal may pass
 		}
 		if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
 			return false, "", err

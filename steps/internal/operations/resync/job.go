@@ -79,7 +79,7 @@ func (rs *resyncer) planJob(ctx context.Context, c *census.Census, v census.Vali
 	case p.Risk != nil && v.Member != nil && (c.Halted() || rs.s.MayPause()): // its next pod may vote at a height that it has signed
 		return r, p.Risk
 	case p.Risk != nil:
-		rs.s.Log.Warn(step.Line(p.Risk))
+		rs.s.Warn(step.Advice(p.Risk))
 	}
 	if rs.s.HasRunAccount() {
 		err = (&jobReplacer{rs, v.Ordinal}).create(ctx, p.ResyncRequest, nodeapi.Resync{ID: "check", Snapshot: r.Snapshot}, metav1.DryRunAll)

@@ -3,7 +3,6 @@ package resync
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -139,10 +138,10 @@ func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 
 // notePrevious reports previous data that the resync has not deleted.
 func (r *jobReplacer) notePrevious(ctx context.Context, cause error) {
-	text := fmt.Sprintf("the previous chain data of %s remains in the directory old-data below %s: %s; delete that directory to free its space",
-		r.s.Order.Title(r.ordinal), r.Pending(r.ordinal).Resync.Home, step.Line(cause))
-	r.s.Log.Warn(text)
-	r.s.Event(ctx, network.Warning, "PreviousDataKept", text)
+	text := remedy.New("the previous chain data of %s remains in the directory old-data below %s: %s; delete that directory to free its space",
+		r.s.Order.Title(r.ordinal), r.Pending(r.ordinal).Resync.Home, step.Advice(cause))
+	r.s.Warn(text)
+	r.s.Event(ctx, network.Warning, "PreviousDataKept", text.String())
 }
 
 func (r *jobReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {

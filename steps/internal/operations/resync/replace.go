@@ -123,7 +123,7 @@ func (rs *resyncer) noteReplaced(ctx context.Context, ordinal int, revertible bo
 // changed since the last poll, so only its own report decides that result.
 func (rs *resyncer) revertData(ctx context.Context, r replacer, ordinal int, cause error) error {
 	if rs.Pending(ordinal).Resync.Conclusion != string(nodeapi.Revert) {
-		rs.s.Log.Warn("returning to the previous chain data of "+rs.s.Order.Name(ordinal), "error", step.Line(cause))
+		rs.s.Log.Warn("returning to the previous chain data of "+rs.s.Order.Name(ordinal), "error", cause, step.Returned)
 		if err := rs.concludeData(ctx, ordinal, nodeapi.Revert); err != nil {
 			return err
 		}

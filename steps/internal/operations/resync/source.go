@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
@@ -66,6 +67,9 @@ func Describe(r v1alpha1.ResyncRequest) string {
 		return fault.Clip(r.From, 300)
 	}
 	if chain.IsCredentialReference(r.Snapshot) {
+		if strings.HasPrefix(r.Snapshot, "{"+nodepod.SnapshotPrefix) { // the user has typed a URL, and the plugin has named the variable
+			return "the specified snapshot URL"
+		}
 		return "the URL in " + strings.Trim(r.Snapshot, "{}")
 	}
 	u, err := url.Parse(r.Snapshot)

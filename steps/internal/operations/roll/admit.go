@@ -80,10 +80,10 @@ func preview(ctx context.Context, s *step.Session, g *restart.Runner, c *census.
 	}
 	p.Warnings = s.Checks(c.Units).Warnings(ctx, restarts, restartcheck.Liveness, restartcheck.Digests)
 	if !p.Rolling.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.Migrates) {
-		p.Warnings = append(p.Warnings, "the pod template was requested with --no-rollback before, so this roll does not roll it back either")
+		p.Warnings = append(p.Warnings, remedy.Text("the pod template was requested with --no-rollback before, so this roll does not roll it back either"))
 	}
 	if adapters.ConsensusOnly(s.Network.Spec.Chain) {
-		p.Warnings = append(p.Warnings, adapters.NoJailDeadline)
+		p.Warnings = append(p.Warnings, remedy.Text(adapters.NoJailDeadline))
 	}
 	first := p.Changes[0].Ordinal
 	t := transitions[first]

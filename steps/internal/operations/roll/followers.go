@@ -17,7 +17,7 @@ import (
 
 // withoutUnfitFollowers returns a roll of all nodes without the followers that would hold up the others, and a warning
 // for each. A roll of nothing else keeps them, and so reports their refusal or failure.
-func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []string) {
+func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []remedy.Advice) {
 	left := r.Left(c)
 	followers := roster.FollowersAmong(left)
 	if len(followers) == 0 {
@@ -33,7 +33,7 @@ func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c
 			why = whyUnfit(ctx, s, g, c, r, o)
 		}
 		if !why.Empty() {
-			unfit, warnings = append(unfit, o), append(warnings, remedy.New("%s is left out: %s", c.Title(o), why).String())
+			unfit, warnings = append(unfit, o), append(warnings, remedy.New("%s is left out: %s", c.Title(o), why))
 		}
 	}
 	if len(unfit) == len(left) {

@@ -193,7 +193,7 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	switch {
 	case len(left) == 0:
 		t.batch, t.refusal = nil, t.refuseEnd(c)
-		return t.refusal == nil, step.Line(t.refusal), nil
+		return t.refusal == nil, step.Quote(ctx, t.refusal), nil
 	case t.templateChanged(c):
 		return false, "", t.refuseTemplate(ctx)
 	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
@@ -246,7 +246,7 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 		chosen, t.refusal = []census.Validator{*dependent}, nil
 		t.batch, err = t.keepRevision(ctx, c, *dependent)
 	case t.refusal != nil:
-		return false, step.Line(t.refusal), nil //nolint:nilerr // a refusal may pass
+		return false, step.Quote(ctx, t.refusal), nil //nolint:nilerr // a refusal may pass
 	default:
 		t.batch, err = t.transitions(ctx, c, chosen)
 	}
@@ -259,7 +259,7 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 			t.refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
 		}
 	}
-	return t.refusal == nil, step.Line(t.refusal), nil
+	return t.refusal == nil, step.Quote(ctx, t.refusal), nil
 }
 
 // failedSince returns the transitions of the roll's other validators whose pods have become unready.

@@ -9,12 +9,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // settingsWarnings are the warnings that a run has logged. Nodes usually share their settings, so
 // each warning is logged for the first node only.
-type settingsWarnings map[string]bool
+type settingsWarnings map[remedy.Advice]bool
 
 // relay logs the unknown settings that rollcall-node reports in the pods of a restarted batch.
 func (logged settingsWarnings) relay(ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition) {
@@ -23,16 +24,18 @@ func (logged settingsWarnings) relay(ctx context.Context, s *step.Session, u *wo
 		if !nodepod.Runs(workload.NodeContainer(pod)) {
 			continue
 		}
-		var warnings []string
+		var warnings []remedy.Advice
 		if log, err := workload.LogHead(ctx, s.Clients, pod); err != nil {
-			warnings = []string{"the settings are not checked for unknown keys: " + step.Line(err)}
+			warnings = append(warnings, remedy.New("the settings are not checked for unknown keys: %s", step.Advice(err)))
 		} else if prepared := nodeapi.ReadLog(log).Prepared; prepared != nil {
-			warnings = prepared.UnknownSettings
+			for _, text := range prepared.UnknownSettings {
+				warnings = append(warnings, remedy.Text(text))
+			}
 		}
 		for _, text := range warnings {
 			if !logged[text] {
 				logged[text] = true
-				s.Log.Warn(u.Order.Title(o) + ": " + text)
+				s.Warn(remedy.New("%s: %s", u.Order.Title(o), text))
 			}
 		}
 	}

@@ -56,7 +56,7 @@ func (rot *rotation) noteRotated(ctx context.Context, ordinal int) error {
 	t := rot.Pending(ordinal)
 	if t.JailHeight > 0 {
 		if height, blocks, err := rot.jailWindow(ctx, ordinal); err != nil {
-			rot.s.Log.Warn("the jail deadline from before the rotation stays", "validator", rot.s.ID(ordinal), "error", step.Line(err))
+			rot.s.Log.Warn("the jail deadline from before the rotation stays", "validator", rot.s.ID(ordinal), "error", err)
 		} else if height > t.Height {
 			t.Height, t.JailHeight = height, height+blocks
 		}
@@ -156,7 +156,7 @@ func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt,
 	})
 	// A transaction that stays in the roster is settled by the next run, and must not delay the restart.
 	if err := x.Close(ctx, func(*v1alpha1.ValidatorNetwork) bool { return false }); err != nil {
-		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", step.Line(err))
+		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", err)
 	}
 	return r, err
 }

@@ -37,7 +37,7 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 	if err == nil {
 		// The gate shortens the grace period only with a census. The restart must not wait for one.
 		if _, err := rot.Census(ctx, ordinal); err != nil {
-			rot.s.Log.Warn("the pod keeps its grace period", "validator", rot.s.ID(ordinal), "error", step.Line(err))
+			rot.s.Log.Warn("the pod keeps its grace period", "validator", rot.s.ID(ordinal), "error", err)
 		}
 		err = rot.AwaitSpare(ctx, ordinal, rot.NotServing(ordinal))
 	}

@@ -80,13 +80,13 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 }
 
 // Warnings returns the hazards of a network for the plan of an upgrade or a recovery.
-func Warnings(r hazard.Report) (all []string) {
+func Warnings(r hazard.Report) (all []remedy.Advice) {
 	for _, f := range r.Findings {
-		all = append(all, f.Message+"; "+f.Fix.String())
+		all = append(all, remedy.New("%s; %s", f.Message, f.Fix))
 	}
 	for _, f := range r.Unchecked {
 		if f.Kind == hazard.DoubleSignCheck { // runs lack the permissions for the other checks by design
-			all = append(all, remedy.New("%s; check it with: %s", f.Message, remedy.Doctor()).String())
+			all = append(all, remedy.New("%s; check it with: %s", f.Message, remedy.Doctor()))
 		}
 	}
 	return all

@@ -292,7 +292,7 @@ func (w *waiter) withhold(ctx context.Context, f *Facts, ordinal int) bool {
 	if holdsSignersKey(ctx, w.s, ordinal) {
 		w.withheld[ordinal] = "to have a Secret without the private key of its remote signer or of another network"
 	} else if err := refuseHalted(ctx, w.s, f.Units, ordinal, w.record.Image); err != nil {
-		w.withheld[ordinal] = "to pass the restart checks: " + step.Line(err)
+		w.withheld[ordinal] = "to pass the restart checks: " + step.Quote(ctx, err)
 	}
 	return w.withheld[ordinal] != ""
 }

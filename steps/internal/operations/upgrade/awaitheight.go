@@ -121,7 +121,7 @@ func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) 
 	case reason == ReasonHaltHeight:
 		return admitted
 	case admitted != nil:
-		s.Log.Warn("the upgrade would fail at its height", "error", step.Line(admitted))
+		s.Log.Warn("the upgrade would fail at its height", "error", admitted)
 	case unset:
 		return ErrHaltHeightUnset
 	}

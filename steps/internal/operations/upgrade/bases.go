@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -52,7 +53,7 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		case err != nil:
 			return nil, err
 		case gone:
-			s.Log.Warn("the pending pod template of " + u.Order.Workload(o).String() + " is deployed, because the running revision needs an object that is gone")
+			s.Warn(remedy.New("the pending pod template of %s is deployed, because the running revision needs an object that is gone", u.Order.Workload(o)))
 		// A remedy was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
 		case facts.Rejected(o), !written.Before(deployed) && (phase == beforeHalt || written.Before(halt())):
 			bases[template] = base
@@ -62,12 +63,12 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 }
 
 // DescribeReverted returns a plan's warning for each template in bases.
-func DescribeReverted(u *workload.Units, bases map[string]string, image string) (all []string) {
+func DescribeReverted(u *workload.Units, bases map[string]string, image string) (all []remedy.Advice) {
 	left := maps.Clone(bases)
 	for _, o := range u.AskedNodes() {
 		if template := u.Each[o].Template; left[template] != "" {
 			delete(left, template)
-			all = append(all, rollout.Reverted(u, o, image))
+			all = append(all, remedy.Text(rollout.Reverted(u, o, image)))
 		}
 	}
 	return all

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -105,7 +106,7 @@ type deployment struct {
 	overtaken roster.Ordinals // whose nodes are below the height, which the chain has passed without this network
 	released  roster.Ordinals // whose handovers this run has continued
 	pulled    *string         // the image that this run has pulled in advance; nil before
-	warning   string          // the last one about an obstacle
+	warning   remedy.Advice   // the last one about an obstacle
 	warnedAt  time.Time       // when that was last checked
 	// doubleSignCheck is true once a node has failed to start because it found its own signature.
 	doubleSignCheck bool

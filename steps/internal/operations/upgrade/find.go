@@ -217,10 +217,10 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 }
 
 // planWarnings returns what a user should know before the height.
-func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgrading, halted bool) (all []string) {
+func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgrading, halted bool) (all []remedy.Advice) {
 	s, u := f.s, f.Units
 	if unknown := u.Unknown(); len(unknown) > 0 {
-		all = append(all, describeDeferred(u, unknown)+"; the upgrade continues in the other clusters")
+		all = append(all, remedy.Text(describeDeferred(u, unknown)+"; the upgrade continues in the other clusters"))
 	}
 	if network.UpgradeRecord(s.Network, up.Name) == nil {
 		phase := beforeHalt
@@ -231,7 +231,7 @@ func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgr
 		all = append(all, f.leftBehindWarnings(ctx, c, up)...)
 		bases, err := Bases(ctx, s, u, nodes, up.Requested, phase)
 		if err != nil {
-			all = append(all, "a pending change of the pod template may be deployed: "+step.Line(err))
+			all = append(all, remedy.New("a pending change of the pod template may be deployed: %s", step.Advice(err)))
 		}
 		all = append(all, DescribeReverted(u, bases, up.Requested)...)
 		var skip []restartcheck.Name
@@ -242,7 +242,7 @@ func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgr
 	}
 	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
 	if err != nil { // the admission fails on this error before the height
-		return append(all, "the workloads were not checked for hazards: "+step.Line(err))
+		return append(all, remedy.New("the workloads were not checked for hazards: %s", step.Advice(err)))
 	}
 	return append(all, Warnings(hazards)...)
 }

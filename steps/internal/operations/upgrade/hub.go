@@ -32,7 +32,7 @@ func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
 	batch, err := awaitBypass(ctx, s, g, hubs)
 	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.LockLost) {
 		warning := remedy.New("the validators may be connected only through %s; to connect them directly, restart another validator: %s", g.Names(hubs), remedy.Roll("NAME"))
-		s.Log.Warn(warning.String(), "error", step.Line(err))
+		s.Warn(warning, "error", err)
 		return nil
 	}
 	if err != nil || len(batch) == 0 {

@@ -90,29 +90,29 @@ func refuseStranding(ctx context.Context, s *step.Session, u *workload.Units, im
 }
 
 // leftBehindWarnings names the nodes that keep the previous binary, and the validators that depend on them.
-func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *plan.Upgrading) (all []string) {
+func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *plan.Upgrading) (all []remedy.Advice) {
 	s, obstacles := f.s, f.obstacles(ctx, up.Requested)
 	for _, o := range withoutHaltHeight(s, c, haltHeightOf(s, up.Name)) {
 		obstacles[o] = cmp.Or(obstacles[o], remedy.New("it has failed, and gets the halt height only if it works again in time; otherwise run after the upgrade: %s", remedy.Resync(s.Order.Name(o))))
 	}
 	for _, o := range s.Order.Followers() {
 		if why, left := obstacles[o]; left {
-			all = append(all, remedy.New("%s is left behind: %s", s.Order.Title(o), why).String())
+			all = append(all, remedy.New("%s is left behind: %s", s.Order.Title(o), why))
 		} else if note := unusual(c, o, up); note != "" {
-			all = append(all, s.Order.Title(o)+" "+note)
+			all = append(all, remedy.Text(s.Order.Title(o)+" "+note))
 		}
 	}
 	if pods, err := workload.UnmanagedPods(ctx, s.Clients, f.Units); err != nil {
-		all = append(all, "the nodes that this network does not manage are unknown: "+step.Line(err))
+		all = append(all, remedy.New("the nodes that this network does not manage are unknown: %s", step.Advice(err)))
 	} else if len(pods) > 0 {
 		all = append(all, remedy.New("these pods run the chain's image and are left behind, because this network does not manage them: %s; if they belong to it, run: %s",
-			strings.Join(pods, ", "), remedy.Adopt()).String())
+			strings.Join(pods, ", "), remedy.Adopt()))
 	}
 	s.ReadMesh(ctx, c)
 	// Peers with public addresses on a chain with other operators are theirs to upgrade.
 	ours := func(p chain.Peer) bool { return len(c.External()) == 0 || !isPublic(p.IP) }
 	if stranded := plan.Stranded(c, slices.Sorted(maps.Keys(obstacles)), ours); len(stranded) > 0 {
-		all = append(all, strings.Join(s.Order.Names(stranded), ", ")+" cannot sign after the height until peers that this upgrade leaves behind have the new binary")
+		all = append(all, remedy.Text(strings.Join(s.Order.Names(stranded), ", ")+" cannot sign after the height until peers that this upgrade leaves behind have the new binary"))
 	}
 	return all
 }

@@ -58,6 +58,6 @@ func recordRefusal(ctx context.Context, s *step.Session, cause error) {
 		return
 	}
 	if _, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), replace); err != nil {
-		s.Log.Warn("cannot record the refusal", "error", step.Line(err))
+		s.Log.Warn("cannot record the refusal", "error", err)
 	}
 }

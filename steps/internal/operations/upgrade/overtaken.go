@@ -84,7 +84,7 @@ func tolerate(ctx context.Context, s *step.Session, err error, work string) erro
 	if err == nil || ctx.Err() != nil || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Transient) {
 		return err
 	}
-	s.Log.Warn(work+" is unfinished", "error", step.Line(err))
+	s.Log.Warn(work+" is unfinished", "error", err)
 	return nil
 }
 

@@ -92,7 +92,7 @@ func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 		return
 	}
 	previous := d.warning
-	d.warning, d.warnedAt = "", time.Now()
+	d.warning, d.warnedAt = remedy.None, time.Now()
 	ctx, cancel := context.WithTimeout(ctx, warnEvery/4) // the nodes may halt meanwhile
 	defer cancel()
 	for _, o := range roster.WithoutFollowers(d.scope) {
@@ -100,13 +100,13 @@ func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 			continue
 		}
 		if err := cmp.Or(checkSecret(ctx, d.s, o), checkScheduling(ctx, d.s, f.Units, o)); fault.Is(err, fault.Refused) {
-			d.warning = Describe(d.record.Name, d.record.Height) + ": " + step.Line(err)
+			d.warning = remedy.New("%s: %s", Describe(d.record.Name, d.record.Height), step.Advice(err))
 			break
 		}
 	}
-	if d.warning != "" && d.warning != previous {
-		d.s.Log.Warn(d.warning)
-		d.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, d.warning)
+	if !d.warning.Empty() && d.warning != previous {
+		d.s.Warn(d.warning)
+		d.s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, d.warning.String())
 	}
 }
 

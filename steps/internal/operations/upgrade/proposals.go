@@ -40,7 +40,7 @@ func readVotes(ctx context.Context, s *step.Session, c *census.Census) votes {
 	}
 	all, err := governed.ProposedUpgradesAt(ctx, s.Sources(c)[0].Endpoint)
 	if err != nil {
-		s.Log.Warn("the chain's upgrade proposals are unknown", "error", step.Line(err))
+		s.Log.Warn("the chain's upgrade proposals are unknown", "error", err)
 	}
 	// x/upgrade rejects a plan whose height has passed.
 	all = slices.DeleteFunc(all, func(p chain.Proposal) bool { return p.Height <= c.Height })

@@ -9,7 +9,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -39,7 +38,7 @@ func (d *deployment) writeTemplates(ctx context.Context, next action) error {
 	}
 	bases, err := Bases(ctx, d.s, next.units, d.scope, d.record.Image, phase)
 	if fault.Is(err, fault.Config) { // the chain stays halted without the image
-		d.s.Log.Warn("the upgrade deploys a pending pod template, because the running revision is unreadable", "error", step.Line(err))
+		d.s.Log.Warn("the upgrade deploys a pending pod template, because the running revision is unreadable", "error", err)
 	} else if err != nil {
 		return err
 	}

@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// followed returns what a user with connection flags sees of a step's log.
+func followed(run func(*step.Session)) string {
+	var log, out strings.Builder
+	run(&step.Session{Log: step.NewLogger(&log), Out: &log, Now: time.Now})
+	l := &logPrinter{progress: newProgress(&out, &out), caller: userWithFlags}
+	l.print(strings.NewReader(log.String()), "main")
+	return out.String()
+}
+
+var userWithFlags = remedy.Caller{Via: remedy.ViaPlugin, Context: "c", Namespace: "ns", Network: "net"}
+
+const rollWithFlags = "kubectl rollcall roll --context c -n ns --network net"
+
+func TestTheWarningsOfAPlanHaveTheUsersFlags(t *testing.T) {
+	t.Parallel()
+	warnings := []remedy.Advice{remedy.New("run: %s", remedy.Roll()), remedy.New("see: %s", remedy.Kubectl("logs a").InCluster("b"))}
+	for _, p := range []*plan.Plan{
+		{Operation: operation.Roll, Rolling: &plan.Rolling{}, Warnings: warnings},
+		{Operation: operation.Upgrade, Rolling: &plan.Rolling{Upgrade: &plan.Upgrading{Warnings: warnings}}},
+		{Operation: operation.Recover, Recovering: &plan.Recovering{Warnings: warnings}},
+	} {
+		p.Changes = []plan.Change{{Pod: "a"}}
+		out := followed(func(s *step.Session) { require.NoError(t, s.PrintPlan(p)) })
+		require.Regexp(t, "^Plan: ", out)
+		require.Contains(t, out, "\nWarning: run: "+rollWithFlags+"\nWarning: see: kubectl --context b logs a -n ns\n")
+
+		var local strings.Builder
+		require.NoError(t, (&step.Session{Log: slog.New(slog.DiscardHandler), Out: &local, Caller: userWithFlags}).PrintPlan(p))
+		require.Equal(t, out, local.String(), "a dry run in the plugin's process")
+	}
+}
+
+func TestALoggedWarningHasItsCauseAndTheUsersFlags(t *testing.T) {
+	t.Parallel()
+	refusal := fault.New(fault.Refused, "outdated").Hint("run: %s", remedy.Roll())
+	timeout := fault.New(fault.TimedOut, "timed out").DefaultHint()
+	advice := remedy.New("slow; run: %s", remedy.Roll())
+	for want, run := range map[string]func(*step.Session){
+		"slow; run: " + rollWithFlags:              func(s *step.Session) { s.Warn(advice) },
+		"timed out; slow; run: " + rollWithFlags:   func(s *step.Session) { s.Warn(advice, "error", timeout) },
+		"skipped: outdated; run: " + rollWithFlags: func(s *step.Session) { s.Log.Warn("skipped", "error", refusal) },
+		"not pulled: timed out":                    func(s *step.Session) { s.Log.Warn("not pulled", "error", timeout) },
+		"rolling back":                             func(s *step.Session) { s.Log.Warn("rolling back", "error", refusal, step.Returned) },
+	} {
+		require.Equal(t, stepLine("main", want)+"\n", followed(run))
+	}
+}
+
+func TestARefusalInAWaitHasTheUsersFlags(t *testing.T) {
+	t.Parallel()
+	polls := 0
+	poll := func(ctx context.Context) (bool, string, error) {
+		polls++
+		return polls > 1, step.Quote(ctx, fault.New(fault.Refused, "outdated").Hint("run: %s", remedy.Roll())), nil
+	}
+	out := followed(func(s *step.Session) {
+		require.NoError(t, s.Wait(t.Context(), "a quorum", time.Minute, time.Millisecond, poll))
+	})
+	require.Contains(t, out, "(outdated; run: "+rollWithFlags+")")
+}
