@@ -28,6 +28,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+	"github.com/rollcall-dev/rollcall/test/sim/single"
 )
 
 const (
@@ -72,6 +73,7 @@ type job struct {
 	process    *process
 	pods       int
 	effects    int
+	noted      []single.Effect
 	locked     bool // it has written the lock
 	lostLockAt time.Time
 	bonded     []*validator // by its stakes and unjails
@@ -265,6 +267,7 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 			p.stepBegan.Store(true)
 		}
 		p.job.locked = p.job.locked || w.Resource == cluster.Locks
+		defer p.noteWrite(to, w, len(p.job.restarted))
 		return serve()
 	})
 }
@@ -374,6 +377,7 @@ func (p *process) broadcast(ctx context.Context, e chain.Endpoint, q chainmodel.
 	w := p.w
 	err = p.effect(ctx, fmt.Sprintf("%s %s", q.Tx.Message, w.operatedBy(q.Tx.Operator).name), func() (err error) {
 		w.checkLock(p.job, string(q.Tx.Message))
+		p.noteTransaction(w.operatedBy(q.Tx.Operator))
 		before := w.chain.Prospect(time.Now())
 		a, err = w.serve(e, q)
 		if after := w.chain.Prospect(time.Now()); !slices.Equal(before, after) {

@@ -134,6 +134,8 @@ func (w *world) installSpares(a history.Action) {
 	switch a.Kind {
 	case history.Scale, history.ScaleNetwork:
 		w.spares = max(w.spares, a.N+len(w.network().Status.Retired)-w.managed())
+	case history.HandoverIn:
+		w.spares = max(w.spares, 1)
 	case history.Replace:
 		w.spares++
 	default:

@@ -17,14 +17,23 @@
 #   DIGESTS=FILE      writes the digest of each history's trace; a refactoring must not change the file
 #   OUTCOMES=FILE     writes a line of JSON for each history: violation, exit codes, final state, exemptions
 #   JOBS=N            number of processes (default: one for each core)
+#
+#   TIER=single run.sh  each operation, in each layout, with one fault at each effect; it resumes an interrupted run
+#   RESULTS=DIR       where its results are kept (default: out/sim-single)
+#   ONLY=REGEXP       only the parts with such a LAYOUT/OPERATION
+#   EVERY=N           only about every Nth case
+#   FAILED=1          plays the failed cases again
 set -euo pipefail
 digests=${DIGESTS:+$(realpath "$DIGESTS")}
 [[ -z $digests ]] || : >"$digests"
 outcomes=${OUTCOMES:+$(realpath "$OUTCOMES")}
 [[ -z $outcomes ]] || : >"$outcomes"
+results=${RESULTS:-$(dirname "$0")/../../out/sim-single}
+[[ $results == /* ]] || results=$PWD/$results
 cd "$(dirname "$0")"
 
-mode=${1:-all}
+mode=${1:-${TIER:-all}}
+[[ $mode != single || -z ${SEED:-} ]] || mode=all
 jobs=${JOBS:-$(getconf _NPROCESSORS_ONLN)}
 tags=sim
 [[ $mode != bench ]] || tags=sim,bench
@@ -79,7 +88,47 @@ quietly() {
 	return "$code"
 }
 
+# single_faults SHARD plays that shard's parts. It continues after a panic, which exits with 2 and counts against its case.
+single_faults() {
+	local attempt code
+	for ((attempt = 0; attempt < 200; attempt++)); do
+		code=0
+		simulate -test.run='^TestSingleFaults$' -journals="$results" -parts="${ONLY:-}" -every="${EVERY:-1}" ${FAILED:+-failed} -shard="$1" -shards="$jobs" || code=$?
+		[[ $code == 2 ]] || break
+	done
+	return "$code"
+}
+
+# The results of another build show nothing about this one.
+claim_results() {
+	local build
+	build=$(cksum <"$work/sim")
+	mkdir -p "$results"
+	[[ -e $results/build ]] || echo "$build" >"$results/build"
+	if [[ $(<"$results/build") != "$build" ]]; then
+		echo "error: $results has the results of another build; replay their failures with FAILED=1, or start again with another RESULTS=DIR" >&2
+		exit 2
+	fi
+}
+
 case $mode in
+single)
+	if [[ ! ${EVERY:-1} =~ ^[1-9][0-9]*$ ]]; then
+		echo "error: EVERY must be a positive number" >&2
+		exit 2
+	fi
+	[[ -n ${FAILED:-} ]] || claim_results
+	pids=() code=0
+	for ((shard = 0; shard < jobs; shard++)); do
+		single_faults "$shard" &
+		pids+=($!)
+	done
+	for pid in "${pids[@]}"; do
+		wait "$pid" || code=1
+	done
+	simulate -test.run='^TestSingleFaults$' -journals="$results" -parts="${ONLY:-}" -report
+	exit "$code"
+	;;
 all)
 	if [[ -n ${SEED:-} ]]; then
 		simulate -test.run='^TestReplay$' -replay="$SEED" -store="${STORE:-}"
@@ -117,7 +166,7 @@ bench)
 	simulate -test.run='^TestBench$' -took="$SECONDS"
 	;;
 *)
-	echo "error: unknown mode $mode; use ci, sample, controls, bench, or no argument" >&2
+	echo "error: unknown mode $mode; use ci, sample, single, controls, bench, or no argument" >&2
 	exit 2
 	;;
 esac

@@ -22,6 +22,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+	"github.com/rollcall-dev/rollcall/test/sim/single"
 )
 
 var (
@@ -222,7 +223,7 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	}
 }
 
-// named returns the history of a seed, a pair or a scenario.
+// named returns the history of a seed, a pair, a single fault or a scenario.
 func named(t *testing.T, name string) history.History {
 	t.Helper()
 	var p pair
@@ -232,12 +233,15 @@ func named(t *testing.T, name string) history.History {
 	if h, ok := scenarios[name]; ok {
 		return h
 	}
+	if c, ok := single.Parse(name); ok {
+		return c.History()
+	}
 	generate := history.Worlds
 	if prefix, number, _ := strings.Cut(name, "-"); history.Families[prefix] != nil {
 		generate, name = history.Families[prefix], number
 	}
 	seed, err := strconv.ParseUint(name, 10, 64)
-	require.NoError(t, err, "SEED must be a number, FAMILY-NUMBER, or the name of a pair or a scenario")
+	require.NoError(t, err, "SEED must be a number, FAMILY-NUMBER, or the name of a pair, a single fault or a scenario")
 	return generate(seed)
 }
 

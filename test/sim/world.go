@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/clock"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+	"github.com/rollcall-dev/rollcall/test/sim/single"
 )
 
 const (
@@ -49,6 +50,8 @@ type Result struct {
 	Printed    []byte             // the plans
 	Statistics Statistics
 	Outcome    Outcome
+	// LastEffects are those of the last command of the history.
+	LastEffects []single.Effect
 }
 
 // Command is the outcome of a command.
@@ -156,7 +159,7 @@ func Run(h history.History, o Options) Result {
 		w.settle()
 	}
 	if last != nil {
-		w.LastErr = last.err
+		w.LastErr, w.LastEffects = last.err, last.noted
 	}
 	w.Outcome.Settled = w.state()
 	w.count(endTable, w.Outcome.Settled, "after reconcile")

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"os"
 	"path/filepath"
@@ -25,10 +26,13 @@ type definition struct {
 	schema    *schema.Structural
 	rules     *cel.Validator
 	hasStatus bool // as a subresource
-	// lastValid is the last change that the rules have accepted. Every member cluster gets the
-	// same change in turn, and the rules are slow.
-	lastValid any
+	// valid has the digests of changes that the rules have accepted. The rules are slow, and member
+	// clusters and similar histories get the same changes.
+	valid map[uint64]bool
 }
+
+// maxValid bounds the memory of a long run.
+const maxValid = 100_000
 
 // CRDs are the compiled CRDs of one version of Rollcall.
 type CRDs map[Resource]*definition
@@ -87,7 +91,7 @@ func loadCRD(path string) (definition, error) {
 		return definition{}, err
 	}
 	hasStatus := version.Subresources != nil && version.Subresources.Status != nil
-	return definition{schema: s, rules: cel.NewValidator(s, true, celconfig.PerCallLimit), hasStatus: hasStatus}, nil
+	return definition{schema: s, rules: cel.NewValidator(s, true, celconfig.PerCallLimit), hasStatus: hasStatus, valid: map[uint64]bool{}}, nil
 }
 
 // admit applies the status subresource, the defaults and the rules of a CRD. old is nil for a creation.
@@ -112,15 +116,39 @@ func (d *definition) admit(old, o *unstructured.Unstructured, opts Options) erro
 	defaulting.PruneNonNullableNullsWithoutDefaults(o.Object, d.schema)
 	defaulting.Default(o.Object, d.schema)
 	previous, _ := before.(document)
-	change := []any{o.Object["spec"], o.Object["status"], previous["spec"], previous["status"]}
-	if equalJSON(change, d.lastValid) {
+	change := digest([]any{o.Object["spec"], o.Object["status"], previous["spec"], previous["status"]})
+	if d.valid[change] {
 		return nil
 	}
 	if errs, _ := d.rules.Validate(context.Background(), nil, d.schema, o.Object, before, celconfig.RuntimeCELCostBudget); len(errs) > 0 {
 		return apierrors.NewInvalid(o.GroupVersionKind().GroupKind(), o.GetName(), errs)
 	}
-	d.lastValid = change
+	if len(d.valid) == maxValid {
+		clear(d.valid)
+	}
+	d.valid[change] = true
 	return nil
+}
+
+var digestSeed = maphash.MakeSeed()
+
+// digest hashes decoded JSON.
+func digest(value any) (sum uint64) {
+	switch value := value.(type) {
+	case document:
+		sum = '{'
+		for key, field := range value {
+			sum += maphash.Comparable(digestSeed, [2]uint64{maphash.String(digestSeed, key), digest(field)})
+		}
+	case []any:
+		sum = '['
+		for _, item := range value {
+			sum = maphash.Comparable(digestSeed, [2]uint64{sum, digest(item)})
+		}
+	default:
+		sum = maphash.Comparable(digestSeed, value)
+	}
+	return sum
 }
 
 // equalJSON is a fast reflect.DeepEqual for decoded JSON.
