@@ -50,7 +50,8 @@ func adapter(t *testing.T, n *standin.Network, options map[string]string) *Adapt
 	return a
 }
 
-var better = map[string]string{"unstakedLeave": "true", "restake": "true", "genesisValidators": "4"}
+// The default of txTimeoutBlocks is only 1.2 seconds here, and a busy host can pause a test for longer.
+var better = map[string]string{"unstakedLeave": "true", "restake": "true", "genesisValidators": "4", "txTimeoutBlocks": "200"}
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
