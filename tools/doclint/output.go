@@ -10,7 +10,7 @@ import (
 
 // consoleBlock has the groups file, command, indentation and content. The first two come from the comment
 // <!-- transcript: FILE --> or <!-- transcript: FILE $ COMMAND -->.
-var consoleBlock = regexp.MustCompile("(?m)^(?: *<!-- transcript: (\\S+)(?: (\\$ .*))? -->\n)?( *)```console\n((?s:.*?))^ *```")
+var consoleBlock = regexp.MustCompile("(?m)^(?: *<!-- transcript: (\\S+)(?: (\\$ .*))? -->\n)?( *)```console\n((?:.*\n)*?) *```")
 
 // fillOutput returns a page whose console blocks have the content of their transcripts. It reports the blocks
 // that it has changed as stale, and those that it cannot fill as broken.

@@ -15,7 +15,7 @@ import (
 func readFrom(t *testing.T, messages ...string) (string, error) {
 	t.Helper()
 	kubelet := httptest.NewServer(websocket.Server{Handler: func(ws *websocket.Conn) {
-		defer ws.Close()
+		defer func() { _ = ws.Close() }()
 		for _, message := range append([]string{"\x00\x21\x68", "\x01\x21\x68"}, messages...) {
 			_ = websocket.Message.Send(ws, []byte(message))
 		}
@@ -25,7 +25,7 @@ func readFrom(t *testing.T, messages ...string) (string, error) {
 	require.NoError(t, err)
 	c, err := Dial(t.Context(), kubelet.Client().Transport, address)
 	require.NoError(t, err)
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	got, err := io.ReadAll(c)
 	return string(got), err
 }
