@@ -166,7 +166,8 @@ spec:
             template: release-lock
             # A step that reported its own failure has already released the lock.
             # The condition must stay true after this step's own failure, or Argo never ends the workflow.
-            when: "{{=workflow.status != 'Succeeded' && (!(workflow.failures matches 'exit code [1-8][)]: [{]') || workflow.failures matches 'release-lock[(]')}}"
+            when: "{{=workflow.status != 'Succeeded' &&
+              (!(workflow.failures matches 'exit code [1-8][)]: [{]') || workflow.failures matches 'release-lock[(]')}}"
             # The workflow has failed in any case, and its result must still be reported.
             continueOn: {failed: true, error: true}
       # argo get prints this parameter. Argo sets the workflow's own message, and the message of a

@@ -41,7 +41,7 @@ func TestWhichCasesAreMerged(t *testing.T) {
 		"a kill before an effect needs a wait":              {"shared", "LSR SL", "", "kill-before", []int{4}},
 		"a crash hits the start and each wait":              {"shared", "LS SWR SL", "", "crash", []int{1, 2, 5, 7}},
 		"a deletion also follows each write of a workload":  {"shared", "LS SWR SL", "", "delete-pod", []int{1, 2, 4, 5, 7}},
-		"a roll has its first and its last validator":       {"shared", "LR SR SR SR L", "", "kill", []int{1, 2, 3, 8, 9}},
+		"a roll has its first and its last validator":       {"shared", "LR SR SR SR L", "", "kill", []int{1, 2, 3, 8, 9}}, //nolint:dupword // a list of effects
 		"restarts without a block add up":                   {"shared", "LRRRR L", "", "kill", []int{1, 2, 3, 4, 5, 6}},
 		"a record is in one cluster or in all":              {"clusters", "L123S123", "", "kill", []int{1, 4, 5, 8}},
 		"a layout leaves the same writes to its base":       {"on-delete", "LSWR L", "LSWR L", "kill", []int{4, 5}},
