@@ -120,7 +120,7 @@ const playLimit = 40 * time.Minute
 // since is the history's time.
 func (w *world) since(t time.Time) int64 { return int64(t.Sub(w.start)) }
 
-// record adds an operation. Effects and kills don't count towards the goal.
+// record adds an operation. Effects, kills and lost releases don't count towards the goal.
 func (w *world) record(client int, in input, out output, call time.Time) {
 	now := time.Now()
 	out.Returned = now.Sub(w.start)
@@ -131,11 +131,13 @@ func (w *world) record(client int, in input, out output, call time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.history = append(w.history, o)
-	w.counts[string(in.Kind)]++
+	if !out.Lost {
+		w.counts[string(in.Kind)]++
+	}
 	if len(w.history)%1000 == 0 {
 		w.t.Logf("%d operations in %s", len(w.history), time.Since(w.start).Round(time.Second))
 	}
-	if in.Kind != effect && in.Kind != kill {
+	if in.Kind != effect && in.Kind != kill && !out.Lost {
 		w.left.Add(-1)
 	}
 }
@@ -479,6 +481,9 @@ func (c *client) settle(k kind, h holding, call time.Time, err error) {
 		c.w.record(c.id, in, output{Renewed: h.Renewed().Sub(c.w.start)}, call)
 	case fault.Is(err, fault.LockLost):
 		c.w.count(string(k) + ": lost")
+		if k == release {
+			c.w.record(c.id, in, output{Lost: true}, call)
+		}
 	default:
 		c.w.count(string(k) + ": unknown")
 		if k == release {

@@ -37,6 +37,9 @@ type output struct {
 	Refused  bool // an effect, by its receiver
 	// Unknown is true when nobody can tell whether it happened, now or later.
 	Unknown bool
+	// Lost is true for a release that found the lock taken. It may have freed a member cluster first,
+	// and so have allowed that takeover.
+	Lost bool
 }
 
 // never is the return of an operation that may still happen at any time.
@@ -79,7 +82,7 @@ func step(s state, in input, out output, ttl time.Duration) (bool, state) {
 		return ours, s
 	case release:
 		s.Held = s.Held && !ours
-		return ours || out.Unknown, s
+		return ours || out.Unknown || out.Lost, s
 	case force:
 		// Of a higher token, nobody recorded the acquisition: its run died during it.
 		if in.Token >= s.Token {
@@ -105,6 +108,8 @@ func describe(in input, out output) string {
 		return fmt.Sprintf("acquire %d", out.Token)
 	case out.Unknown:
 		return fmt.Sprintf("%s %d ?", in.Kind, in.Token)
+	case out.Lost:
+		return fmt.Sprintf("%s %d lost", in.Kind, in.Token)
 	case out.Refused:
 		return fmt.Sprintf("%s %d refused", in.Kind, in.Token)
 	default:

@@ -26,6 +26,7 @@ func op(client int, k kind, token, call, ret int64, edit ...func(*output)) porcu
 }
 
 func refused(o *output) { o.Refused = true }
+func lost(o *output)    { o.Lost = true }
 func unknown(o *output) { o.Unknown = true }
 func renewedAt(tenths int64) func(*output) {
 	return func(o *output) { o.Renewed = time.Duration(tenths) * time.Second / 10 }
@@ -43,6 +44,12 @@ func TestTheModelTellsGoodHistoriesFromBadOnes(t *testing.T) {
 		"takeover after the TTL": {good: true, history: []porcupine.Operation{op(0, acquire, 1, 0, 1), op(1, acquire, 2, 2, 11)}},
 		"takeover of a run that is over": {good: true, history: []porcupine.Operation{
 			op(0, acquire, 1, 0, 1), op(2, kill, 1, 2, 3), op(1, acquire, 2, 3, 4),
+		}},
+		"takeover during a release that then finds the lock taken": {good: true, history: []porcupine.Operation{
+			op(0, acquire, 1, 0, 1), op(0, release, 1, 2, 5, lost), op(1, acquire, 2, 3, 4),
+		}},
+		"takeover before a release that finds the lock taken": {history: []porcupine.Operation{
+			op(0, acquire, 1, 0, 1), op(1, acquire, 2, 2, 3), op(0, release, 1, 4, 5, lost),
 		}},
 		"takeover after force": {good: true, history: []porcupine.Operation{
 			op(0, acquire, 1, 0, 1), op(2, force, 1, 2, 3), op(1, acquire, 3, 3, 4),
