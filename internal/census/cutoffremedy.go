@@ -96,7 +96,7 @@ func unmanagedRemedy(n *v1alpha1.ValidatorNetwork, peers []chain.PeerState) (rem
 	if height > 0 && slices.ContainsFunc(peers, func(p chain.PeerState) bool { return p.Deciding == height || p.Deciding == height+1 }) {
 		return remedy.New("give those peers the new binary, or add them as followers with %s; then finish the upgrade", remedy.Adopt()), remedy.Upgrade()
 	}
-	return remedy.Text("read the logs of those peers, and repair them or give them the validators' binary"), remedy.Command{}
+	return remedy.New("read the logs of those peers, and %s or give them the validators' binary", remedy.FixNode.As("repair them")), remedy.Command{}
 }
 
 // followerRemedy returns the remedy for the first follower, and for the others with the same cause.
@@ -114,7 +114,7 @@ func followerRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, followers 
 	case first.cause == CauseStarting:
 		return remedy.New("wait for %s to start, and follow the log with %s", names, remedy.Kubectl("logs -f %s", first.pod.Name).InCluster(order.Cluster(first.ordinal))), remedy.Command{}
 	case first.cause == CauseTooLittlePower:
-		return remedy.New("start %s, or fix what keeps the pod from starting", names), remedy.Command{}
+		return remedy.New("start %s, or %s", names, remedy.FixNode.As("fix what keeps the pod from starting")), remedy.Command{}
 	case !order.Editable(first.ordinal):
 		return remedy.New("%s, with the tool that manages that workload", fix), remedy.Command{}
 	case first.cause == CauseAppHash:

@@ -217,7 +217,7 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		d.explainMinority(reports, ours)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
-		d.Remedy, d.Command = remedy.Text("read the nodes' logs, revert a pod template that has not produced a block yet, then restart the nodes together"), remedy.Recover()
+		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together", remedy.FixTemplate.As("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
 }
@@ -259,10 +259,10 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"), remedy.Resync("NAME")
 	case CauseBinaryFails:
 		what = "the chain binary fails"
-		d.Remedy, d.Command = remedy.Text("correct the pod template, and restart all nodes with a fixed image"), remedy.RecoverWith("IMAGE")
+		d.Remedy, d.Command = remedy.New("%s, and restart all nodes with a fixed image", remedy.FixTemplate.As("correct the pod template")), remedy.RecoverWith("IMAGE")
 	case CauseProbeFailed:
 		what = "a failing probe restarts the container"
-		d.Remedy, d.Command = remedy.Text("correct or remove the probe in the pod template, then restart the nodes"), remedy.Recover()
+		d.Remedy, d.Command = remedy.New("%s, then restart the nodes", remedy.FixTemplate.As("correct or remove the probe in the pod template")), remedy.Recover()
 	case CauseOOMKilled:
 		what = "the container runs out of memory"
 		d.Remedy, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
@@ -271,7 +271,7 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.Text("expand the volumes or free space on them, then restart the nodes"), remedy.Recover()
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
-		d.Remedy, d.Command = remedy.Text("fix the pods that cannot start, and bring back the missing pods"), remedy.Recover()
+		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods", remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
 	case CauseDoubleSignCheck:
 		what = "double_sign_check_height stops the node at its own signature"
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()

@@ -72,7 +72,7 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 // adviseRepair adds the remedy for damaged data, which fails like a faulty binary. Only the log
 // distinguishes the two.
 func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
-	repair := remedy.Text("use a backup of its volume")
+	repair := remedy.RestoreData.As("use a backup of its volume").Advice()
 	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.node != nil && !slices.Contains(failing, r.name) }); i >= 0 {
 		repair = remedy.New("run %s", remedy.Resync(failing[0]).With(operation.ParamFrom, reports[i].name))
 	}
@@ -82,6 +82,6 @@ func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
 // adviseHub adds the remedy for nodes whose only peer fails. No restart connects them.
 func (d *Diagnosis) adviseHub(failing []string) {
 	if len(failing) > 0 {
-		d.Remedy = remedy.New("if their only peer is %s, fix that failing node first; otherwise %s", failing[0], d.Remedy)
+		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s", failing[0], remedy.FixNode.As("fix that failing node"), d.Remedy)
 	}
 }

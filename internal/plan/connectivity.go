@@ -20,7 +20,9 @@ import (
 // The remedies that a restart and a removal share.
 var unknownPeersHint = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s", remedy.CommandAgain, remedy.Doctor())
 
-const dependentsHint = "list the other validators in p2p.persistent_peers of those nodes, then restart them first: %s"
+func dependentsHint(names []string) remedy.Advice {
+	return remedy.New("%s of those nodes, then restart them first: %s", remedy.AddPeers.As("list the other validators in p2p.persistent_peers"), remedy.Roll(names...))
+}
 
 // DependentsError is in the refusal of a restart that would disconnect validators which the quorum needs.
 type DependentsError struct {
@@ -213,12 +215,12 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 	}
 	if len(dependents) == 0 {
 		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(errOnlyGateway).
-			Hint("list the external validators in p2p.persistent_peers of another node, then restart that node first: %s", remedy.Roll("NAME"))
+			Hint("%s of another node, then restart that node first: %s", remedy.AddPeers.As("list the external validators in p2p.persistent_peers"), remedy.Roll("NAME"))
 	}
 	names := c.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Names(names) + " to the other validators"}
 	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(cause).
-		Hint(dependentsHint, remedy.Roll(names...))
+		Hint("%s", dependentsHint(names))
 }
 
 // RefuseRelay refuses to restart a node without a key through which validators reach the quorum.
@@ -281,7 +283,7 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	}
 	names := c.Units.Order.Names(cut)
 	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Names(c.Units.Order.Names(leaving)), fault.Names(names)).
-		Hint(dependentsHint, remedy.Roll(names...))
+		Hint("%s", dependentsHint(names))
 }
 
 // reachAfterRemoval returns the strongest group without some nodes, and those of them whose ready pods have

@@ -28,17 +28,17 @@ func RefuseCopy(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster
 		if image == "" {
 			if set, image = n.Spec.Workload.Template, u.CopyImage; rollout.Of(n, u).FailedBefore(source...) {
 				return fault.New(fault.Refused, "%s cannot be started: a validator did not sign with the pod template that it would get from StatefulSet %s", u.Order.Title(o), set).
-					Hint("fix or revert that pod template, then %s", remedy.CommandAgain)
+					Hint("%s, then %s", remedy.FixTemplate.As("fix or revert that pod template"), remedy.CommandAgain)
 			}
 			if r := rollout.Predates(n, "", image); r != nil && !u.Each[o].Asked {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s predates upgrade %q", u.Order.Title(o), image, set, r.Name).
-					Hint("put the upgraded image into the manifest of that StatefulSet, apply it, and %s", remedy.CommandAgain)
+					Hint("%s of that StatefulSet, apply it, and %s", remedy.UseCurrentImage.As("put the upgraded image into the manifest"), remedy.CommandAgain)
 			}
 		}
 		for _, entry := range rollout.FutureUpgrades(n) {
 			if !u.Each[o].Asked && !running[image] && (entry.Image == "" || entry.Image == image) {
 				return fault.New(fault.Refused, "%s cannot be started: image %s of StatefulSet %s belongs to upgrade %q and cannot run before its height", u.Order.Title(o), image, set, entry.Name).
-					Hint("wait for the upgrade, or restore the current image in that StatefulSet and name the new image in spec.upgrades")
+					Hint("%s, or %s and name the new image in spec.upgrades", remedy.Wait.As("wait for the upgrade"), remedy.UseCurrentImage.As("restore the current image in that StatefulSet"))
 			}
 		}
 	}
@@ -53,5 +53,5 @@ func RefuseUntriedArrival(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordin
 		return nil
 	}
 	return fault.New(fault.Refused, "%s would get the pending pod template of StatefulSet %s, with which no validator has signed", u.Order.Title(ordinal), n.Spec.Workload.Template).
-		Hint("revert the pod template, or deploy it first: %s", remedy.Roll())
+		Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the pod template"), remedy.Roll())
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -38,5 +40,5 @@ func ProtectDelegations(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted r
 	}
 	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.Names(titles)).
 		Because("delegations stay with a removed validator, and earn no rewards").
-		Hint("notify the delegators, then run the command again with --abandon-delegations (in a workflow: -p abandonDelegations=true)")
+		Hint("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)", remedy.Parameter(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))
 }

@@ -60,15 +60,15 @@ func (d Departure) Refusal() error {
 		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d in one block, which light clients cannot follow", who, p.Total).
 			Hint("first raise the total power to %d with more validators (%s), or undelegate a part of its stake", 3*v.Power(), remedy.ScaleN())
 	}
-	when, hint := "without it", "fix the validators that are not signing, or keep more validators"
+	when, hint := "without it", remedy.New("%s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.ChooseCount.As("keep more validators"))
 	if d.budget > 0 {
 		when = fmt.Sprintf("if %d of the %d remaining validators then failed,", d.budget, len(d.stay))
-		hint = "fix the validators that are not signing, keep more validators, or lower spec.safety.faultBudget"
+		hint = remedy.New("%s, %s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.ChooseCount.As("keep more validators"), remedy.Field("lower", "spec.safety.faultBudget"))
 	}
 	if v.Member != nil && len(d.successors) > 0 {
 		next := d.successors[0]
 		when = fmt.Sprintf("waiting validator %s (power %d) would take its place and may not sign; %s", d.title(next), next.Power, when)
-		hint += "; or raise the staking parameter max_validators, so that the waiting validator enters first"
+		hint = remedy.New("%s; or %s, so that the waiting validator enters first", hint, remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
 	}
 	return fault.New(fault.Refused,
 		"%s could halt the chain: the total power is %d and %d is live; %s the live power would not exceed two thirds of %d; not signing: %s; no validator may leave now",

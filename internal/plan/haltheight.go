@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -142,7 +143,7 @@ func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Cen
 	}
 	pods := len(c.Units.Pods())
 	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s", h.Abandoned, Count(pods, "validator"), Count(int(restartBlocks(n, c, pods)), "block")).
-		Hint("choose a later height; if spec.upgrades has an entry for this height, remove it first: %s", edit.Network(n))
+		Hint("choose a later height; if spec.upgrades has an entry for this height, %s: %s", remedy.RemoveUpgrade.As("remove it first"), edit.Network(n))
 }
 
 // MissedHaltHeight returns an entry of spec.upgrades whose halt height the chain has passed without the

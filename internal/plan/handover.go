@@ -67,7 +67,7 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	t := network.Transition(n, m.Ordinal)
 	if begun := t != nil && t.Kind == v1alpha1.TransitionHandover; v == nil || v.Member == nil && !v.Elsewhere() && !begun {
 		return nil, fault.New(fault.Refused, "%s is not in consensus, so it has no active key to hand over", c.Title(m.Ordinal)).
-			Hint("start the new signer, then restart the validator: %s", remedy.Roll(c.Units.Order.Name(m.Ordinal)))
+			Hint("%s, then restart the validator: %s", remedy.StartSigner.As("start the new signer"), remedy.Roll(c.Units.Order.Name(m.Ordinal)))
 	}
 	after, signs := c.Power, m.Floor == 0 && c.Alive(v.Identity.Address)
 	// The last votes of a signer that a user has just stopped are no reason to refuse.
@@ -81,7 +81,8 @@ func MakeHandover(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old 
 	}
 	if old.Remote && !old.Stopped && m.Floor == 0 {
 		return nil, fault.New(fault.Refused, "a remote signer has the key of %s, and Rollcall cannot verify that this signer has stopped; without it %s%s", c.Title(m.Ordinal), after, spare(old.MayMiss)).
-			Hint("stop that signer, make sure that it cannot restart, and run again with --old-is-stopped (in a workflow: -p oldIsStopped=true)")
+			Hint("%s, make sure that it cannot restart, and %s (in a workflow: -p oldIsStopped=true)",
+				remedy.StopSigner.As("stop that signer"), remedy.Parameter("oldIsStopped", "run again with --old-is-stopped"))
 	}
 	p := &Plan{Operation: operation.Handover, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Moving: &m}
 	p.change(c, *v, "new signer", v.Power())
@@ -134,7 +135,7 @@ func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 	}
 	if waitFor != "" {
 		return fault.New(fault.Refused, "%s for %s cannot start while other validators are not signing: waiting for %s", what, c.Title(v.Ordinal), waitFor).
-			Hint("fix the validator that is not signing, then %s", remedy.Again)
+			Hint("%s, then %s", remedy.FixNode.As("fix the validator that is not signing"), remedy.Again)
 	}
 	if mayMiss >= 0 && mayMiss < need {
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and %s takes at least %d", c.Title(v.Ordinal), mayMiss, what, need).

@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // MakeMove plans the move of a validator to another member cluster. It refuses the move unless the chain
@@ -32,7 +33,7 @@ func RefusePlacement(n *v1alpha1.ValidatorNetwork, before, after *census.Census)
 	if n.Spec.Safety.Survive == "" {
 		return nil
 	}
-	return Membership{Network: n, Census: before}.refuse(after.UsualPlacement(), "choose another cluster")
+	return Membership{Network: n, Census: before}.refuse(after.UsualPlacement(), remedy.Text("choose another cluster"))
 }
 
 // mayTakeKey reports whether a stalled move has got its key, and no process signs with that key.

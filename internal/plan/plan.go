@@ -341,16 +341,16 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 		return "", refuseTombstoned(roster.OrderOf(n), v.Ordinal)
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail && v.Pod == nil { // the command unjail starts no pod
-			return "", fault.New(fault.Refused, "%s is jailed", title).Hint("to start its pod and unjail it, set spec.safety.unjail: true, and %s", remedy.CommandAgain)
+			return "", fault.New(fault.Refused, "%s is jailed", title).Hint("to start its pod and unjail it, %s: true, and %s", remedy.Field("set", "spec.safety.unjail"), remedy.CommandAgain)
 		}
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("fix the cause, then run %s, or set spec.safety.unjail: true", remedy.Unjail(roster.OrderOf(n).Name(v.Ordinal)))
+				Hint("%s, then run %s, or %s: true", remedy.FixNode.As("fix the cause"), remedy.Unjail(roster.OrderOf(n).Name(v.Ordinal)), remedy.Field("set", "spec.safety.unjail"))
 		}
 		return "unjail", nil
 	case chain.Waiting:
 		return "", fault.New(fault.Refused, "%s is staked but not in the active set: the chain has reached its maximum number of validators", title).
-			Hint("raise the chain's maximum number of validators, or increase the stake")
+			Hint("%s, or increase the stake", remedy.RaiseMaxValidators.As("raise the chain's maximum number of validators"))
 	}
 	return "stake", nil
 }

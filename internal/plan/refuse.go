@@ -17,9 +17,9 @@ import (
 // RefuseStake explains with numbers why power may not join now.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
-	hint := remedy.Text("fix the validators that are not signing, wait until the chain has jailed them, or lower spec.stake.amount")
+	hint := remedy.New("%s, wait until the chain has jailed them, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.Field("lower", "spec.stake.amount"))
 	if p.Live == p.Total {
-		hint = remedy.New("lower spec.stake.amount to that power, then %s", remedy.Again)
+		hint = remedy.New("%s to that power, then %s", remedy.Field("lower", "spec.stake.amount"), remedy.Again)
 	}
 	return fault.New(fault.Refused,
 		"staking %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
@@ -47,7 +47,8 @@ func RefuseBesideJailed(n *v1alpha1.ValidatorNetwork, c *census.Census, op opera
 	for _, v := range Joining(c, wanted) {
 		if v.Record.Status == chain.Jailed && v.Pod != nil && workload.CrashLooping(v.Pod) {
 			return fault.New(fault.Refused, "%s is jailed, and its pod crashes", c.Title(v.Ordinal)).
-				Hint("fix the cause and run %s, or replace it too: %s", remedy.Unjail(c.Units.Order.Name(v.Ordinal)), remedy.Replace(append(named, c.Units.Order.Name(v.Ordinal))...))
+				Hint("%s and run %s, or replace it too: %s",
+					remedy.FixNode.As("fix the cause"), remedy.Unjail(c.Units.Order.Name(v.Ordinal)), remedy.Replace(append(named, c.Units.Order.Name(v.Ordinal))...))
 		}
 	}
 	return nil

@@ -88,7 +88,7 @@ func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent b
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks", c.Title(v.Ordinal)).
 			Hint("add a validator, or connect a node and list it in spec.chain.witnesses; then %s", remedy.CommandAgain)
 	case !consent:
-		return false, refusePause(c, v).Hint("to accept that blocks pause until it has its new data, run the command again with --allow-pause")
+		return false, refusePause(c, v).Hint("to accept that blocks pause until it has its new data, %s", remedy.Parameter(operation.ParamAllowPause, "run the command again with --allow-pause"))
 	}
 	return true, nil
 }

@@ -25,7 +25,7 @@ func RefuseRevision(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	}
 	if !u.CanCreate(revision) {
 		return fault.New(fault.Refused, "%s cannot be restarted with its revision %s: %s would create the pod from another pod template", title, revision, units.Order.Workload(ordinal)).
-			Hint("revert the pod template, or deploy it first: %s", remedy.Roll(units.Order.Name(ordinal)))
+			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the pod template"), remedy.Roll(units.Order.Name(ordinal)))
 	}
 	if control.Disabled("upgrade-revisions") {
 		return nil
@@ -50,14 +50,14 @@ func RefuseTemplate(n *v1alpha1.ValidatorNetwork, units *workload.Units, ordinal
 	u, title := units.Each[ordinal], units.Order.Title(ordinal)
 	if r := rollout.Predates(n, u.Template, u.Image); r != nil {
 		return fault.New(fault.Refused, "the pod template of %s, with image %s, predates upgrade %q and cannot run above height %d", title, u.Image, r.Name, r.Height).
-			Hint("put the upgraded image into the manifest of %s, apply it, and %s", units.Order.Workload(ordinal), remedy.CommandAgain)
+			Hint("%s of %s, apply it, and %s", remedy.UseCurrentImage.As("put the upgraded image into the manifest"), units.Order.Workload(ordinal), remedy.CommandAgain)
 	}
 	for _, entry := range rollout.FutureUpgrades(n) {
 		staged := entry.Image == "" && entry.Name == planned.Name && !u.MaySwitch()
 		if staged || entry.Image == u.Image && entry.Image != workload.NodeContainer(u.Pod).Image {
 			return fault.New(fault.Refused, "the pod template of %s, with image %s, belongs to upgrade %q and cannot run before its height", title, u.Image, entry.Name).
-				Hint("to restart before that height, restore the running image in the pod template; if the upgrade was cancelled, then also remove its entry from spec.upgrades: %s",
-					edit.Network(n))
+				Hint("to restart before that height, %s; if the upgrade was cancelled, then also %s: %s",
+					remedy.UseCurrentImage.As("restore the running image in the pod template"), remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"), edit.Network(n))
 		}
 	}
 	return nil
@@ -69,18 +69,18 @@ func RefuseWithoutTrial(f *rollout.Facts, nodes roster.Ordinals, consequence str
 		return nil
 	}
 	return fault.New(fault.Refused, "a validator did not sign with the current pod template, and %s", consequence).
-		Hint("fix or revert the pod template, then %s", remedy.CommandAgain)
+		Hint("%s, then %s", remedy.FixTemplate.As("fix or revert the pod template"), remedy.CommandAgain)
 }
 
 // UpgradeRemedy is the hint for a validator that an upgrade has left behind.
 func UpgradeRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinal int) remedy.Advice {
 	switch e := network.Entry(n, ordinal); {
 	case e == nil || chain.Status(e.State) != chain.Moved:
-		return remedy.New("check its node's log; if the node cannot reach that height, run %s, and otherwise: %s", remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
+		return remedy.New("%s; if the node cannot reach that height, run %s, and otherwise: %s", remedy.FixNode.As("check its node's log"), remedy.Resync(order.Name(ordinal)), remedy.Upgrade())
 	case e.RemoteSigner:
 		return remedy.New("its key has moved, so its node may never reach that height; run: %s", remedy.Remove(order.Name(ordinal)))
 	}
-	return remedy.New("its handover can continue only after the upgrade, so restore the temporary key in its Secret, and run: %s", remedy.Upgrade())
+	return remedy.New("its handover can continue only after the upgrade, so %s, and run: %s", remedy.UseTemporaryKey.As("restore the temporary key in its Secret"), remedy.Upgrade())
 }
 
 // RefuseFailedPod refuses to stake a validator whose pod has a template that has failed, unless a member signs with it.
@@ -98,5 +98,5 @@ func RefuseFailedPod(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Va
 		return nil
 	}
 	return fault.New(fault.Refused, "%s is not staked, because another validator did not sign with its pod template", c.Title(v.Ordinal)).
-		Hint("fix or revert the pod template, and deploy it before you repeat this command: %s", remedy.Roll())
+		Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix or revert the pod template"), remedy.Roll())
 }

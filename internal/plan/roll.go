@@ -296,7 +296,7 @@ func refuseStop(c *census.Census, v census.Validator) error {
 			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s", 3*v.Power(), remedy.ScaleN())
 	}
 	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silent(c)).
-		Hint("fix the validators that are not signing and %s, or add validators: four of equal power tolerate one restart", remedy.Again)
+		Hint("%s and %s, or add validators: four of equal power tolerate one restart", remedy.FixNode.As("fix the validators that are not signing"), remedy.Again)
 }
 
 // MakeRoll plans a roll: the batches as they come if each one signs again. The first is the

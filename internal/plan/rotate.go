@@ -54,7 +54,7 @@ func RefuseInactiveKey(c *census.Census, ordinal int, key string) error {
 	}
 	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(ordinal))
 	if v != nil && v.Staked() {
-		return refusal.Hint("restore the staked key, and rotate it after the validator has returned; if it is jailed, run: %s", remedy.Unjail(name))
+		return refusal.Hint("%s, and rotate it after the validator has returned; if it is jailed, run: %s", remedy.RestoreKey.As("restore the staked key"), remedy.Unjail(name))
 	}
 	return refusal.Hint("a validator without a stake joins with the key in its Secret: %s", remedy.ScaleN())
 }

@@ -107,7 +107,7 @@ func (m Membership) RefusePlan() error {
 			after.Holders[i].Location = domains.Location{Node: own, Zone: own, Cluster: h.Cluster}
 		}
 	}
-	return m.refuse(after, "choose other validators or another count")
+	return m.refuse(after, remedy.ChooseCount.As("choose other validators or another count").Advice())
 }
 
 // RefuseStake returns a fault.Refused error if the Newcomers, where their pods run, break the rule.
@@ -115,10 +115,10 @@ func (m Membership) RefuseStake() error {
 	if !m.Judged() {
 		return nil
 	}
-	return m.refuse(m.After(), "the new pods keep running without a stake: move them, or undo the change")
+	return m.refuse(m.After(), remedy.New("the new pods keep running without a stake: move them, or %s", remedy.ChooseCount.As("undo the change")))
 }
 
-func (m Membership) refuse(set domains.Set, otherwise string) error {
+func (m Membership) refuse(set domains.Set, otherwise remedy.Advice) error {
 	kind := m.Network.Spec.Safety.Survive
 	before, after := m.Census.UsualPlacement().By(kind), set.By(kind)
 	if after.IfLost == domains.Continues {
@@ -131,7 +131,7 @@ func (m Membership) refuse(set domains.Set, otherwise string) error {
 		}
 		return fault.New(fault.Refused, "spec.safety.survive: %s cannot be checked for this change", kind).
 			Because("the %s of %s is unknown", domains.Noun(kind), fault.Names(after.Unlocated.Validators)).
-			Hint("%s (docs/guides/failure-domains.md), or remove spec.safety.survive", advice)
+			Hint("%s (docs/guides/failure-domains.md), or %s", advice, remedy.Field("remove", "spec.safety.survive"))
 	}
 	if remaining(after).Cmp(remaining(before)) >= 0 { // so the rule was broken before
 		return nil

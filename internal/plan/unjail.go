@@ -60,7 +60,8 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 	}
 	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem)
 	if reason == census.ReasonPodCrashing { // no wait helps
-		return refusal.Hint("fix the pod and run %s, or, if its log shows damaged chain data: %s", remedy.Roll(c.Units.Order.Name(v.Ordinal)), remedy.Resync(c.Units.Order.Name(v.Ordinal)))
+		return refusal.Hint("%s and run %s, or, if its log shows damaged chain data: %s",
+			remedy.FixNode.As("fix the pod"), remedy.Roll(c.Units.Order.Name(v.Ordinal)), remedy.Resync(c.Units.Order.Name(v.Ordinal)))
 	}
 	return refusal.Hint("wait until %s shows the node as synced, and %s; if the node makes no progress, restart it: %s",
 		remedy.Status(), remedy.CommandAgain, remedy.Roll(c.Units.Order.Name(v.Ordinal)))
@@ -75,7 +76,7 @@ func Displacing(c *census.Census, joining int64) chain.Displace {
 			ours := func(v census.Validator) bool { return v.Identity.Address == address }
 			if i := slices.IndexFunc(c.Validators, ours); i >= 0 {
 				return fault.New(fault.Refused, "that is %s of this network", c.Title(c.Validators[i].Ordinal)).
-					Hint("raise the stake of that validator, remove a validator, or raise the staking parameter max_validators")
+					Hint("raise the stake of that validator, remove a validator, or %s", remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
 			}
 			m, _ := c.Set.Find(address)
 			if out.Total += m.Power; c.Alive(address) {
@@ -84,7 +85,7 @@ func Displacing(c *census.Census, joining int64) chain.Displace {
 		}
 		if rest := c.Power.Less(out); !rest.MayStake(joining) {
 			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain", rest.Live, rest.Total+joining).
-				Hint("wait until more validators sign")
+				Hint("%s", remedy.Wait.As("wait until more validators sign"))
 		}
 		return nil
 	}
@@ -110,5 +111,5 @@ func RefuseUnfixed(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Val
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template", c.Title(v.Ordinal)).
-		Hint("revert the template, or deploy it first: %s", remedy.Roll(c.Units.Order.Name(v.Ordinal)))
+		Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"), remedy.Roll(c.Units.Order.Name(v.Ordinal)))
 }

@@ -28,7 +28,7 @@ type Caller struct {
 type Remedy struct {
 	// Reason is the code of the problem.
 	Reason string `json:"reason,omitempty"`
-	// Line is the command for a shell; empty if the user has to repeat a command.
+	// Line is the command for a shell; empty for a task, and if the user has to repeat a command.
 	Line string `json:"command,omitempty"`
 	Command
 }
@@ -48,7 +48,7 @@ func (to Caller) Render(a Advice) string {
 func (to Caller) Remedies(reason string, a Advice) (all []Remedy) {
 	for _, c := range a.Commands() {
 		r := Remedy{reason, to.Line(c), c}
-		if c.Type != TypeSetting && !slices.ContainsFunc(all, func(earlier Remedy) bool { return earlier.Is(c) && earlier.Line == r.Line }) {
+		if c.Type != TypeSetting && !slices.ContainsFunc(all, func(earlier Remedy) bool { return earlier.Is(c) && earlier.Line == r.Line && earlier.Args == c.Args }) {
 			all = append(all, r)
 		}
 	}
@@ -60,6 +60,8 @@ func (to Caller) phrase(c Command) string {
 	switch {
 	case c.Type == TypeRepeat:
 		return c.Name
+	case c.Type == TypeTask:
+		return c.Args
 	case c.Type == TypeSetting:
 		return to.setting(c)
 	case c.ManagedBy != "": // the command remains, because Rollcall and users also set fields that no manifest has

@@ -16,6 +16,7 @@ const (
 	TypeEdit      = "Edit"    // a kubectl command that changes what a manifest specifies
 	TypeRepeat    = "Repeat"  // the command that has failed
 	TypeSetting   = "Setting" // an input of that command, which each caller spells in its own way
+	TypeTask      = "Task"    // manual work, which has no command line
 )
 
 // Command is one thing that a user can do. Use a constructor. v1alpha1.RemedyAction has the same

@@ -55,3 +55,15 @@ func TestAConfirmationIsNotRepeated(t *testing.T) {
 	advice := remedy.New("%s; %s", remedy.Resync("a"), remedy.Resync("b")).Continuing(interrupted)
 	require.Equal(t, "kubectl rollcall resync a --allow-pause; kubectl rollcall resync b", advice.String())
 }
+
+func TestATaskIsDataWithoutACommandLine(t *testing.T) {
+	t.Parallel()
+	advice := remedy.New("%s, %s, or %s", remedy.RestoreKey.As("restore the key"), remedy.Field("set", "spec.a"), remedy.Field("lower", "spec.b"))
+	to := remedy.Caller{Namespace: "ns"}
+	require.Equal(t, "restore the key, set spec.a, or lower spec.b", to.Render(advice))
+	require.False(t, advice.HasCommandLine())
+	all := to.Remedies("Refused", remedy.Attach(advice.String(), advice.Commands()))
+	require.Len(t, all, 3)
+	require.Equal(t, remedy.RestoreKey, all[0].Task())
+	require.Equal(t, "spec.b", all[2].Subject())
+}

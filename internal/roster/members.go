@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // Members returns the names of the validators that the last plan accepted. It is empty for a
@@ -119,7 +120,7 @@ func (o Order) First(count int) (Ordinals, error) {
 	for ordinal := o.first; len(w) < count; ordinal++ {
 		if o.Unlisted(ordinal) {
 			return w, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired", count, len(w), o.listed).
-				Hint("add a name to spec.workload.names, or lower the count")
+				Hint("add a name to spec.workload.names, or %s", remedy.ChooseCount.As("lower the count"))
 		}
 		add(ordinal)
 	}

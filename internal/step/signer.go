@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -23,5 +24,5 @@ func (s *Session) AskForSigners(err error, late []int) error {
 	if len(names) == 0 {
 		return err
 	}
-	return fault.New(fault.TimedOut, "%w", err).Hint("check that the remote signer of %s is connected", strings.Join(names, ", "))
+	return fault.New(fault.TimedOut, "%w", err).Hint("%s", remedy.StartSigner.As("check that the remote signer of %s is connected", strings.Join(names, ", ")))
 }

@@ -42,7 +42,7 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
 					if u, due := dueUpgrade(ctx, adapter, n); due && takesPlace(ctx, clients, n, u) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", u.Name, u.Height).
-							Hint("reconcile continues the accepted work after the upgrade; otherwise %s then", remedy.CommandAgain))
+							Hint("%s after the upgrade; otherwise %s then", remedy.Wait.As("reconcile continues the accepted work"), remedy.CommandAgain))
 					}
 				}
 			}

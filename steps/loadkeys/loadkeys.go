@@ -188,7 +188,7 @@ func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, e
 		case inTransition(e, id) && e.Transition.Side == string(step.In):
 		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
 			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
-				Hint("remove the private key from the Secret; to move the validator back: %s", remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
+				Hint("%s; to move the validator back: %s", remedy.RemovePrivateKey.As("remove the private key from the Secret"), remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
 		case id.Operator != e.Operator && s.Wanted.Has(o):
 			successors = append(successors, o)
 		}
@@ -346,7 +346,7 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 		staked = r.Address
 	}
 	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s %w (%s): %s instead of %s", s.Order.Title(ordinal), errOtherKey, e.State, id.Address, staked).
-		Hint("restore the staked key, or register the new key with: %s; losing the staked key loses its stake", remedy.Rotate(s.Order.Name(ordinal)))
+		Hint("%s, or register the new key with: %s; losing the staked key loses its stake", remedy.RestoreKey.As("restore the staked key"), remedy.Rotate(s.Order.Name(ordinal)))
 	if err != nil {
 		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)
 	}

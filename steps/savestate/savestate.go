@@ -72,7 +72,7 @@ func refuseSurplus(s *step.Session, c *census.Census) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "the %d desired validators are in consensus, but a scale-up does not unstake the surplus: %s", len(s.Wanted), fault.Names(names)).
-		Hint("wait for reconcile to unstake the surplus, or run: %s", remedy.Remove(names...))
+		Hint("%s to unstake the surplus, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Remove(names...))
 }
 
 // refuseShortfall returns an error if a user's scale-down leaves fewer validators staked than it was asked for.
@@ -90,5 +90,5 @@ func refuseShortfall(s *step.Session, c *census.Census) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "the surplus validators are removed, but a scale-down does not stake the desired ones: %s", fault.Names(names)).
-		Hint("wait for reconcile to stake them, or run: %s", remedy.Scale(len(s.Wanted)))
+		Hint("%s to stake them, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Scale(len(s.Wanted)))
 }

@@ -173,7 +173,7 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	if v.Record.Status == chain.Tombstoned {
 		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	}
-	return err.Hint("find the cause, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set")
+	return err.Hint("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.As("find the cause"))
 }
 
 // missing says what a validator's proof lacks, and how many blocks that takes at best;

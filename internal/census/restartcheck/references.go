@@ -26,7 +26,7 @@ func (s *subject) references(ctx context.Context) (Result, error) {
 		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", s.Revision, missing), Fix: fix}, nil
 	case missing != "":
 		return Result{Verdict: Refused, Message: "a new pod with the current template cannot start, because " + missing,
-			Fix: remedy.New("restore it or correct the pod template, then %s", remedy.CommandAgain)}, nil
+			Fix: remedy.New("restore it or %s, then %s", remedy.FixTemplate.As("correct the pod template"), remedy.CommandAgain)}, nil
 	case len(unreadable) > 0:
 		return Result{Verdict: Unknown, Message: "no permission to check that these objects exist: " + strings.Join(unreadable, ", "),
 			Fix: remedy.New("an administrator of the namespace can check them with: %s", remedy.Doctor())}, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // entrant is a validator that is about to enter the active set.
@@ -103,10 +104,10 @@ func refuseFullSet(self seat, ranked []seat, limit setLimit, displace chain.Disp
 		case s == self && last.record != nil:
 			return full("a validator with power %d would stay inactive; the lowest active validator is %s (%s) with power %d",
 				self.power, last.operator, last.record.moniker, last.power).
-				Hint("raise spec.stake.amount, or the chain's %s", limit.name)
+				Hint("%s, or the chain's %s", remedy.Field("raise", "spec.stake.amount"), limit.name)
 		case s.record == nil:
 			return full("it has no place for all validators that are currently being staked").
-				Hint("request fewer validators, or raise the chain's %s", limit.name)
+				Hint("%s, or raise the chain's %s", remedy.ChooseCount.As("request fewer validators"), limit.name)
 		}
 		addresses = append(addresses, keys.Address(s.record.pubKey))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // plan is what an effect decided to do, after it read the state.
@@ -41,7 +42,7 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	case f.record.jailed && !f.left():
 		return plan{}, fault.New(fault.Refused, "validator %s is jailed for misbehavior or downtime, not unstaked, and still has %s%s staked",
 			op.valoper, f.own, a.denom).
-			Hint("fix the cause, then unjail the validator")
+			Hint("%s, then unjail the validator", remedy.FixNode.As("fix the cause"))
 	case !f.record.jailed && a.power(f.record.tokens) > 0:
 		return already("validator %s already has %s%s staked", op.valoper, f.record.tokens, a.denom), nil
 	}

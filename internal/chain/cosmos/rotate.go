@@ -49,7 +49,7 @@ func (a *Adapter) rotating(op operator) decision {
 			return plan{}, tombstoned(op)
 		case f.record.jailed:
 			return plan{}, fault.New(fault.Refused, "validator %s is jailed, and the chain does not rotate the key of a jailed validator", op.valoper).
-				Hint("restore the old key, unjail the validator, and rerun")
+				Hint("%s, unjail the validator, and rerun", remedy.RestoreKey.As("restore the old key"))
 		}
 		return plan{
 			action: "MsgRotateConsPubKey", msgs: []message{msgRotate(op)}, spends: new(big.Int),
@@ -75,7 +75,7 @@ func (a *Adapter) explainRotation(err error) error {
 		return fault.New(fault.Chain, "%w", err).Hint("or " + back)
 	case strings.Contains(r.Log, "unable to resolve type URL "+urlRotate):
 		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later", a.ChainID()).
-			Hint("restore the old key; to replace the validator with one that has new keys, run %s", remedy.Replace("NAME"))
+			Hint("%s; to replace the validator with one that has new keys, run %s", remedy.RestoreKey.As("restore the old key"), remedy.Replace("NAME"))
 	case r.Codespace == spaceStaking:
 		return fault.New(fault.Chain, "%w", r).Hint(back)
 	}

@@ -77,7 +77,7 @@ func RequireSnapshots(ctx context.Context, c *kube.Clients, pods []*corev1.Pod) 
 	switch {
 	case len(older) > 0:
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the rollcall-node in %s is too old", strings.Join(older, ", ")).
-			Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll())
+			Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll())
 	case len(disabled) > 0:
 		return fault.New(fault.Refused, "no node offers state sync snapshots: the settings of %s disable them", strings.Join(disabled, ", ")).
 			Hint(`in app.toml of ConfigMap chain-settings, set state-sync.snapshot-interval above 0 and a pruning other than "everything", then run: %s`, remedy.Roll())

@@ -11,7 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
+
+var specifyUser = remedy.Parameter("runAs", "specify the user ID of the node's process with --run-as UID")
 
 // runAs returns the user that a spec sets for a container, or nil, and whether it forbids root.
 func runAs(spec corev1.PodSpec, c corev1.Container) (user *int64, nonRoot bool) {
@@ -44,12 +47,12 @@ func securityContext(set *appsv1.StatefulSet, user *int64) (*corev1.SecurityCont
 	switch specified, nonRoot := runAs(set.Spec.Template.Spec, node); {
 	case user == nil && specified == nil:
 		return nil, fault.New(fault.Config, "the user of the node in %s %w", title(set), ErrNeedsFlag).
-			Hint("specify the user ID of the node's process with --run-as UID")
+			Hint("%s", specifyUser)
 	case user == nil:
 		return node.SecurityContext, nil
 	case *user == 0 && nonRoot:
 		return nil, fault.New(fault.Config, "the node in %s does not run as user 0, because it has runAsNonRoot", title(set)).
-			Hint("specify the user ID of the node's process with --run-as UID")
+			Hint("%s", specifyUser)
 	}
 	security := cmp.Or(node.SecurityContext.DeepCopy(), &corev1.SecurityContext{})
 	security.RunAsUser = user

@@ -102,7 +102,7 @@ func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.S
 	// The restored template may get another name, but a later edit must not pass for it.
 	case restores && s.Status.UpdateRevision != p.Base && s.Generation > generation:
 		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
-			Hint("suspend the tool that manages that StatefulSet, or revert the template in its manifest; then %s", remedy.CommandAgain)
+			Hint("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s", remedy.FixTemplate.As("revert the template"), remedy.CommandAgain)
 	case unpinned && s.Status.CurrentRevision != s.Status.UpdateRevision: // a pod has stopped in between
 		return w.apply(ctx, SetPlan{Strategy: Pin}, c)
 	}

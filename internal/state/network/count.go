@@ -25,10 +25,10 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 			Hint("%s", remedy.Kubectl("scale vnet/%s --replicas=N", n.Name).In(n.Namespace))
 	case count > int(s.MaxValidators):
 		return fault.New(fault.Config, "%d validators are above the limit of %d", count, s.MaxValidators).
-			Hint("request fewer, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s", n.Namespace, n.Name)
+			Hint("%s, or raise spec.safety.maxValidators of ValidatorNetwork %s/%s", remedy.ChooseCount.As("request fewer"), n.Namespace, n.Name)
 	case count < int(s.MinValidators):
 		return fault.New(fault.Config, "%d validators are below the safety minimum of %d", count, s.MinValidators).
-			Hint("request at least %d, or lower spec.safety.minValidators of ValidatorNetwork %s/%s", s.MinValidators, n.Namespace, n.Name)
+			Hint("request at least %d, or %s of ValidatorNetwork %s/%s", s.MinValidators, remedy.Field("lower", "spec.safety.minValidators"), n.Namespace, n.Name)
 	}
 	return nil
 }

@@ -62,17 +62,17 @@ func OneLine(text string) string {
 }
 
 // Encode returns the message as JSON, and whether all of its text is included. What does not fit
-// is dropped in this order: the outputs, the repetitions, and the end of the text. A text that is
-// cut ends with an ellipsis, and keeps its hints in Next. Commands take at most half of the message.
+// is dropped in this order: the tasks, the outputs, the repetitions, and the end of the text. A text that is
+// cut ends with an ellipsis, and keeps its hints in Next. Commands take at most half of a full message.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
 		return err != nil || len(encoded) <= maxSize
 	}
 	text, next := m.Text, m.Next
-	m.Commands = within(m.Commands, maxSize/2)
 	for _, shorten := range []func(){
 		func() {},
+		func() { m.Commands = within(m.Commands, maxSize/2) },
 		func() { m.Outputs = nil },
 		func() { m.Summary = "" },
 		func() {
@@ -93,10 +93,10 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	return encoded, false, err
 }
 
-// within returns the commands that fit into a number of bytes.
+// within returns the commands that fit into a number of bytes, without the tasks, which need no flags.
 func within(commands []remedy.Command, size int) (kept []remedy.Command) {
 	for _, c := range commands {
-		if encoded, err := json.Marshal(c); err == nil && len(encoded) < size {
+		if encoded, err := json.Marshal(c); err == nil && len(encoded) < size && c.Task() == "" {
 			kept, size = append(kept, c), size-len(encoded)-1
 		}
 	}

@@ -196,6 +196,6 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 	}
 	return false, &dataError{
 		fault.New(fault.TimedOut, "no further pod was deleted, because %s has not started with its chain data", name).Wrap(err),
-		remedy.New("fix the cause, and run %s; to try another node instead, first run: %s", plan.FinishCommand(kind, name), restartcheck.ConsentCommand(s.Network, name)),
+		remedy.New("%s, and run %s; to try another node instead, first run: %s", remedy.FixNode.As("fix the cause"), plan.FinishCommand(kind, name), restartcheck.ConsentCommand(s.Network, name)),
 	}
 }

@@ -105,14 +105,14 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 		return err
 	case address != v.Identity.Address && v.Staked():
 		return fault.New(fault.Refused, "the Secret of %s holds consensus key %s, but the chain expects %s", c.Title(v.Ordinal), address, v.Identity.Address).
-			Hint("%s", restoreHint(c, remedy.New("restore the key, or rotate it: %s", remedy.Rotate(name))))
+			Hint("%s", restoreHint(c, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.As("restore the key"), remedy.Rotate(name))))
 	case remote == e.RemoteSigner, !v.Staked(), remote && v.Member == nil:
 	case remote:
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
-			Hint("%s", restoreHint(c, remedy.New("restore the private key, or finish the move: %s", remedy.Handover(name))))
+			Hint("%s", restoreHint(c, remedy.New("%s, or finish the move: %s", remedy.RestoreKey.As("restore the private key"), remedy.Handover(name))))
 	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
-			Hint("remove the private key; or stop the signer, wait for %d blocks without its signature, and run: %s", plan.Silence, remedy.Roll(name))
+			Hint("%s; or stop the signer, wait for %d blocks without its signature, and run: %s", remedy.RemovePrivateKey.As("remove the private key"), plan.Silence, remedy.Roll(name))
 	}
 	t.ToKey, t.RemoteSigner = address, remote
 	return nil
@@ -121,7 +121,7 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 // restoreHint returns the hint for a prepared Secret. Neither a rotation nor a handover works without blocks.
 func restoreHint(c *census.Census, whileRunning remedy.Advice) remedy.Advice {
 	if c.Height == 0 || c.Halted() {
-		return remedy.New("restore the staked key in that Secret, and %s", remedy.CommandAgain)
+		return remedy.New("%s, and %s", remedy.RestoreKey.As("restore the staked key in that Secret"), remedy.CommandAgain)
 	}
 	return whileRunning
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -81,7 +82,7 @@ func (g *Gate) dependentsBudget(ctx context.Context, c *census.Census, v census.
 		if blocks >= 0 && c.Lasts(blocks) < outage {
 			return 0, fault.New(fault.Refused, "a restart of %s could get %s jailed", c.Title(v.Ordinal), c.Title(o)).
 				Because("%s has no other connection to the quorum, and may miss only %s", c.Title(o), census.Blocks(int(blocks), c.Lasts(1))).
-				Hint("%s after that validator has signed more blocks, or list more peers in its p2p.persistent_peers", remedy.CommandAgain)
+				Hint("%s after that validator has signed more blocks, or %s", remedy.CommandAgain, remedy.AddPeers.As("list more peers in its p2p.persistent_peers"))
 		}
 		if blocks >= 0 && (least < 0 || blocks < least) {
 			least = blocks
@@ -99,7 +100,7 @@ func Returning(c *census.Census, p *corev1.Pod, restartTime time.Duration) bool 
 func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) remedy.Advice {
 	hint := remedy.New("%s after the validator has signed more blocks; if it has missed none, lower spec.safety.restartSeconds", remedy.CommandAgain)
 	if budget >= outage {
-		hint = remedy.New("%s, or give up the rollback with --no-rollback", hint)
+		hint = remedy.New("%s, or %s", hint, remedy.Parameter(operation.ParamNoRollback, "give up the rollback with --no-rollback"))
 	}
 	switch {
 	case grace > g.RestartTime():

@@ -36,5 +36,6 @@ func RefuseKeyCopies(ctx context.Context, s *step.Session, addresses map[int]str
 	c := found.Copies[0]
 	return fault.New(fault.Refused, "%s runs in cluster %s, but its private consensus key is in cluster %s: a pod there would double-sign", s.Order.Title(c.Ordinal), s.Order.Cluster(c.Ordinal), c.Cluster).
 		Because("entry %s of Secret %s/%s holds key %s", c.Entry, s.Clients.Namespace, c.Secret, addresses[c.Ordinal]).
-		Hint("in cluster %s, remove that entry and delete any pod that has loaded it, then %s; the destination of a move starts with a temporary key", c.Cluster, remedy.CommandAgain)
+		Hint("in cluster %s, %s, then %s; the destination of a move starts with a temporary key",
+			c.Cluster, remedy.RemoveKeyCopy.As("remove that entry and delete any pod that has loaded it"), remedy.CommandAgain)
 }

@@ -38,6 +38,6 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced", u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
-		Hint("put the upgraded image into the manifest of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
-			u.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
+		Hint("%s of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
+			remedy.UseCurrentImage.As("put the upgraded image into the manifest"), u.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
 }

@@ -149,7 +149,7 @@ func RejectedSettings(u *workload.Units, ordinal int) error {
 		return nil
 	}
 	return fault.New(fault.TimedOut, "the node of %s failed with its changed settings, and %w: %s", u.Order.Title(ordinal), ErrPreviousSettings, LastLine(exit.Message)).
-		Hint("fix the settings, then run: %s", remedy.Roll(u.Order.Name(ordinal)))
+		Hint("%s, then run: %s", remedy.FixTemplate.As("fix the settings"), remedy.Roll(u.Order.Name(ordinal)))
 }
 
 // LastLine returns the last line of a termination message, clipped for an error.

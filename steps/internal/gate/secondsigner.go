@@ -40,11 +40,11 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
 	case arriving && !recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
-			Hint("finish the move with %s, or restore the temporary key in the Secret and %s",
-				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"), remedy.Again)
+			Hint("finish the move with %s, or %s and %s",
+				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"), remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.Again)
 	case !arriving && recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
-			Hint("replace the private key in the Secret with its public key, then %s", remedy.CommandAgain)
+			Hint("%s, then %s", remedy.RemovePrivateKey.As("replace the private key in the Secret with its public key"), remedy.CommandAgain)
 	}
 	return nil
 }

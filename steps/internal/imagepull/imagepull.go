@@ -155,5 +155,5 @@ func BeforeHalt(ctx context.Context, s *step.Session, u *workload.Units, ordinal
 		return err
 	}
 	return fault.New(fault.Config, "Kubernetes node %s cannot pull the new image of %s", u.Each[failed].Pod.Spec.NodeName, u.Order.Title(failed)).
-		Because("%s", cause).Hint("fix the image or its pull secret, then %s", remedy.CommandAgain)
+		Because("%s", cause).Hint("%s, then %s", remedy.FixTemplate.As("fix the image or its pull secret"), remedy.CommandAgain)
 }

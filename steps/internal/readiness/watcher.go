@@ -37,7 +37,7 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	if p.Crashing != "" {
 		details = remedy.Kubectl("logs %s -c %s --previous", p.name, p.Crashing).In(p.namespace)
 	}
-	advice, needsPod := remedy.New("fix the pod and %s", remedy.CommandAgain), true
+	advice, needsPod := remedy.New("%s and %s", remedy.FixNode.As("fix the pod"), remedy.CommandAgain), true
 	switch {
 	case nodelog.Last(cause, nodelog.BinaryTooNew).Kind != nodelog.None:
 		advice = remedy.New("if its data predates an upgrade, run %s; otherwise %s", remedy.Resync(t.order.Name(ordinal)), advice)

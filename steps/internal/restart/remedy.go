@@ -34,11 +34,11 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	case !g.Baselines.Remedy(err).Empty():
 		return g.Baselines.Remedy(err)
 	case errors.Is(err, errKeyless) && plan.ChangesKey(t):
-		return remedy.New("restore the private key of the rotation in the Secret, and run: %s", remedy.Roll(names...))
+		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.As("restore the private key of the rotation in the Secret"), remedy.Roll(names...))
 	case errors.Is(err, errKeyless):
-		return remedy.New("restore the private key and run %s, or move the key: %s", remedy.Roll(names...), remedy.Handover(names[0]))
+		return remedy.New("%s and run %s, or move the key: %s", remedy.RestoreKey.As("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))
 	case len(ordinals.Without(g.unscheduled)) == 0:
-		return remedy.New("make a Kubernetes node available for the pod, for example with %s; reconcile then completes the restart", remedy.Kubectl("uncordon NODE"))
+		return remedy.New("make a Kubernetes node available for the pod, for example with %s; %s", remedy.Kubectl("uncordon NODE"), remedy.Wait.As("reconcile then completes the restart"))
 	case census.ExitedDiverged(unit.Pod): // no restart undoes that
 		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s", remedy.Resync(g.s.Order.Name(first)))
 	case g.missedUpgrade(unit.Pod):
@@ -46,13 +46,13 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	case gate.MovedTag(t, unit.Pod) != "":
 		return remedy.New("%s; %s, then run: %s", gate.MovedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), remedy.Roll(names...))
 	}
-	broken := "the cause"
+	fix := remedy.FixNode.As("fix the cause").Advice()
 	if worked := t.Kind == v1alpha1.TransitionRollback || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
-		broken += settingsOf(ctx, g.s, u, first)
+		fix = remedy.New("%s%s", fix, settingsOf(ctx, g.s, u, first))
 	} else if t.Kind == v1alpha1.TransitionRollback {
-		broken = "the pod template"
+		fix = remedy.FixTemplate.As("fix the pod template").Advice()
 	}
-	return remedy.New("if the chain data is damaged, run %s; otherwise fix %s, then run: %s%s", remedy.Resync(g.s.Order.Name(first)), broken, remedy.Roll(names...), g.unjailHint(ordinals))
+	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s", remedy.Resync(g.s.Order.Name(first)), fix, remedy.Roll(names...), g.unjailHint(ordinals))
 }
 
 // restoreImage returns the advice that gives a node the image from before its restart.

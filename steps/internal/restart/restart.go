@@ -101,7 +101,8 @@ func (g *Runner) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, mo
 	}
 	if errors.Is(cause, errSyncing) {
 		return g.Stall(ctx, left, fault.New(fault.TimedOut, "%s is jailed and keeps its new pod", g.Names(left)).Wrap(cause).
-			Hint("if the node makes no progress, check its log and its remote signer, if any; reconcile completes the restart once the node is synced; follow it with: %s", remedy.Status()))
+			Hint("if the node makes no progress, check its log and its remote signer, if any; %s once the node is synced; follow it with: %s",
+				remedy.Wait.As("reconcile completes the restart"), remedy.Status()))
 	}
 	switch restored, err := g.restoreStrayed(ctx, left); {
 	case err != nil:

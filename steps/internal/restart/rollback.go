@@ -65,8 +65,8 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 		return err // the next run continues
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
 		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
-			Hint("suspend the tool that manages %s, or revert the pod template in its manifest; reconcile continues the rollback, which you can follow with: %s",
-				g.s.Order.Workload(ordinals[0]), remedy.Status())
+			Hint("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
+				g.s.Order.Workload(ordinals[0]), remedy.FixTemplate.As("revert the pod template"), remedy.Wait.As("reconcile continues the rollback"), remedy.Status())
 	default:
 		return g.stallRollback(ctx, ordinals, proven, err, cause)
 	}
@@ -82,7 +82,7 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 			Hint("check that the pods can be scheduled, then run: %s", remedy.Roll())
 	}
 	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
-	hint := remedy.New("fix the pod template, then run: %s", remedy.Roll())
+	hint := remedy.New("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll())
 	if errors.As(cause, new(outOfTimeError)) {
 		hint = remedy.New("if the restart only needs longer, raise spec.safety.restartSeconds; otherwise %s", hint)
 	}

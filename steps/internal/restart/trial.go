@@ -98,7 +98,7 @@ func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
 			}
 		}
 		return fault.New(fault.Refused, "no further validator is restarted").Because("%w", failure).
-			Hint("if the change is the cause, fix or revert it; then run: %s", remedy.Roll())
+			Hint("if the change is the cause, %s; then run: %s", remedy.FixTemplate.As("fix or revert it"), remedy.Roll())
 	}
 	return nil
 }

@@ -68,5 +68,5 @@ func (x *Sender) refuseChangedKey(ctx context.Context, kind v1alpha1.TxKind) err
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s changed during the rotation", s.Order.Title(ordinal)).
-		Hint("put key %s into the Secret again, then run: %s", t.ToKey, remedy.Rotate(s.Order.Name(ordinal)))
+		Hint("%s, then run: %s", remedy.SupplyNewKey.As("put key %s into the Secret again", t.ToKey), remedy.Rotate(s.Order.Name(ordinal)))
 }

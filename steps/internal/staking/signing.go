@@ -143,7 +143,7 @@ func refuseOtherRun(s *step.Session, p *v1alpha1.PreparedTx, k keys.Validator) e
 	}
 	if keys.Address(k.Consensus) != p.Key {
 		return fault.New(fault.Refused, "the transaction was prepared for consensus key %s, which is not in the Secret of %s", p.Key, name).
-			Hint("put that key into the Secret, and submit the file again")
+			Hint("%s, and submit the file again", remedy.SupplyNewKey.As("put that key into the Secret"))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // This file models the parameters max_validators and unbonding_time of x/staking.
@@ -61,7 +62,7 @@ func (c *Chain) loser(tx Tx) *Validator {
 // refuseFullSet returns an error unless a transaction gets a place that it may take. As in the
 // adapter for the Cosmos SDK, an unjailed validator may wait for one.
 func refuseFullSet(tx Tx, loser string, displace chain.Displace) error {
-	full := fault.New(fault.Refused, "the set is full").Hint("unstake a validator first, or raise the staking parameter max_validators")
+	full := fault.New(fault.Refused, "the set is full").Hint("unstake a validator first, or %s", remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
 	switch {
 	case loser == "", loser == tx.Key && tx.Message == Unjail:
 		return nil

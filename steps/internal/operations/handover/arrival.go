@@ -70,7 +70,7 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 	})
 	if err = cmp.Or(stuck, err); fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
 		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).Because("%s", pods.Trouble(m.Ordinal)).
-			Hint("fix the pod template, and deploy it before you repeat this command: %s", remedy.Roll(m.s.Order.Name(m.Ordinal)))
+			Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
 	}
 	if err != nil {
 		return err

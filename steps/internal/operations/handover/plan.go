@@ -60,8 +60,8 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 	}
 	if !ks[o].Remote {
 		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
-			Hint("replace the entry %s with %s, which holds only the public key, and %s; keep the private key for the new signer%s",
-				s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry, remedy.Again, originAdvice(ctx, s, o))
+			Hint("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
+				remedy.RemovePrivateKey.As("replace the entry %s with %s", s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, o))
 	}
 	c, err := planning.Census(ctx, s)
 	if err != nil {

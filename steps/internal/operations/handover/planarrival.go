@@ -110,9 +110,10 @@ func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m pl
 func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity) error {
 	title := s.Order.Title(k.Ordinal)
 	if k.Remote {
-		hint := remedy.Text("put a temporary key in the Secret until the source network has released the key")
+		hint := remedy.New("%s until the source network has released the key", remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
 		if slices.Contains(census.Elsewhere(s.Network), k.Ordinal) { // rollcall-node refuses another key on a volume that has signed
-			hint = remedy.New("%s; its volume belongs to the key that has moved, so then give the node an empty one: %s", hint, remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Order.Pod(k.Ordinal)))
+			hint = remedy.New("%s; its volume belongs to the key that has moved, so then %s: %s",
+				hint, remedy.EmptyVolume.As("give the node an empty one"), remedy.Kubectl("delete pvc/CLAIM pod/%s", s.Order.Pod(k.Ordinal)))
 		}
 		return fault.New(fault.Config, "%s holds only a public key: the node of %s cannot run without its signer", k.Source, title).
 			Hint("%s", hint)
@@ -163,7 +164,7 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 	}
 	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
 		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network", s.Order.Title(ordinal), id.Address).
-			Hint("put a temporary key in the Secret until the source network has released the key and printed the minimum signing height")
+			Hint("%s until the source network has released the key and printed the minimum signing height", remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
 	}
 	return nil
 }
@@ -174,7 +175,7 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	taken := known != nil && known.Address == id.Address // an earlier run has started the arrival
 	if !taken && (known == nil || chain.Status(known.State) != chain.Moved) {
 		return m, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
-			Hint("put a temporary key in its Secret, and first run: %s", remedy.Handover(name).With(operation.ParamSide, "in"))
+			Hint("%s, and first run: %s", remedy.UseTemporaryKey.As("put a temporary key in its Secret"), remedy.Handover(name).With(operation.ParamSide, "in"))
 	}
 	c, err := arrivalCensus(ctx, s, k.Ordinal, taken)
 	if err != nil {
@@ -186,7 +187,7 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	}
 	if r.Foreign || r.Status == chain.Unstaked {
 		return m, fault.New(fault.Config, "the Secret of %s holds the key %s, which is not the staked key", title, id.Address).
-			Hint("put the key that the source network has released in the Secret")
+			Hint("%s", remedy.SupplyNewKey.As("put the key that the source network has released in the Secret"))
 	}
 	if m.Floor > c.Height {
 		return m, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", m.Floor, c.Height).Hint("use the height that handover --out printed in the source network")
@@ -200,8 +201,8 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	// A release ends with a silence of its own, so a key that has voted more recently was not released.
 	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
 		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
-			Hint("restore the temporary key in the Secret now, because a restart of the pod would load this key; stop the process that signs, then get a new minimum signing height in the source network: %s",
-				remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
+			Hint("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
+				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
 	}
 	s.ReadMesh(ctx, c)
 	return m, cmp.Or(err, plan.RefuseRelay(c, *v))

@@ -134,13 +134,13 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 			report := gate.KeyReport(ctx, h.s, v.Pod)
 			if report == gate.HasKey {
 				return false, "", fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
-					Hint("do not start the new signer; check the Secret, then run: %s", command)
+					Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), command)
 			}
 			keyless = report.Keyless()
 		}
 		if q.broken() && !control.Disabled("handover-silence") {
 			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
-				Hint("do not start the new signer; stop the process that signs, then run: %s", command)
+				Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), command)
 		}
 		height = c.Height
 		silent := q.blocks()

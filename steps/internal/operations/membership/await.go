@@ -208,7 +208,7 @@ func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
 	if u.Set != nil {
 		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) && !plannedSurplus(s, is) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d", u.Set.Name, is, len(s.Wanted)).
-				Hint("find out which client scaled it, then run the command again with the intended count")
+				Hint("find out which client scaled it, then %s", remedy.ChooseCount.As("run the command again with the intended count"))
 		}
 		return u, nil
 	}

@@ -141,8 +141,8 @@ func mayStop(c *census.Census, pods roster.Ordinals) error {
 		if v.Elsewhere() && v.Node != nil && v.Node.Address != v.Identity.Address {
 			if _, member := c.Set.Find(v.Node.Address); member {
 				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set", c.Title(v.Ordinal), v.Node.Address).
-					Hint("if the source network still signs, restore the temporary key in the Secret and delete the pod now; otherwise finish the move: %s",
-						remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
+					Hint("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
+						remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
 			}
 		}
 		switch s := v.Record.Status; {
@@ -262,7 +262,7 @@ func checkSilence(c *census.Census, fresh []census.Validator, commits []chain.Co
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
 					v.Identity.Address, title, k.Height, title).
-					Hint("stop the other process that uses the key, wait %d blocks, and %s", plan.Silence, remedy.CommandAgain)
+					Hint("%s, wait %d blocks, and %s", remedy.StopSigner.As("stop the other process that uses the key"), plan.Silence, remedy.CommandAgain)
 			}
 		}
 	}

@@ -79,7 +79,7 @@ func Verify(ctx context.Context, s *step.Session, image string) error {
 			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: %s", remedy.Scale(len(s.Wanted)))
 		case unit.Old || unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image:
 			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", u.Order.Title(o)).
-				Hint("check the image in the pod template, then run: %s", remedy.Roll())
+				Hint("%s, then run: %s", remedy.FixTemplate.As("check the image in the pod template"), remedy.Roll())
 		}
 	}
 	return nil

@@ -293,14 +293,15 @@ func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error 
 			return err
 		}
 		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s %s", r.Names(left), r.Symptom(left, cause)).Wrap(cause).
-			Hint("fix the pod and run %s, or replace its data: %s", remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
+			Hint("%s and run %s, or replace its data: %s", remedy.FixNode.As("fix the pod"), remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
 	}
 	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).Hint("find the cause with: %s", remedy.Doctor())
 	if d, err := r.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
 		stalled = fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Because("%s", d.Message).Hint("%s", d.Next())
 	}
 	if t := r.Pending(left[0]); t.Image == "" && t.FromRevision != "" && t.FromRevision != t.ToRevision {
-		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, fix or revert it and %s; otherwise %s", remedy.CommandAgain, stalled.Advice)
+		stalled = stalled.Hint("the recovery has deployed a changed pod template; if that is the cause, %s and %s; otherwise %s",
+			remedy.FixTemplate.As("fix or revert it"), remedy.CommandAgain, stalled.Advice)
 	}
 	// The new pods start when their Kubernetes node returns, and reconcile may have to reconnect them then.
 	if errors.Is(cause, restart.ErrLostNode) {

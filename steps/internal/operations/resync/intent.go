@@ -50,7 +50,8 @@ func (rs *resyncer) jailBudget(ctx context.Context, c *census.Census, v *census.
 // revision or key is not the intended one, and one that the validator's pod cannot carry out.
 func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v census.Validator, r v1alpha1.ResyncRequest) (*v1alpha1.Transition, error) {
 	if t := rs.Pending(v.Ordinal); t != nil && t.Kind == v1alpha1.TransitionResync && t.Resync.Home != "" && t.Stalled == "" && !c.Units.Each[v.Ordinal].Asked {
-		return nil, fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(v.Ordinal)).Hint("wait for reconcile to finish it, or run the command with its options")
+		return nil, fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(v.Ordinal)).Hint("%s to finish it, or run the command with its options",
+			remedy.Wait.As("wait for reconcile"))
 	}
 	t, err := rs.planRevision(ctx, c, v)
 	if err != nil {
@@ -216,7 +217,7 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 	// A validator that has just come back, or has voted nil, gets a deadline only once it counts as signing.
 	if returning := c.SignedLately(v.Identity.Address) && !c.Signs(*v); !silent && (!votes || returning) {
 		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod", c.Title(v.Ordinal), plan.Silence).
-			Hint("if that continues, find and stop the other process that has the key")
+			Hint("if that continues, find and %s", remedy.StopSigner.As("stop the other process that has the key"))
 	}
 	return plan.RefuseRestart(rs.s.Network, c, v.Ordinal)
 }

@@ -48,7 +48,7 @@ func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
 			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)))
 	case c.Halted(): // a replacement needs blocks
-		return remedy.Text("restore the chain data from a backup of its volume, and keep the current priv_validator_state.json")
+		return remedy.New("%s, and keep the current priv_validator_state.json", remedy.RestoreData.As("restore the chain data from a backup of its volume"))
 	default:
 		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(order.Name(v.Ordinal)))
 	}
@@ -64,10 +64,11 @@ func (rs *resyncer) planJob(ctx context.Context, c *census.Census, v census.Vali
 	case err != nil:
 		return r, err
 	case r.Snapshot == "":
-		return r, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", c.Title(v.Ordinal)).Hint("specify an archive with --snapshot URL")
+		return r, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", c.Title(v.Ordinal)).Hint("%s",
+			remedy.Parameter(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
 		return r, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(set)).
-			Hint("revert the template, or deploy it first: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
+			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 	}
 	if err := requireSettings(r.Snapshot); err != nil {
 		return r, err

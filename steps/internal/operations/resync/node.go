@@ -56,11 +56,11 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 		released := log.Prepared != nil && !log.Prepared.Reverts // it resolves no reference either
 		if released && len(chain.CredentialVariables(r.Snapshot)) > 0 {
 			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
-				Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
+				Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 		}
 		if released && plan.DataMayWork(c, v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
 			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works", c.Title(v.Ordinal)).
-				Hint("accept that risk with --delete-first, or update the rollcall-node image in the pod template and run: %s", remedy.Roll(rs.s.Order.Name(v.Ordinal)))
+				Hint("accept that risk with --delete-first, or %s and run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)))
 		}
 	}
 	var none *fault.Error
@@ -75,7 +75,7 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 
 func tooOld(title, name string) error {
 	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", title).
-		Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll(name).With(operation.ParamNoRollback, true))
+		Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(name).With(operation.ParamNoRollback, true))
 }
 
 // reports returns what rollcall-node has logged in a pod's current container. A container that has
@@ -226,7 +226,7 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 	name, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, workload.TemplateNode(set))
 	if err != nil {
 		return fault.New(fault.Config, "cannot pass a request to the rollcall-node of %s", workload.Of(set)).Wrap(err).
-			Hint("mount a ConfigMap at that path in the pod template, and %s", remedy.CommandAgain)
+			Hint("%s, and %s", remedy.UpdateRollcallNode.As("mount a ConfigMap at that path in the pod template"), remedy.CommandAgain)
 	}
 	patch, err := json.Marshal(map[string]map[string]*string{"data": {nodeapi.ResyncEntry(r.s.Order.Name(r.ordinal)): value}})
 	if err != nil {

@@ -77,7 +77,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 		return rs.proveAsRestart(ctx, ordinal, true)
 	case !errors.As(cause, new(intactError)):
 		return rs.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.CodeOf(cause), "the resync of %s failed", title).Wrap(cause).
-			Hint("fix the cause, then run: %s", remedy.Resync(rs.s.Order.Name(ordinal))))
+			Hint("%s, then run: %s", remedy.FixNode.As("fix the cause"), remedy.Resync(rs.s.Order.Name(ordinal))))
 	}
 	rs.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
 	var err error
@@ -90,7 +90,7 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	}
 	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, restart.ErrRolledBack).Because("%w", cause)
 	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice.Empty() {
-		rolledBack = rolledBack.Hint("fix the cause, or use another source: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
+		rolledBack = rolledBack.Hint("%s, or use another source: %s", remedy.FixNode.As("fix the cause"), remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
 	return errors.Join(err, rolledBack)
 }

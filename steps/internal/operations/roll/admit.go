@@ -62,7 +62,8 @@ func refuseFailedMigration(s *step.Session, c *census.Census, r plan.Rolling, le
 	for _, o := range left {
 		if r.Fresh && !r.NoRollback && facts.Irreversible(o) && facts.FailedBefore(o) && facts.Base(o) != c.Units.Each[o].Template {
 			return fault.New(fault.Refused, "a validator did not sign with the pod template, which was requested with --no-rollback").
-				Hint("fix the pod template, then run: %s; to try the same template again without a rollback, run: %s", remedy.Roll(s.Common.Names...), remedy.Roll(s.Common.Names...).With(operation.ParamNoRollback, true))
+				Hint("%s, then run: %s; to try the same template again without a rollback, run: %s",
+					remedy.FixTemplate.As("fix the pod template"), remedy.Roll(s.Common.Names...), remedy.Roll(s.Common.Names...).With(operation.ParamNoRollback, true))
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	r, leftOut := withoutUnfitFollowers(ctx, s, gate.New(s, opts.Patience), c, r, halt)
 	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
 		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
-			Hint("fix the pod template, then run: %s", remedy.Roll()))
+			Hint("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll()))
 	}
 	if err := cmp.Or(refuseRetry(s, c, before.Rolling), refuseLaterTemplate(ctx, s, c, r, before.Rolling)); err != nil {
 		return step.Result{}, err

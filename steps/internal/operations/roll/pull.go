@@ -41,5 +41,5 @@ func (r *roller) refusePull(ctx context.Context, u *workload.Units, ordinal int,
 		return err
 	}
 	return fault.New(fault.Refused, "Kubernetes node %s cannot pull a new image of %s, so no ready validator was restarted", unit.Pod.Spec.NodeName, u.Order.Title(ordinal)).
-		Because("%s", cause).Hint("fix the image or its pull secret in %s, then run: %s", u.Order.Workload(ordinal), remedy.Roll())
+		Because("%s", cause).Hint("%s in %s, then run: %s", remedy.FixTemplate.As("fix the image or its pull secret"), u.Order.Workload(ordinal), remedy.Roll())
 }

@@ -349,7 +349,7 @@ func (r *roller) refuseEnd(c *census.Census) error {
 		return fault.New(fault.TimedOut, "the chain is halted at height %d", c.Height).Hint("find the cause with: %s", remedy.Doctor())
 	case quiet != "":
 		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).
-			Hint("check its node's log for peer connections; to restart it, run: %s", remedy.Roll("NAME"))
+			Hint("%s; to restart it, run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll("NAME"))
 	}
 	return nil
 }

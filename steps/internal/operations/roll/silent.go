@@ -42,7 +42,7 @@ func (r *roller) refuseJailed(c *census.Census) error {
 	for _, v := range c.Validators {
 		if r.signed.Has(v.Ordinal) && v.Record.Status == chain.Jailed {
 			return fault.New(fault.Refused, "the chain jailed %s during the roll, so no further validator is restarted", c.Title(v.Ordinal)).
-				Hint("check its node's log for peer connections, unjail the validator, then run: %s", remedy.Roll())
+				Hint("%s, unjail the validator, then run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll())
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	rotator, ok := s.Adapter.(chain.Rotator)
 	if !ok {
 		return step.Result{}, fault.New(fault.Config, "adapter %s does not support consensus key rotation", s.Network.Spec.Chain.Adapter).
-			Hint("restore the old key in the Secret; to switch to a validator with new keys, use %s", remedy.Replace("NAME"))
+			Hint("%s; to switch to a validator with new keys, use %s", remedy.RestoreKey.As("restore the old key in the Secret"), remedy.Replace("NAME"))
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
 	ks, err := s.Keys(ctx, []int{o})
@@ -95,7 +95,7 @@ func runsWith(c *census.Census, v *census.Validator, key string) bool {
 func continueRotation(ctx context.Context, s *step.Session, ordinal int, key string, t *v1alpha1.Transition) (step.Result, error) {
 	if key != t.ToKey {
 		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s", s.Order.Title(ordinal), t.ToKey, key).
-			Hint("put that key into the Secret, and %s", remedy.Again)
+			Hint("%s, and %s", remedy.SupplyNewKey.As("put that key into the Secret"), remedy.Again)
 	}
 	return planning.Accept(ctx, s, &plan.Plan{
 		Operation: operation.Rotate, Wanted: len(s.Wanted), Replicas: len(s.Wanted), Height: t.Height, Key: key, Rolling: &plan.Rolling{Ordinals: roster.Ordinals{ordinal}},

@@ -29,7 +29,7 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 	key, _, err := gate.SecretKey(ctx, rot.s, ordinal)
 	if err == nil && key != t.ToKey {
 		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s", t.ToKey, rot.s.Order.Title(ordinal), key).
-			Hint("put the new key into the Secret, then run: %s", remedy.Rotate(rot.s.Order.Name(ordinal)))
+			Hint("%s, then run: %s", remedy.SupplyNewKey.As("put the new key into the Secret"), remedy.Rotate(rot.s.Order.Name(ordinal)))
 	}
 	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 		return rot.Stall(ctx, one, err)

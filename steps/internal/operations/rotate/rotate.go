@@ -49,7 +49,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 	msg, err := rot.changeOnChain(ctx, o, lastBlock)
 	if err == nil && network.Transition(s.Network, o) == nil {
 		err = fault.New(fault.Refused, "the Secret of %s changed during the run, so its key was not rotated", s.Order.Title(o)).
-			Hint("check the Secret, then run: %s", remedy.Rotate(s.Order.Name(o)))
+			Hint("%s, then run: %s", remedy.FixNode.As("check the Secret"), remedy.Rotate(s.Order.Name(o)))
 	}
 	return step.Result{Message: msg, Outputs: map[string]string{"key": p.Key}}, err
 }

@@ -99,12 +99,12 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	switch prepared := nodeapi.ReadLog(log).Prepared; {
 	case c.Halted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted", title, h.Height).
-			Hint("remove the entry from spec.upgrades with %s, then run: %s", edit.Network(s.Network), remedy.Recover())
+			Hint("%s with %s, then run: %s", remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"), edit.Network(s.Network), remedy.Recover())
 	case c.Height >= h.Height && !isSet:
 		return plan.HaltHeightChange{Abandoned: h.Height}.RefuseLate(s.Network, c)
 	case prepared != nil && (prepared.SnapshotInterval == nil || isSet && prepared.HaltHeight != h.Height):
 		return fault.New(fault.Refused, "the rollcall-node of %s is too old to set a halt height", title).
-			Hint("update the rollcall-node image in the pod template, then run: %s", remedy.Roll())
+			Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll())
 	case v != nil && v.Node != nil && (strings.HasPrefix(v.Node.Version, "0.34.") || strings.HasPrefix(v.Node.Version, "0.37.")):
 		return fault.New(fault.Refused, "%s runs CometBFT %s: before Cosmos SDK 0.50, a restarted node continues above its halt height", title, v.Node.Version).
 			Hint("schedule the upgrade by a governance proposal")
@@ -130,7 +130,7 @@ func checkTemplate(ctx context.Context, s *step.Session, c *census.Census, ordin
 	if err != nil || !pending {
 		return err
 	}
-	hint := remedy.New("revert the change, or deploy it first: %s", remedy.Roll())
+	hint := remedy.New("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the change"), remedy.Roll())
 	if unit.Image != workload.NodeContainer(unit.Pod).Image {
 		hint = remedy.New("%s; the upgrade's image belongs only in spec.upgrades until the height", hint)
 	}
@@ -188,7 +188,7 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	}
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
 		fault.Names(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
-		Hint("remove the entry %s with %s; if the chain is halted, then run: %s", entry.Name, edit.Network(n), remedy.Recover())}
+		Hint("%s with %s; if the chain is halted, then run: %s", remedy.RemoveUpgrade.As("remove the entry %s", entry.Name), edit.Network(n), remedy.Recover())}
 }
 
 // failsBelow reports whether a validator's only node keeps failing before it has halted for an upgrade.

@@ -129,8 +129,8 @@ func checkMissed(n *v1alpha1.ValidatorNetwork, c *census.Census, planned chain.U
 	if missed == nil {
 		return "", remedy.None
 	}
-	return ReasonHaltHeight, remedy.New("the chain has continued without %s; remove its entry from spec.upgrades, or set a later height: %s",
-		Describe(missed.Name, missed.HaltHeight), edit.Network(n))
+	return ReasonHaltHeight, remedy.New("the chain has continued without %s; %s, or set a later height: %s",
+		Describe(missed.Name, missed.HaltHeight), remedy.RemoveUpgrade.As("remove its entry from spec.upgrades"), edit.Network(n))
 }
 
 // checkPlanned returns why a planned upgrade would not be carried out; no reason if it would.

@@ -63,8 +63,8 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 	if stalled := d.stallable(last.unproven); slices.ContainsFunc(stalled, d.owed) { // its transition would block the remedy of another
 		first = stalled[slices.IndexFunc(stalled, d.owed)]
 	}
-	hint := remedy.New("if that node cannot reach the height, run %s; otherwise fix it, and once it halts there, reconcile upgrades it, or run: %s",
-		remedy.Resync(d.s.Order.Name(first)), remedy.Upgrade())
+	hint := remedy.New("if that node cannot reach the height, run %s; otherwise %s, and once it halts there, reconcile upgrades it, or run: %s",
+		remedy.Resync(d.s.Order.Name(first)), remedy.FixNode.As("fix it"), remedy.Upgrade())
 	switch t, pod := d.gate.Pending(first), last.units.Each[first].Pod; {
 	case d.unknown.Has(first):
 		hint = remedy.New("when that cluster responds, reconcile upgrades its nodes, or run: %s", remedy.Upgrade())
@@ -74,10 +74,10 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 		hint = cmp.Or(d.cutOffHint(ctx),
 			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s", remedy.Resync(d.s.Order.Name(first))))
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
-		hint = remedy.New("its node fails below the height; fix the cause, and reconcile upgrades it, or replace its data: %s", remedy.Resync(d.s.Order.Name(first)))
+		hint = remedy.New("its node fails below the height; %s, and reconcile upgrades it, or replace its data: %s", remedy.FixNode.As("fix the cause"), remedy.Resync(d.s.Order.Name(first)))
 	case d.pending(first):
-		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise fix the cause, and run: %s",
-			remedy.Resync(d.s.Order.Name(first)), remedy.Upgrade()))
+		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise %s, and run: %s",
+			remedy.Resync(d.s.Order.Name(first)), remedy.FixNode.As("fix the cause"), remedy.Upgrade()))
 	default:
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), hint)
 	}
@@ -99,13 +99,13 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	}
 	if !d.started && len(d.overtaken) > 0 { // another run would only wait again
 		cause = fault.New(fault.TimedOut, "%w", cause).
-			Hint("check its node's log and peers; reconcile upgrades it once it halts; if it makes no progress, restart it: %s", remedy.Roll(d.s.Order.Name(d.overtaken[0])))
+			Hint("%s; reconcile upgrades it once it halts; if it makes no progress, restart it: %s", remedy.FixNode.As("check its node's log and peers"), remedy.Roll(d.s.Order.Name(d.overtaken[0])))
 	}
 	if err := d.closePassed(ctx); err != nil || !d.started {
 		return cmp.Or(err, cause)
 	}
-	hint := remedy.New("nothing is rolled back, because the previous binary cannot continue; fix the cause and run %s, or, if the image is wrong: %s",
-		remedy.Upgrade(), remedy.UpgradeTo("IMAGE"))
+	hint := remedy.New("nothing is rolled back, because the previous binary cannot continue; %s and run %s, or, if the image is wrong: %s",
+		remedy.FixNode.As("fix the cause"), remedy.Upgrade(), remedy.UpgradeTo("IMAGE"))
 	switch {
 	case errors.Is(cause, errReverted):
 		hint = remedy.New("suspend that tool, or %s; then run: %s", hazard.SelfHealAdvice, remedy.Upgrade())

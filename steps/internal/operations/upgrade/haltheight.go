@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -68,7 +69,8 @@ func (h haltPlanner) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (ch
 func (h haltPlanner) executed(ctx context.Context, e chain.Endpoint) (height int64, err error) {
 	inspector, ok := h.nodes.(chain.Inspector)
 	if !ok {
-		return 0, fault.New(fault.Config, "the adapter cannot verify that a node has stopped at its halt height").Hint("remove the entry with haltHeight from spec.upgrades")
+		return 0, fault.New(fault.Config, "the adapter cannot verify that a node has stopped at its halt height").Hint("%s",
+			remedy.RemoveUpgrade.As("remove the entry with haltHeight from spec.upgrades"))
 	}
 	in, err := inspector.Inspect(ctx, e)
 	return in.Height, err
@@ -80,7 +82,7 @@ func (h haltPlanner) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name 
 	for _, entry := range h.halts {
 		if entry.Name == name {
 			return 0, fault.New(fault.Config, "the chain has passed height %d without halting, or plans an earlier upgrade; no pod was replaced", entry.HaltHeight).
-				Hint("remove the entry %s from spec.upgrades, and choose another height", name)
+				Hint("%s, and choose another height", remedy.RemoveUpgrade.As("remove the entry %s from spec.upgrades", name))
 		}
 	}
 	if history, ok := h.Upgrader.(chain.UpgradeHistory); ok {

@@ -46,8 +46,8 @@ func RefuseIgnored(n *v1alpha1.ValidatorNetwork, u *workload.Units, height int64
 		others = plan.Count(len(halting), "other node") + " would stop there"
 	}
 	return fault.New(fault.Refused, "%s did not confirm halt height %d, and %s", fault.Names(u.Order.Names(nodes)), height, others).Because("%s", ignored[nodes[0]]).
-		Hint("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, remove the entry from spec.upgrades, and reconcile removes the setting",
-			nameVariable(n), remedy.Roll(u.Order.Names(nodes)...))
+		Hint("if the variable's name is wrong, %s; if a flag or a script overrides it, fix that and run: %s; to cancel, %s, and reconcile removes the setting",
+			nameVariable(n), remedy.Roll(u.Order.Names(nodes)...), remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"))
 }
 
 // refuseUncorrected is RefuseIgnored for the nodes that a restart would give the same setting again.

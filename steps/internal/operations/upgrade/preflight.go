@@ -74,7 +74,7 @@ func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
-		Hint("restore the staked key in the Secret, or first run %s or %s", remedy.Handover(s.Order.Name(ordinal)), remedy.Rotate(s.Order.Name(ordinal)))
+		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"), remedy.Handover(s.Order.Name(ordinal)), remedy.Rotate(s.Order.Name(ordinal)))
 }
 
 // holdsSignersKey reports whether a validator's new pod would be a second signer. Unknown counts as yes.
@@ -124,7 +124,7 @@ func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, or
 func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
 	for _, o := range d.stallable(ordinals) {
 		if fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
-			return remedy.New("restore the staked key in the Secret of %s, then run: %s", d.s.Order.Name(o), remedy.Upgrade())
+			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"), d.s.Order.Name(o), remedy.Upgrade())
 		}
 	}
 	return remedy.None

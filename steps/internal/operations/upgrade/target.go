@@ -37,7 +37,7 @@ func (t Target) declare(s *step.Session) (Target, error) {
 			Hint("run: %s", remedy.UpgradeTo("IMAGE").With(operation.ParamHaltHeight, "HEIGHT"))
 	case other != 0 && other != entry.HaltHeight:
 		return t, fault.New(fault.Refused, "spec.upgrades already has an upgrade at halt height %d", other).
-			Hint("wait for that upgrade, or remove its entry: %s", edit.Network(s.Network))
+			Hint("wait for that upgrade, or %s: %s", remedy.RemoveUpgrade.As("remove its entry"), edit.Network(s.Network))
 	case s.Held == nil && network.UpgradeEntry(s.Network, entry.Name) == nil:
 		s.Network.Spec.Upgrades = append(s.Network.Spec.Upgrades, entry)
 	}

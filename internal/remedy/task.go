@@ -1,0 +1,61 @@
+package remedy
+
+import "fmt"
+
+// Task is work for which Rollcall has no command line, because it needs the user's keys, manifests or judgment.
+type Task string
+
+// The tasks. Scripts read these names, and docs/reference/remedies.md describes them.
+const (
+	AddPeers           Task = "AddPeers"
+	ChooseCount        Task = "ChooseCount"
+	EmptyVolume        Task = "EmptyVolume"
+	FixNode            Task = "FixNode"
+	FixTemplate        Task = "FixTemplate"
+	RaiseMaxValidators Task = "RaiseMaxValidators"
+	RemoveKeyCopy      Task = "RemoveKeyCopy"
+	RemovePrivateKey   Task = "RemovePrivateKey"
+	RemoveUpgrade      Task = "RemoveUpgrade"
+	RestoreData        Task = "RestoreData"
+	RestoreKey         Task = "RestoreKey"
+	SetField           Task = "SetField"
+	SetParameter       Task = "SetParameter"
+	StartSigner        Task = "StartSigner"
+	StopSigner         Task = "StopSigner"
+	SupplyNewKey       Task = "SupplyNewKey"
+	UpdateRollcallNode Task = "UpdateRollcallNode"
+	UseCurrentImage    Task = "UseCurrentImage"
+	UseTemporaryKey    Task = "UseTemporaryKey"
+	Wait               Task = "Wait"
+)
+
+// subjectKey is the entry of Command.Values that names the field or the parameter of a task.
+const subjectKey = "name"
+
+// As returns the task with its wording in one message, which must contain no command.
+func (t Task) As(format string, args ...any) Command {
+	return Command{Type: TypeTask, Name: string(t), Args: fmt.Sprintf(format, args...)}
+}
+
+func (t Task) about(subject, phrase string) Command {
+	c := t.As("%s", phrase)
+	c.Values = map[string]string{subjectKey: subject}
+	return c
+}
+
+// Field asks to change a field of the ValidatorNetwork. Its wording is the verb and the path.
+func Field(verb, path string) Command { return SetField.about(path, verb+" "+path) }
+
+// Parameter asks to repeat the command that has failed with a further parameter.
+func Parameter(name, phrase string) Command { return SetParameter.about(name, phrase) }
+
+// Task returns the task; empty for a command of another type.
+func (c Command) Task() Task {
+	if c.Type != TypeTask {
+		return ""
+	}
+	return Task(c.Name)
+}
+
+// Subject returns the path of a Field, or the name of a Parameter.
+func (c Command) Subject() string { return c.Values[subjectKey] }
