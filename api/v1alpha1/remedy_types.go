@@ -15,15 +15,15 @@ type Remedy struct {
 
 // RemedyAction is a command as data.
 type RemedyAction struct {
-	// Type is Operation or Plugin for a command of the plugin, Kubectl, Edit, or Repeat for the command that has failed.
+	// Type is Operation or Plugin for a command of the plugin, Kubectl, Edit, Task, or Repeat for the command that has failed.
 	Type string `json:"type"`
-	// Name is the command of the plugin, such as roll. For Repeat, it is the phrase in the message.
+	// Name is the command of the plugin, such as roll, or the task. For Repeat, it is the phrase in the message.
 	// +optional
 	Name string `json:"name,omitempty"`
 	// Values are the parameters of an operation, named as in its WorkflowTemplate.
 	// +optional
 	Values map[string]string `json:"values,omitempty"`
-	// Args are the arguments of any other command, quoted for a shell.
+	// Args are the arguments of any other command, quoted for a shell. For Task, it is the phrase in the message.
 	// +optional
 	Args string `json:"args,omitempty"`
 	// Pipe is the shell command that reads the output.

@@ -1436,7 +1436,7 @@ spec:
                   properties:
                     args:
                       description: Args are the arguments of any other command, quoted
-                        for a shell.
+                        for a shell. For Task, it is the phrase in the message.
                       type: string
                     command:
                       description: Command is the command for a shell, with the namespace
@@ -1459,8 +1459,8 @@ spec:
                         in Git.
                       type: string
                     name:
-                      description: Name is the command of the plugin, such as roll.
-                        For Repeat, it is the phrase in the message.
+                      description: Name is the command of the plugin, such as roll,
+                        or the task. For Repeat, it is the phrase in the message.
                       type: string
                     namespace:
                       description: Namespace is the namespace, if the message names
@@ -1483,8 +1483,8 @@ spec:
                       type: string
                     type:
                       description: Type is Operation or Plugin for a command of the
-                        plugin, Kubectl, Edit, or Repeat for the command that has
-                        failed.
+                        plugin, Kubectl, Edit, Task, or Repeat for the command that
+                        has failed.
                       type: string
                     values:
                       additionalProperties:
