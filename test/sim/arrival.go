@@ -30,15 +30,6 @@ func (w *world) putTemporaryKey(v *validator) {
 	w.replaceSecret(v, privateEntry, consensusKeys()[len(consensusKeys())-1].private)
 }
 
-// withdrawUnacceptedKeys does what the refusal of a restart advises for a key that no handover has accepted.
-func (w *world) withdrawUnacceptedKeys() {
-	for _, v := range w.validators {
-		if v.arriving && chain.Status(w.entry(v).State) == chain.Moved {
-			w.putTemporaryKey(v)
-		}
-	}
-}
-
 // releaseKey stops the source's node once the destination has synced, and waits as handover --out
 // does. It reports false if the user has no reason to continue.
 func (w *world) releaseKey(a history.Action, v *validator) (continues bool) {

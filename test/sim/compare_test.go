@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +16,7 @@ import (
 
 var (
 	digestFile  = flag.String("digests", "", "append the name and the digest of each history's trace to this file")
+	traceDir    = flag.String("traces", "", "write the trace of each history with a violation to this directory")
 	outcomeFile = flag.String("outcomes", "", "append the name and the outcome of each history to this file, as a line of JSON")
 )
 
@@ -23,6 +25,9 @@ func (s *suite) storeResult(name string, r Result) {
 	s.t.Helper()
 	if *digestFile != "" {
 		s.appendLine(*digestFile, fmt.Sprintf("%s %x", name, sha256.Sum256([]byte(strings.Join(r.Trace, "\n")))))
+	}
+	if *traceDir != "" && r.Violation != nil {
+		require.NoError(s.t, os.WriteFile(filepath.Join(*traceDir, name), []byte(strings.Join(r.Trace, "\n")), 0o600))
 	}
 	if *outcomeFile != "" {
 		line, err := json.Marshal(struct {

@@ -58,6 +58,8 @@ type job struct {
 	finished func()
 	// action is the one that has started a command.
 	action history.Action
+	// request is nil unless the user has typed it on advice.
+	request *request
 	// file is the signed transaction that it submits, or nil.
 	file *signedFile
 	// dataAfter is the time of the request that a resync must fulfill.

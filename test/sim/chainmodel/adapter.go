@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 const (
@@ -231,7 +232,7 @@ func (a *Adapter) simulate(ctx context.Context, tx Tx) (Answer, error) {
 		case err != nil || r.Done || r.Refusal == "":
 			return r, err
 		case !r.Early:
-			return r, fault.New(fault.Refused, "%s %s: %s", tx.Message, tx.Operator, r.Refusal)
+			return r, fault.New(fault.Refused, "%s %s: %s", tx.Message, tx.Operator, r.Refusal).Hint("%s", remedy.FixNode.As("fix the cause"))
 		}
 		if err := chain.AwaitBlock(ctx, a, 1, nil); err != nil {
 			return r, err

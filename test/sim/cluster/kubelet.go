@@ -13,6 +13,9 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 )
 
+// podIP is the address of every pod. Nothing connects to it.
+const podIP = "192.0.2.1"
+
 const (
 	stopDelay    = 400 * time.Millisecond // from a deletion to the end of the process
 	removalDelay = 700 * time.Millisecond // from the end of the process to the removal of the pod
@@ -88,6 +91,9 @@ func newKubelet(c *Cluster, r Runtime) *kubelet {
 	return &kubelet{c: c, runtime: r, lost: map[string]bool{}, cordoned: map[string]time.Time{}, cached: map[string]map[string]*corev1.Secret{}}
 }
 
+// RestartKubelets empties their caches. The pods keep running.
+func (k *kubelet) RestartKubelets() { clear(k.cached) }
+
 func (k *kubelet) worker(pod string) *podWorker {
 	for _, w := range k.workers {
 		if w.name == pod {
@@ -143,7 +149,7 @@ func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
 	if w.readyChanged.IsZero() || w.wasReady != w.status.Ready {
 		w.wasReady, w.readyChanged = w.status.Ready, now()
 	}
-	s := corev1.PodStatus{Phase: corev1.PodPending, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
+	s := corev1.PodStatus{Phase: corev1.PodPending, PodIP: podIP, ContainerStatuses: []corev1.ContainerStatus{w.status}, Conditions: []corev1.PodCondition{
 		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: w.readyChanged},
 	}}
 	if w.starts > 0 {

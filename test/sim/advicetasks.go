@@ -1,0 +1,358 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
+	"github.com/rollcall-dev/rollcall/test/sim/cluster"
+)
+
+// This file has the manual work of the simulated user. Each function reports whether it has changed anything.
+
+// repair carries out a task that gives up nothing.
+func (w *world) repair(t remedy.Task, m message) bool {
+	switch t {
+	case remedy.RestoreKey:
+		return w.restoreKeys()
+	case remedy.SupplyNewKey:
+		return w.forEach(w.supplyNewKey)
+	case remedy.UseTemporaryKey:
+		return w.withdrawUnacceptedKeys()
+	case remedy.RemovePrivateKey:
+		return w.forEach(func(v *validator) bool { return w.removePrivateKey(v, m) })
+	case remedy.RemoveKeyCopy:
+		return w.removeKeyCopies()
+	case remedy.StartSigner:
+		return w.forEach(w.connectSigner)
+	case remedy.StopSigner:
+		return m.failed != nil && m.asksFor(remedy.SetParameter) && w.stopSigner(w.validators[m.failed.Validator])
+	case remedy.EmptyVolume:
+		return w.emptyVolume(m)
+	case remedy.RestoreData:
+		return w.forEach(w.restoreData)
+	case remedy.FixTemplate, remedy.FixNode:
+		return w.correct()
+	case remedy.UseCurrentImage:
+		return w.useCurrentImage()
+	case remedy.UpdateRollcallNode:
+		return w.updateRollcallNode()
+	case remedy.RemoveUpgrade:
+		return w.removeUpgrades()
+	case remedy.AddPeers:
+		return w.addPeers()
+	case remedy.RaiseMaxValidators:
+		before := w.chain.MaxValidators
+		w.chain.MaxValidators = w.maxValidators()
+		return before != w.maxValidators()
+	}
+	return false
+}
+
+func (w *world) forEach(change func(*validator) bool) (changed bool) {
+	for _, v := range w.validators {
+		changed = change(v) || changed
+	}
+	return changed
+}
+
+// troubleshoot returns what the documentation advises for the nodes' symptoms.
+func (w *world) troubleshoot() remedy.Advice {
+	all := []remedy.Advice{remedy.FixTemplate.As("fix the template").Advice(), remedy.RestoreKey.As("restore the keys").Advice(), remedy.StartSigner.As("start the signers").Advice()}
+	for _, v := range w.validators {
+		switch p, r := v.cluster.Pod(v.pod), w.chain.Validator(v.operator); {
+		case p == nil && w.mustSign(v):
+			all = append(all, remedy.Scale(w.ownStaked()).Advice())
+		case p == nil:
+		case w.needsData(v):
+			all = append(all, remedy.Resync(v.name).Advice())
+		case broken(&p.Spec) || !w.follows(v) && !w.halted():
+			all = append(all, remedy.Roll(v.name).Advice())
+		case r.Status == chain.Jailed && r.Power > 0 && v.elsewhere == nil:
+			all = append(all, remedy.Unjail(v.name).Advice())
+		}
+	}
+	return remedy.Join("; ", all...)
+}
+
+// replaceOutdatedPod deletes a pod that cannot sign, if its successor gets the missing key or a sound template.
+func (w *world) replaceOutdatedPod(v *validator) bool {
+	p, set := v.cluster.Pod(v.pod), v.cluster.StatefulSet(w.setName(v.index))
+	if v.lacksPod() || set == nil || v.elsewhere != nil || v.arriving {
+		return false
+	}
+	next := v.cluster.NextTemplate(set, 0)
+	switch {
+	case !w.lacksKey(v) && v.signerKey == "" && (w.startedWithoutKey(v) || v.released != release{}):
+		v.released = release{}
+	case !broken(&p.Spec) || next == nil || broken(&next.Spec):
+		return false
+	}
+	w.injectPodFault(history.Action{Kind: history.DeletePod}, v)
+	w.extendFaults(w.restartTime())
+	return true
+}
+
+// needsData reports whether a node's log shows data on which its binary cannot continue.
+func (w *world) needsData(v *validator) bool {
+	p := v.cluster.Pod(v.pod)
+	if p == nil {
+		return false
+	}
+	tooOld := v.disk.Executed > 0 && v.disk.Executed < w.chain.Upgraded().Height && version(&p.Spec) > w.chain.Version(v.disk.Executed+1)
+	return v.disk.Damage != "" || v.lostState > v.disk.Signed && !v.container.running() || tooOld
+}
+
+// restoreData gives a node a recent backup of its volume, with the highest signing state that it has had.
+func (w *world) restoreData(v *validator) bool {
+	if !w.needsData(v) {
+		return false
+	}
+	if v.container.running() {
+		v.container.exit(exitKilled, "terminated")
+	}
+	w.stoppedByFault(v, cluster.MaxBackoff, visibleInAPI) // the damage keeps it down until its next start
+	height := max(w.newestData(), w.chain.Height()-1)
+	v.disk, v.resyncRequested = chainmodel.Disk{Stored: height, Executed: height, Signed: max(v.disk.Signed, v.lostState)}, true
+	if v.diskKey == "" {
+		v.diskKey = w.chain.Validator(v.operator).Key
+	}
+	w.awaitKubelet(v)
+	return true
+}
+
+// awaitKubelet gives a container that has exited the time to start again.
+func (w *world) awaitKubelet(v *validator) {
+	if v.container != nil && !v.container.running() {
+		w.extendFaults(cluster.MaxBackoff + comeback + w.startTime())
+	}
+}
+
+func (w *world) restoreKeys() bool {
+	if !w.forEach(w.restoreKey) {
+		return false
+	}
+	for _, m := range w.clusters {
+		m.RestartKubelets()
+	}
+	return true
+}
+
+// restoreKey puts the staked key back into a Secret, unless that key signs elsewhere.
+func (w *world) restoreKey(v *validator) bool {
+	staked := w.chain.Validator(v.operator)
+	if staked.Power == 0 || !w.lacksKey(v) || v.signerKey != "" || v.elsewhere != nil || v.arriving {
+		return false
+	}
+	w.tracef("> restore the staked key of %s", v.name)
+	w.edited()
+	w.putPrivateKey(v, staked.Key)
+	v.released = release{} // as the refusal of rollcall-node advises for a key that no other process has used
+	w.awaitKubelet(v)
+	return true
+}
+
+func (w *world) supplyNewKey(v *validator) bool {
+	wanted := w.chain.Validator(v.operator).Key
+	if t := w.entry(v).Transition; t != nil && t.ToKey != "" && t.ToKey != t.FromKey {
+		wanted = t.ToKey
+	} else if !v.arriving {
+		return false
+	}
+	if key, private := keyIn(v.cluster.Secret(secretName(v.index))); private && key.address == wanted || v.signerKey != "" || v.elsewhere != nil {
+		return false
+	}
+	w.putPrivateKey(v, wanted)
+	w.awaitKubelet(v)
+	return true
+}
+
+// withdrawUnacceptedKeys keeps a released key on a running chain, where the user can finish its move.
+func (w *world) withdrawUnacceptedKeys() bool {
+	return w.forEach(func(v *validator) bool { return (v.elsewhere != nil || w.halted()) && w.withdrawUnacceptedKey(v) })
+}
+
+// withdrawUnacceptedKey takes back a key that no handover has accepted.
+func (w *world) withdrawUnacceptedKey(v *validator) bool {
+	if !v.arriving || chain.Status(w.entry(v).State) != chain.Moved {
+		return false
+	}
+	before, private := keyIn(v.cluster.Secret(secretName(v.index)))
+	w.putTemporaryKey(v)
+	after, _ := keyIn(v.cluster.Secret(secretName(v.index)))
+	return !private || before.address != after.address
+}
+
+// removePrivateKey leaves the public half of a key that has moved, or is about to.
+func (w *world) removePrivateKey(v *validator, m message) bool {
+	t := w.entry(v).Transition
+	leaves := t != nil && t.Kind == v1alpha1.TransitionHandover && t.Side != string(step.In) ||
+		m.failed != nil && m.failed.Validator == v.index && slices.Contains([]history.Kind{history.Handover, history.HandoverOut, history.Move}, m.failed.Kind)
+	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
+	if !private || v.arriving || v.container == nil || !leaves && v.signerKey == "" && v.elsewhere == nil {
+		return false
+	}
+	w.replaceSecret(v, publicEntry, key.public)
+	return true
+}
+
+func (w *world) removeKeyCopies() bool {
+	copied := slices.ContainsFunc(w.counterparts, func(c *validator) bool {
+		key, private := keyIn(c.cluster.Secret(secretName(c.index)))
+		return private && key.address == w.chain.Validator(c.operator).Key
+	})
+	w.withdrawCopies()
+	return copied
+}
+
+// connectSigner starts the signer of a node that waits for one, if its validator has no stake.
+func (w *world) connectSigner(v *validator) bool {
+	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
+	if private || key.address == "" || v.signerKey != "" || w.chain.Validator(v.operator).Power > 0 {
+		return false
+	}
+	v.signerKey = key.address
+	return true
+}
+
+// stopSigner stops a remote signer. The user starts its successor once the key is released.
+func (w *world) stopSigner(v *validator) bool {
+	if v.signerKey == "" || w.entry(v).Transition != nil { // that is the successor
+		return false
+	}
+	w.stoppedByFault(v, 0, visibleOnChain)
+	v.recordWhile(editedSecret, w.awaitsKey)
+	if v.signerKey = ""; v.container.running() {
+		w.chain.Stop(&v.container.node)
+		v.container.waiting, v.container.node.Synced = true, false
+	}
+	return true
+}
+
+func (w *world) emptyVolume(m message) bool {
+	if m.failed == nil || w.validators[m.failed.Validator].arriving || w.validators[m.failed.Validator].elsewhere == nil {
+		return false
+	}
+	w.prepareMoveBack(w.validators[m.failed.Validator])
+	return true
+}
+
+// correct corrects the settings and the template.
+func (w *world) correct() bool {
+	mistaken := w.badSettings || w.hasMistake()
+	if w.badSettings = false; w.hasMistake() {
+		w.setSoundTemplate()
+	}
+	return mistaken
+}
+
+func (w *world) setSoundTemplate() {
+	if w.editTemplate("", ""); w.lacksFix() {
+		w.setTemplate(template{image: w.template.image + fixedTag, edits: w.template.edits + 1})
+	}
+}
+
+func (w *world) useCurrentImage() bool {
+	for _, set := range w.allSets() {
+		if strings.TrimSuffix(cluster.Main(&set.Spec.Template.Spec).Image, fixedTag) != w.currentImage() {
+			w.template.image = w.currentImage()
+			w.setSoundTemplate()
+			return true
+		}
+	}
+	return false
+}
+
+// updateRollcallNode gives the templates a rollcall-node that reads requests from a ConfigMap.
+func (w *world) updateRollcallNode() bool {
+	if w.Resyncs || w.Unguarded {
+		return false
+	}
+	w.Resyncs = true
+	for _, m := range w.clusters {
+		w.createSettings(m)
+	}
+	for _, set := range w.allSets() {
+		pod := set.Spec.Template.Spec.DeepCopy()
+		w.mountSettings(pod)
+		volumes, err := json.Marshal(pod.Volumes)
+		w.must(err)
+		w.patch(cluster.StatefulSets, set.Name, cluster.Options{Manager: "kubectl-edit"}, `{"spec":{"template":{"spec":{"volumes":%s}}}}`, volumes)
+	}
+	w.setSoundTemplate()
+	return true
+}
+
+// removeUpgrades removes the entries of spec.upgrades that have not started, unless the chain needs one.
+func (w *world) removeUpgrades() bool {
+	before := len(w.network().Spec.Upgrades)
+	if before > 0 && w.chain.Plan().Height == 0 {
+		w.editUpgrades(history.Action{Kind: history.WithdrawUpgrades})
+	}
+	return len(w.network().Spec.Upgrades) < before
+}
+
+// addPeers connects all nodes. Unlike a real node, those of the model need no restart for that.
+func (w *world) addPeers() bool {
+	if w.Topology == "" {
+		return false
+	}
+	w.Topology, w.chain.Linked = "", nil
+	return true
+}
+
+// setField relaxes a field of the ValidatorNetwork.
+func (w *world) setField(path string) bool {
+	var patch string
+	switch path {
+	case "spec.safety.survive":
+		w.Survive, patch = false, `"safety":{"survive":null}`
+	case "spec.safety.unjail":
+		w.Unjail, patch = true, `"safety":{"unjail":true}`
+	case "spec.safety.faultBudget":
+		w.NoBudget, patch = true, `"safety":{"faultBudget":0}`
+	case "spec.safety.minValidators":
+		patch = `"safety":{"minValidators":1}`
+	case "spec.stake.amount":
+		patch = fmt.Sprintf(`"stake":{"amount":"%d000000stake"}`, min(stakePower, w.largestStake()))
+	default:
+		w.must(fmt.Errorf("the simulated user cannot set %s", path))
+	}
+	before := w.copyIn(w.cluster).Generation
+	w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-patch"}, `{"spec":{%s}}`, patch)
+	return w.copyIn(w.cluster).Generation != before
+}
+
+// largestStake returns the power that may join without signing.
+func (w *world) largestStake() int64 {
+	var total int64
+	for _, r := range w.chain.Validators() {
+		if r.Status == chain.Bonded {
+			total += r.Power
+		}
+	}
+	return max(1, (total-1)/2)
+}
+
+func (w *world) lacksKey(v *validator) bool {
+	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
+	return key.address != w.chain.Validator(v.operator).Key || !private && v.signerKey == ""
+}
+
+// hasMistake reports whether the user's template is broken, or predates an upgrade.
+func (w *world) hasMistake() bool {
+	t := w.template
+	return w.lacksFix() || t.behavior == crashes || t.behavior == staysSilent || t.behavior == failsProbe || strings.HasSuffix(t.image, missingTag) || w.reverted && !strings.HasPrefix(t.image, w.currentImage())
+}
+
+// lacksFix reports whether a new node would get the binary that panics at a past height.
+func (w *world) lacksFix() bool {
+	return w.chain.PanicHeight > 0 && w.chain.Height() > w.chain.PanicHeight && !strings.Contains(w.template.image, fixedTag)
+}
