@@ -58,22 +58,32 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 	}
 	// The source is a node that has not diverged. In a tie every node has, and the first one is taken.
 	sound := slices.IndexFunc(sources, func(r nodeReport) bool { return !slices.Contains(diverged, r.name) })
+	if i := slices.IndexFunc(sources, func(r nodeReport) bool { return r.servesData() && !slices.Contains(diverged, r.name) }); i >= 0 {
+		sound = i
+	}
 	source := sources[max(sound, 0)]
 	for _, r := range reports {
 		rival := r.inspection.Height == source.inspection.Height && r.inspection.AppHash != source.inspection.AppHash
 		if slices.Contains(diverged, r.name) && (rival || sound >= 0) {
 			d.Remedy = remedy.New("if the state of %s is the right one, copy it to %s (otherwise swap the names), and then run doctor again", source.name, r.name)
 			d.Command = remedy.Resync(r.name).With(operation.ParamFrom, source.name).With(operation.ParamKeepOld, true)
+			if !source.servesData() {
+				backup := remedy.RestoreData.As("restore the chain data of %s from a backup of its volume", r.name)
+				d.Remedy, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json", source.name, backup), remedy.Command{}
+			}
 			return
 		}
 	}
 }
 
+// servesData reports whether a node counts as synced, which a resync needs of its source.
+func (r nodeReport) servesData() bool { return r.node != nil && r.node.Peers > 0 && !r.node.CatchingUp }
+
 // adviseRepair adds the remedy for damaged data, which fails like a faulty binary. Only the log
 // distinguishes the two.
 func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
 	repair := remedy.RestoreData.As("use a backup of its volume").Advice()
-	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.node != nil && !slices.Contains(failing, r.name) }); i >= 0 {
+	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.servesData() && !slices.Contains(failing, r.name) }); i >= 0 {
 		repair = remedy.New("run %s", remedy.Resync(failing[0]).With(operation.ParamFrom, reports[i].name))
 	}
 	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)

@@ -142,7 +142,8 @@ func (m Membership) refuse(set domains.Set, otherwise remedy.Advice) error {
 	}
 	return fault.New(fault.Refused, "the change would %s spec.safety.survive: %s", verb, kind).
 		Because("afterwards, %s%s", after.Verdict(), now).
-		Hint("%s; %s shows the voting power in each %s, which must stay below a third", otherwise, remedy.Status(), domains.Noun(kind))
+		Hint("%s; %s shows the voting power in each %s, which must stay below a third; to accept the risk, %s",
+			otherwise, remedy.Status(), domains.Noun(kind), remedy.Field("remove", "spec.safety.survive"))
 }
 
 // remaining is the share of the voting power that signs after the worst single loss.
