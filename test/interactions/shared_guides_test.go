@@ -4,6 +4,7 @@ package interactions
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,6 +20,10 @@ func TestSharedExamplesOfTheGuides(t *testing.T) {
 	defer n.delete(t)
 	n.start(t)
 	plugin, jobs := recorder{network: n}, recorder{n, []string{"--without-argo"}}
+
+	plugin.record(t, "rbac", fault.OK, "rbac --apply")
+	plugin.record(t, "roll-job", fault.OK, "roll validator-0 --without-argo")
+	plugin.record(t, "follow", fault.OK, "follow job/"+n.resource(t).Status.LastOperation.Run.Name)
 
 	backup := filepath.Join(n.dir, "demo.yaml")
 	plugin.record(t, "backup", fault.OK, "backup --to "+backup)
@@ -63,4 +68,20 @@ func TestSharedExamplesOfKeyChanges(t *testing.T) {
 	n.startSigner(t, signer, 2, key, minHeight)
 	n.requireExit(t, p, fault.OK)
 	jobs.compare(t, "handover", "handover validator-2", p.output.String())
+	recorder{network: n}.record(t, "status-signer", fault.OK, "status")
+	recordReplicaGuard(t, n)
+}
+
+func recordReplicaGuard(t *testing.T, n *network) {
+	t.Helper()
+	const policy, command = "../../manifests/components/admission-policy/policy.yaml", "scale statefulset/validator --replicas=2"
+	execute(t, "", "kubectl", "apply", "-f", policy)
+	defer execute(t, "", "kubectl", "delete", "-f", policy)
+	n.until(t, "the API server to load the policy", func() bool {
+		_, err := tryExecute(t, "", "kubectl", append(strings.Fields(command), "-n", n.namespace, "--dry-run=server")...)
+		return err != nil && strings.Contains(err.Error(), "still in consensus")
+	})
+	p := background(t, exec.CommandContext(t.Context(), "kubectl", append(strings.Fields(command), "-n", n.namespace)...))
+	require.NotEqual(t, fault.OK, n.exitCode(t, p))
+	recorder{network: n}.keep(t, "replica-guard", "kubectl "+command, p.output.String())
 }

@@ -33,8 +33,13 @@ func (r recorder) record(t *testing.T, name string, want fault.Code, command str
 
 func (r recorder) compare(t *testing.T, name, command, output string) {
 	t.Helper()
-	output = r.withoutAddedNamespace(output)
-	text := strings.NewReplacer(r.namespace, "my-chain", r.dir+"/", "", chainRepository, "chain").Replace("$ kubectl rollcall " + command + "\n" + output)
+	r.keep(t, name, "kubectl rollcall "+command, r.withoutAddedNamespace(output))
+}
+
+// keep compares the output of any command line with its transcript, or rewrites the transcript.
+func (r recorder) keep(t *testing.T, name, line, output string) {
+	t.Helper()
+	text := strings.NewReplacer(r.namespace, "my-chain", r.dir+"/", "", chainRepository, "chain").Replace("$ " + line + "\n" + output)
 	path := "testdata/transcripts/" + name + ".txt"
 	if os.Getenv("RECORD") != "" {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
