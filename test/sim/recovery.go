@@ -41,7 +41,7 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 	v.recordWhile(damagedData, w.lacksData)
 	switch a.Kind {
 	case history.CorruptData:
-		v.disk.Damage = "failed to load the application database"
+		v.disk.Damage = "failed to load latest version"
 		c.exit(exitFailure, v.disk.Damage)
 	case history.Diverge:
 		v.disk.Damage, v.disk.Diverged = "wrong Block.Header.AppHash", true

@@ -97,6 +97,12 @@ const (
 // ConsensusFailed reports whether CometBFT has stopped its consensus routine, for any cause.
 func ConsensusFailed(log string) bool { return strings.Contains(log, consensusFailure) }
 
+// unreadableData matches the errors of cosmos-db, BaseApp and LevelDB for a database that does not open.
+var unreadableData = regexp.MustCompile(`failed to (?:initialize database|load latest version)|leveldb.*corrupt`)
+
+// DataUnreadable reports whether a node could not open its databases.
+func DataUnreadable(log string) bool { return unreadableData.MatchString(log) }
+
 // Migrating reports whether x/upgrade has started an upgrade handler.
 func Migrating(log string) bool { return strings.Contains(log, migrationStart) }
 

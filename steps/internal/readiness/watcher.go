@@ -43,6 +43,8 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 		advice = remedy.New("if its data predates an upgrade, run %s; otherwise %s", remedy.Resync(t.order.Name(ordinal)), advice)
 	case nodelog.Last(cause, nodelog.UpgradeNeeded).Kind != nodelog.None:
 		advice = remedy.New("its node has reached an upgrade, so run %s", remedy.UpgradeTo("IMAGE"))
+	case nodelog.DataUnreadable(cause) && !t.outdated.Has(ordinal):
+		advice = remedy.New("if its chain data is damaged, run %s; otherwise %s", remedy.Resync(t.order.Name(ordinal)), advice)
 	case t.outdated.Has(ordinal): // a paused rollout recreates the pod with the revision that fails
 		advice = remedy.New("the pod lacks its current template; deploy it with %s, and %s", remedy.Roll(t.order.Name(ordinal)), remedy.CommandAgain)
 	default:
