@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -75,6 +76,15 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 		return "the budget allows more concurrent evictions than the chain can tolerate: set its maxUnavailable to 1"
 	}
 	return "the chain would halt if all open budgets were used concurrently"
+}
+
+// AffordsSurplus reports whether the chain continues if each surplus pod allows one eviction in its cluster.
+func AffordsSurplus(n *v1alpha1.ValidatorNetwork, c *census.Census, surplus roster.Ordinals) bool {
+	var open []pdb.Budget
+	for cluster, pods := range c.Units.Order.ByCluster(surplus) {
+		open = append(open, pdb.Budget{Cluster: cluster, Covers: labels.Everything(), MaxUnavailable: new(intstr.FromInt(len(pods)))})
+	}
+	return RefuseDrain(n, c, c.Units, open...) == ""
 }
 
 // refuseEveryDrain returns why no validator may be evicted at all.

@@ -31,6 +31,8 @@ type Replacement struct {
 	GraceSeconds int64
 	// Pin leaves the StatefulSet pinned if it needs OnDelete for the revision.
 	Pin bool
+	// Surplus is true if a scale-down follows, so that no successor is intended.
+	Surplus bool
 	// Deadline is when the facts that permit the deletion are outdated; zero for never.
 	Deadline time.Time
 }
@@ -106,6 +108,9 @@ func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
 }
 
 func (w *statefulSet) recreateByRevision(ctx context.Context, all []Replacement, c Change) error {
+	if all[0].Surplus {
+		return w.replace(ctx, all, false, c)
+	}
 	pods := map[string][]Replacement{}
 	for _, r := range all {
 		pods[r.Revision] = append(pods[r.Revision], r)

@@ -65,7 +65,7 @@ func (g *Gate) replacement(order Order) workload.Replacement {
 	return r
 }
 
-// Replace deletes pods of u. No other function deletes a node's pod, and it refuses a deletion that is not on record.
+// Replace deletes pods of u. No other function restarts a node, and it refuses a deletion that is not on record.
 //
 // A plan has run all restart checks. Replace repeats the check of the data, whose loss no later step could
 // undo. Of the nodes for which the answer is unknown, one goes first, and the others wait for its return.

@@ -124,6 +124,9 @@ func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster
 			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && c.Units.Set != nil })
 		}
 	}
+	if err := gate.DeleteSurplus(ctx, s, c, c.Units.Asked().Without(pods)); err != nil {
+		return false, err
+	}
 	change := s.Change()
 	change.CopyImage = c.Units.CopyImage
 	changed, err = s.Workload.Run(ctx, pods, change)
