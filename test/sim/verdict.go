@@ -52,12 +52,17 @@ func (w *world) noteMiss(v *validator, key string) {
 	if m.cause == "" && w.available(v, key) {
 		m.cause = lateVote
 	} else if m.cause == "" {
-		m.planned = w.restarts(v) || w.isCutOff(v) && slices.ContainsFunc(w.validators, w.restarts)
+		m.planned = w.plannedOutage(v)
 	}
 	for len(v.misses) > 0 && v.misses[0].height <= m.height-w.chain.Window {
 		v.misses = v.misses[1:]
 	}
 	v.misses = append(v.misses, m)
+}
+
+// plannedOutage reports whether a restart keeps a validator from voting: its own, or that of its relay.
+func (w *world) plannedOutage(v *validator) bool {
+	return slices.ContainsFunc(w.nodesOf(v), w.restarts) || w.isCutOff(v) && slices.ContainsFunc(w.validators, w.restarts)
 }
 
 // restarts reports whether a node is in a restart that Rollcall has not given up.
@@ -112,7 +117,7 @@ func (w *world) jailed(r chainmodel.Validator) {
 	switch v.misses = nil; {
 	case w.suffices(f, t.recorded):
 		w.attribute("jailing", f.cause)
-	case t.unknown == 0 && (v.unforeseen(f.since) || t.afterStop > w.chain.MaxMissed()/2):
+	case t.unknown == 0 && t.recorded > 0 && (v.unforeseen(f.since) || t.afterStop > w.chain.MaxMissed()/2):
 		w.exempt("jailing: a fault has followed a restart, and both have used the window")
 	// A successor needs the time for a rollback.
 	case v.unattended > unattendedLimit && time.Since(v.unattendedAt) < 2*comeback+w.stopTime()+w.startTime()+4*w.blockTime():
@@ -159,6 +164,12 @@ func (w *world) attributeHalt(all absences) bool {
 	return true
 }
 
+// coincides reports whether a halt needs a recorded cause, and otherwise only restarts and validators that have yet to sign.
+func (w *world) coincides(all absences) bool {
+	planned := func(v *validator, c cause) bool { return c == "" && (w.plannedOutage(v) || v.signatures == 0) }
+	return !w.halts(all, planned) && w.halts(all, func(v *validator, c cause) bool { return c != "" || planned(v, c) })
+}
+
 // checkHaltStart judges the first missing block of an unplanned halt. checkStop has judged each stop before it.
 func (w *world) checkHaltStart() {
 	all := w.absences()
@@ -166,7 +177,7 @@ func (w *world) checkHaltStart() {
 	case w.halts(all, func(v *validator, _ cause) bool { return v.byRollcall && !v.paused && len(v.findings) == 0 }):
 		w.violate(NoHalt, "the chain halts at height %d, because Rollcall has stopped a third of the power", w.chain.Height())
 	case w.attributeHalt(all), slices.ContainsFunc(w.validators, func(v *validator) bool { return v.paused }):
-	case slices.ContainsFunc(w.validators, func(v *validator) bool { return len(v.findings) > 0 }):
+	case w.coincides(all):
 		w.exempt("halt: a fault has coincided with a restart or a change of the set")
 	default:
 		w.violate(NoHalt, "the chain halts at height %d without a recorded cause", w.chain.Height())
