@@ -8,11 +8,8 @@ import (
 	"strconv"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -125,10 +122,8 @@ func (m *mover) awaitSigner(ctx context.Context, success string) (step.Result, e
 	if err := m.proveSigner(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
-	// Outside the consensus set, the proof is only that the node has the key and is synced.
-	if v := m.Last.Get(m.Ordinal); v != nil && v.Record.Status == chain.Jailed {
-		return step.Result{}, fault.New(fault.TimedOut, "the key of %s has moved, but the chain has jailed the validator", m.s.Order.Title(m.Ordinal)).
-			Hint("do not start the previous signer again; run: %s", remedy.Unjail(m.s.Order.Name(m.Ordinal)))
+	if err := m.RequireUnjailed(m.Ordinal, "moved"); err != nil {
+		return step.Result{}, err
 	}
 	m.s.Event(ctx, network.Normal, "HandedOver", success)
 	return step.Result{Message: success, Outputs: m.outputs()}, nil

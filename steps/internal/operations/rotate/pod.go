@@ -20,6 +20,9 @@ func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Pla
 		return roll.Result(0, g), nil
 	}
 	err := (&rotation{g, s}).restartPod(ctx, o)
+	if err == nil {
+		err = g.RequireUnjailed(o, "changed")
+	}
 	return roll.Result(1, g), err // only now has the gate seen the gaps between blocks
 }
 
