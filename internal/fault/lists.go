@@ -51,7 +51,23 @@ func shareInfinitives(clauses []string) (shared []string) {
 			position[infinitive], shared = len(shared), append(shared, "")
 		}
 		subjects[infinitive] = append(subjects[infinitive], subject)
-		shared[position[infinitive]] = Names(subjects[infinitive]) + infinitive
+	}
+	for infinitive, i := range position {
+		shared[i] = titles(subjects[infinitive]) + infinitive
 	}
 	return shared
+}
+
+// titles is Names that states a common noun once: "followers a and b".
+func titles(all []string) string {
+	noun, _, _ := strings.Cut(all[0], " ")
+	var names []string
+	for _, title := range all {
+		name, found := strings.CutPrefix(title, noun+" ")
+		if !found || len(all) == 1 {
+			return Names(all)
+		}
+		names = append(names, name)
+	}
+	return noun + "s " + Names(names)
 }

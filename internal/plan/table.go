@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -73,25 +72,27 @@ func (p *Plan) writeBatches(w io.Writer) error {
 	fmt.Fprintln(w, "Batches, with the voting power that may fail without halting the chain (the margin):")
 	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
 	fmt.Fprintf(t, "BATCH\t%sS\tMARGIN BEFORE\tDURING\tAFTER\n", strings.ToUpper(p.noun()))
+	pods := map[int]string{}
+	for _, c := range p.Changes {
+		pods[c.Ordinal] = c.Pod
+	}
 	for i, b := range p.Batches {
 		during := margin(b.During)
 		if p.Pause != nil && !b.During.OK() {
 			during = "paused"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(p.namesOf(b), ", "), margin(b.Before), during, margin(b.After))
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(b.namesAmong(pods), ", "), margin(b.Before), during, margin(b.After))
 	}
 	return t.Flush()
 }
 
-// namesOf returns the names of a batch's nodes. A batch of numbered validators stores only their ordinals.
-func (p *Plan) namesOf(b Batch) (names []string) {
+// namesAmong returns the names of a batch's nodes. A batch of numbered validators stores only their ordinals.
+func (b Batch) namesAmong(pods map[int]string) (names []string) {
 	if len(b.Names) > 0 {
 		return b.Names
 	}
-	for _, c := range p.Changes {
-		if slices.Contains(b.Ordinals, c.Ordinal) {
-			names = append(names, c.Pod)
-		}
+	for _, o := range b.Ordinals {
+		names = append(names, pods[o])
 	}
 	return names
 }

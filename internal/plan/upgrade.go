@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -172,9 +174,8 @@ func (p *Plan) Repeats(earlier *Plan) bool {
 	}
 	now, then := p.Rolling.Upgrade, earlier.Rolling.Upgrade
 	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Transaction == b.Transaction }
-	isNew := func(warning remedy.Advice) bool { return !slices.Contains(earlier.AllWarnings(), warning) }
 	return now.Name == then.Name && now.Height == then.Height && now.Image == then.Image &&
-		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && !slices.ContainsFunc(p.AllWarnings(), isNew)
+		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && sets.New(earlier.AllWarnings()...).HasAll(p.AllWarnings()...)
 }
 
 // AllWarnings returns the warnings of the plan and of its parts.

@@ -28,7 +28,7 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	if h.Height > 0 {
 		// The roll has other work then, and may be the remedy for the refusal.
 		if h, err = AdmitHaltHeight(ctx, s, c); fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
-			s.Log.Warn("this roll does not set the halt height", "reason", err)
+			s.Log.Warn("this roll does not set the halt height", "error", err)
 			return c, plan.HaltHeightChange{}, nil
 		}
 	}
