@@ -2,7 +2,9 @@ package adopt
 
 import (
 	"context"
+	"fmt"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -31,6 +33,9 @@ func (a *adoption) findOutdated(ctx context.Context) string {
 		template, err := c.Kube.BatchV1().CronJobs(c.Namespace).Get(ctx, "scale-up", metav1.GetOptions{})
 		if err == nil && template.Labels["app.kubernetes.io/part-of"] == "rollcall" && template.Annotations[revisionAnnotation] == "" {
 			return olderInstallation
+		}
+		if err != nil && !apierrors.IsNotFound(err) {
+			a.warn(fmt.Sprintf("the version of Rollcall in this namespace is unknown: %s", err), remedy.New("check that it matches the plugin: %s", remedy.Doctor()))
 		}
 	}
 	return ""
