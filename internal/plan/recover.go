@@ -67,16 +67,16 @@ func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Or
 	return all
 }
 
-// keepsPod reports whether a recovery must not supersede a transition. A rotation whose new key is on the
-// chain and in the pod only lacks its proof, which the recovery provides.
+// keepsPod reports whether a recovery must not supersede a transition. A rotation or a handover that has
+// changed the key and replaced the pod only lacks its proof, which the recovery provides.
 func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Unit) bool {
 	switch {
 	case t == nil:
 		return false
-	case t.Kind == v1alpha1.TransitionRotate:
+	case ChangesKey(t):
 		return !KeyChanged(e, t) || unit.Pod == nil || string(unit.Pod.UID) == t.Pod
 	}
-	return t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionResync
+	return t.Kind == v1alpha1.TransitionResync
 }
 
 // RefuseRecovery returns why the validators must not get their pod template with an image.

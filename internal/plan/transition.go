@@ -6,6 +6,8 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -91,8 +93,18 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 }
 
 // KeyChanged reports whether the roster has the key and the signer that a rotation, or a handover to a
-// remote signer, was to bring. The transition then lacks only a node that signs.
+// remote signer or to this pod, was to bring. The transition then lacks only a node that signs.
 func KeyChanged(e *v1alpha1.RosterEntry, t *v1alpha1.Transition) bool {
-	released := t.Kind == v1alpha1.TransitionHandover && t.Side == "" && t.ToCluster == "" && t.MinSigningHeight > 0
+	released := t.Kind == v1alpha1.TransitionHandover && (t.Side == In || t.Side == "" && t.ToCluster == "") && t.MinSigningHeight > 0
 	return (released || t.Kind == v1alpha1.TransitionRotate) && e.Address == t.ToKey && e.RemoteSigner == t.RemoteSigner
+}
+
+// RequireUnjailed is the last check of a key that has moved or changed. Outside the consensus set, its proof is
+// only that the node has the key and is synced.
+func RequireUnjailed(c *census.Census, ordinal int, change string) error {
+	if v := c.Get(ordinal); v == nil || v.Record.Status != chain.Jailed {
+		return nil
+	}
+	return fault.New(fault.TimedOut, "the key of %s %s, but the chain has jailed the validator", c.Title(ordinal), change).
+		Hint("do not start the previous signer again; run: %s", remedy.Unjail(c.Units.Order.Name(ordinal)))
 }

@@ -95,7 +95,7 @@ func (w *world) checkArrival(j *job, a history.Action) {
 
 // checkNewSigner checks a handover that reports that its validator signs.
 func (w *world) checkNewSigner(j *job, a history.Action) {
-	if v := w.validators[a.Validator]; (a.Kind == history.TakeKey || a.Kind == history.Handover || a.Kind == history.Rotate && len(j.restarted) > 0) && w.chain.Validator(v.operator).Status == chain.Jailed {
+	if v := w.validators[a.Validator]; (a.Kind == history.TakeKey || a.Kind == history.Handover || a.Kind == history.Rotate) && w.chain.Validator(v.operator).Status == chain.Jailed {
 		w.violate(Proven, "%s exits 0, but %s is jailed", j.name, v.name)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -215,16 +214,6 @@ func (g *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, clean b
 // outsideSet reports whether the latest census shows that a validator cannot sign, so that its proof is only a sync.
 func (g *Runner) outsideSet(ordinal int) bool {
 	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Member == nil
-}
-
-// RequireUnjailed follows the proof of a key that has moved or changed. Outside the consensus set, that proof is
-// only that the node has the key and is synced.
-func (g *Runner) RequireUnjailed(ordinal int, change string) error {
-	if v := g.Last.Get(ordinal); v == nil || v.Record.Status != chain.Jailed {
-		return nil
-	}
-	return fault.New(fault.TimedOut, "the key of %s has %s, but the chain has jailed the validator", g.s.Order.Title(ordinal), change).
-		Hint("do not start the previous signer again; run: %s", remedy.Unjail(g.s.Order.Name(ordinal)))
 }
 
 // NoteFailure records the failed revisions and, in the same write, the rollbacks.

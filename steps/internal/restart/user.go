@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -29,6 +30,10 @@ func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acte
 	if !yields && !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
 		return err
 	}
-	return g.Stall(ctx, roster.Ordinals{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).
-		Hint("then follow it with: %s", remedy.On(plan.Finisher(g.Pending(ordinal).Kind), g.s.Order.Name(ordinal))), []int{ordinal}))
+	name := g.s.Order.Name(ordinal)
+	next := remedy.New("then follow it with: %s", remedy.On(plan.Finisher(g.Pending(ordinal).Kind), name))
+	if g.Last != nil && workload.LastExit(g.Last.Units.Each[ordinal].Pod) != nil { // a node also exits if it only lacks its signer
+		next = remedy.New("%s; if the node exits although the signer runs, %s and run %s", next, remedy.FixNode.As("fix the pod"), remedy.Roll(name))
+	}
+	return g.Stall(ctx, roster.Ordinals{ordinal}, g.s.AskForSigners(fault.New(fault.TimedOut, "waiting for %s", action).Hint("%s", next), []int{ordinal}))
 }

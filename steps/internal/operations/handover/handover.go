@@ -122,7 +122,7 @@ func (m *mover) awaitSigner(ctx context.Context, success string) (step.Result, e
 	if err := m.proveSigner(ctx, m.Ordinal); err != nil {
 		return step.Result{}, err
 	}
-	if err := m.RequireUnjailed(m.Ordinal, "moved"); err != nil {
+	if err := plan.RequireUnjailed(m.Last, m.Ordinal, "has moved"); err != nil {
 		return step.Result{}, err
 	}
 	m.s.Event(ctx, network.Normal, "HandedOver", success)

@@ -105,13 +105,14 @@ func (m move) outcome(t *v1alpha1.Transition, stopped bool) remedy.Advice {
 func (m move) prove(ctx context.Context) error {
 	err := m.Conclude(ctx, roster.Ordinals{m.ordinal}, nil)
 	if t := m.Pending(m.ordinal); err != nil && t != nil && t.Stalled != "" {
-		return m.stall(ctx, err, "fix its pod in cluster "+t.ToCluster)
+		return m.stall(ctx, err, remedy.New("if the chain data is damaged, run %s; otherwise %s",
+			remedy.Resync(m.s.Order.Name(m.ordinal)), remedy.FixNode.As("fix its pod in cluster %s", t.ToCluster)))
 	}
 	return err
 }
 
 // stall records that the move needs a user, with the way forward and the way back.
-func (m move) stall(ctx context.Context, cause error, advice string) error {
+func (m move) stall(ctx context.Context, cause error, advice remedy.Advice) error {
 	t := m.Pending(m.ordinal)
 	hint := remedy.New("%s, then run: %s", advice, moveCommand(m.s, m.ordinal, t.ToCluster))
 	if t.FromCluster != t.ToCluster {

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -31,7 +32,7 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 		err = refuseKeyAtSource(ctx, m.s, m.ordinal)
 	}
 	if t != nil && (fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)) {
-		return m.stall(ctx, err, "keep the private key out of both clusters, and stop any process that signs with it")
+		return m.stall(ctx, err, remedy.New("%s, and %s", remedy.RemovePrivateKey.As("keep the private key out of both clusters"), remedy.StopSigner.As("stop any process that signs with it")))
 	}
 	if err != nil {
 		return err
@@ -45,7 +46,7 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 		return true, "", nil
 	})
 	if err != nil && !control.Disabled("move-to-lost-cluster") {
-		return m.stall(ctx, err, "restore the destination")
+		return m.stall(ctx, err, remedy.FixNode.As("restore the destination").Advice())
 	}
 	t.MinSigningHeight = height
 	if err := m.record(ctx, moveTransition(*t, unit)); err != nil {
@@ -152,14 +153,14 @@ func (m move) awaitKey(ctx context.Context) error {
 	case fault.Is(unread, fault.Transient):
 		return unread
 	}
-	return m.stall(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key", m.s.Order.Title(m.ordinal)), m.keyRequest())
+	return m.stall(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key", m.s.Order.Title(m.ordinal)), remedy.SupplyNewKey.As("%s", m.keyRequest()).Advice())
 }
 
 // awaitOnlySigner returns a census by which the destination has the key already, or may start with it.
 func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.Census, err error) {
 	t := m.Pending(m.ordinal)
 	if err := gate.RefuseKeyCopies(ctx, m.s, map[int]string{m.ordinal: t.ToKey}); err != nil {
-		return nil, m.stall(ctx, err, "remove that entry, and delete any pod that has loaded it")
+		return nil, m.stall(ctx, err, remedy.RemoveKeyCopy.As("remove that entry, and delete any pod that has loaded it").Advice())
 	}
 	err = m.s.WaitBlocks(ctx, "a safe start with the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ bool, _ string, err error) {
 		if c, err = m.Decide(ctx, m.ordinal); err != nil {
@@ -178,7 +179,7 @@ func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.
 		return true, "", nil
 	})
 	if fault.Is(err, fault.TimedOut) && c != nil && ctx.Err() == nil {
-		return nil, m.stall(ctx, err, "stop any other process that signs with the key")
+		return nil, m.stall(ctx, err, remedy.StopSigner.As("stop any other process that signs with the key").Advice())
 	}
 	return c, err
 }

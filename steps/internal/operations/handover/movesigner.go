@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -66,7 +67,7 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 	t := m.Pending(m.ordinal)
 	unit, err := installedIn(ctx, m.s, m.ordinal, t.FromCluster)
 	if err != nil {
-		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s", withoutHint(cause), withoutHint(err)), "check the node and its signer")
+		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s", withoutHint(cause), withoutHint(err)), remedy.FixNode.As("check the node and its signer").Advice())
 	}
 	back := moveTransition(*t, unit)
 	back.ToCluster = t.FromCluster
@@ -84,7 +85,7 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 func (m move) restartSource(ctx context.Context) error {
 	err := gate.RefuseSecondSigner(ctx, m.s, m.ordinal)
 	if fault.Is(err, fault.Refused) {
-		return m.stall(ctx, err, "replace the private key with its public key")
+		return m.stall(ctx, err, remedy.RemovePrivateKey.As("replace the private key with its public key").Advice())
 	}
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -49,9 +50,8 @@ func (rs *resyncer) jailBudget(ctx context.Context, c *census.Census, v *census.
 // planTransition returns the transition that replaces a validator's chain data. It refuses a resync whose
 // revision or key is not the intended one, and one that the validator's pod cannot carry out.
 func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v census.Validator, r v1alpha1.ResyncRequest) (*v1alpha1.Transition, error) {
-	if t := rs.Pending(v.Ordinal); t != nil && t.Kind == v1alpha1.TransitionResync && t.Resync.Home != "" && t.Stalled == "" && !c.Units.Each[v.Ordinal].Asked {
-		return nil, fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(v.Ordinal)).Hint("%s to finish it, or run the command with its options",
-			remedy.Wait.As("wait for reconcile"))
+	if err := rs.refuseTakeover(c, v.Ordinal); err != nil {
+		return nil, err
 	}
 	t, err := rs.planRevision(ctx, c, v)
 	if err != nil {
@@ -81,6 +81,19 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 	}
 	t.Kind, t.Resync = v1alpha1.TransitionResync, &r
 	return t, err
+}
+
+// refuseTakeover returns why a resync must not replace a pending transition.
+func (rs *resyncer) refuseTakeover(c *census.Census, ordinal int) error {
+	switch t, unit := rs.Pending(ordinal), c.Units.Each[ordinal]; {
+	case t == nil:
+	case t.Kind == v1alpha1.TransitionResync && t.Resync.Home != "" && t.Stalled == "" && !unit.Asked:
+		return fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(ordinal)).Hint("%s to finish it, or run the command with its options",
+			remedy.Wait.As("wait for reconcile"))
+	case t.Side == plan.In && gate.Untouched(unit, t): // only a handover gives a pod its key for the first time
+		return fault.New(fault.Refused, "the handover of %s is unfinished: %s", c.Title(ordinal), network.Advice(rs.s.Network, t.Stalled))
+	}
+	return nil
 }
 
 // planRevision keeps the pod's revision, unless its binary predates an upgrade and so cannot run on

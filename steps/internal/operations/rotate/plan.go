@@ -1,6 +1,7 @@
 package rotate
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -74,9 +75,9 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 }
 
 // nothingToRotate ends a run whose validator has the address in its Secret. That is no success if the
-// Secret is prepared for another signer.
+// Secret is prepared for another signer, or if the run is the retry of a rotation that has ended with a jailing.
 func nothingToRotate(ctx context.Context, s *step.Session, c *census.Census, v census.Validator) (step.Result, error) {
-	if err := gate.IntendKey(ctx, s, c, v, &v1alpha1.Transition{}); err != nil {
+	if err := cmp.Or(gate.IntendKey(ctx, s, c, v, &v1alpha1.Transition{}), plan.RequireUnjailed(c, v.Ordinal, "is the one in its Secret")); err != nil {
 		return step.Result{}, err
 	}
 	return planning.NothingToDo(ctx, s, c.Title(v.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")

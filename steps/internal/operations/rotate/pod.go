@@ -14,16 +14,17 @@ import (
 )
 
 // Restart gives the pod of a plan the key that the chain has taken.
-func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Plan) (step.Result, error) {
-	o := p.Subject(s.Order)
-	if g.Pending(o) == nil {
-		return roll.Result(0, g), nil
+func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Plan) (_ step.Result, err error) {
+	o, restarts := p.Subject(s.Order), 0
+	if g.Pending(o) == nil { // an earlier attempt of the step may have ended with a jailing
+		_, err = g.Census(ctx, o)
+	} else {
+		restarts, err = 1, (&rotation{g, s}).restartPod(ctx, o)
 	}
-	err := (&rotation{g, s}).restartPod(ctx, o)
 	if err == nil {
-		err = g.RequireUnjailed(o, "changed")
+		err = plan.RequireUnjailed(g.Last, o, "has changed")
 	}
-	return roll.Result(1, g), err // only now has the gate seen the gaps between blocks
+	return roll.Result(restarts, g), err // only now has the gate seen the gaps between blocks
 }
 
 // restartPod restarts a validator whose new key the chain has, and waits until that key signs.
