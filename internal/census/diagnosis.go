@@ -38,6 +38,9 @@ const (
 	CauseUnknown         Cause = "Unknown"
 )
 
+// causeKeyless takes a validator's power away, but is never blamed: only the repair of the others lets its handover continue.
+const causeKeyless Cause = "Keyless"
+
 // Diagnosis explains a halt.
 type Diagnosis struct {
 	Cause Cause
@@ -131,6 +134,8 @@ func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 			return CauseStuckRound, ""
 		}
 	case workload.Ready(r.pod) && responding == 0: // a NetworkPolicy or a wrong address may hide all nodes
+	case r.starting && r.keyless:
+		return causeKeyless, ""
 	case r.starting:
 		return CauseStarting, ""
 	case workload.Ready(r.pod):

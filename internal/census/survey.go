@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -28,6 +29,7 @@ type nodeReport struct {
 	divergence string
 	planned    chain.Upgrade // in the state of a node that has not executed its last block
 	starting   bool          // its process runs without RPC, and shows no sign of failing
+	keyless    bool          // a handover has taken its key, and needs blocks to continue
 	log        string        // its end, and the last termination message
 }
 
@@ -78,6 +80,7 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		r := nodeReport{ordinal: o, name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
+		r.keyless = awaitsRelease(t.Network, o)
 		if n, responds := nodes[o]; responds {
 			r.node = &n
 		}
@@ -96,6 +99,13 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 		reports = append(reports, found[o])
 	}
 	return &survey{units: units, ordinals: ordinals, reports: reports, total: total}, nil
+}
+
+func awaitsRelease(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
+	return slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
+		t := e.Transition
+		return int(e.Ordinal) == ordinal && t != nil && t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0
+	})
 }
 
 // startMargin is how much longer than its predecessor a container must run to count as starting.

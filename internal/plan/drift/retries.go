@@ -116,8 +116,17 @@ func (f *finder) defersCompletion() bool {
 	return f.failedAlike() && (entry == nil || entry.Image == record.Image) && !control.Disabled("upgrade-that-keeps-failing")
 }
 
-// failedAlike reports whether the two failures that keepsTimingOut has found have the same reason.
+// failedAlike reports whether the last of the failures that keepsTimingOut has found repeats an earlier one.
+// Two causes may take turns.
 func (f *finder) failedAlike() bool {
 	ops := network.Operations(f.n)
-	return network.FailedAlike(ops[0], ops[1])
+	for _, op := range ops[1:] {
+		if op.Type != ops[0].Type || op.Phase != v1alpha1.OperationFailed {
+			break
+		}
+		if network.FailedAlike(ops[0], op) {
+			return true
+		}
+	}
+	return false
 }

@@ -45,7 +45,8 @@ func (f Finishers) Finish(ctx context.Context, s *step.Session, p readiness.Pati
 		return nil, err
 	}
 	failures := map[int]error{}
-	for _, batch := range batches(s.Network, readable(c, pending, failures)) {
+	due := slices.DeleteFunc(slices.Clone(pending), func(o int) bool { return rule.postpones(c, o, g.Pending(o)) })
+	for _, batch := range batches(s.Network, readable(c, due, failures)) {
 		switch err := f.finishBatch(ctx, s, g, c, batch); {
 		case err == nil:
 		case ctx.Err() != nil || fault.Is(err, fault.LockLost):

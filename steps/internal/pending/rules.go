@@ -68,6 +68,8 @@ type rule struct {
 	neverBlocked bool
 	// retriesFirst ends the run if the attempt fails for a transient cause on a running chain.
 	retriesFirst bool
+	// endsHalt skips the attempt on a halted chain for a transition that only waits for blocks.
+	endsHalt bool
 }
 
 // rules states which pending transition blocks which operation.
@@ -100,6 +102,7 @@ var rules = map[operation.Name]rule{
 		},
 		// One resync runs at a time. The gate checks that the chain can spare its validator.
 		blockedBy: func(s situation) bool { return s.named || s.Kind == v1alpha1.TransitionResync },
+		endsHalt:  true,
 	},
 	operation.Handover: {takesOver: repeated(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
 		mayLackOnlyASigner := s.named && s.stalled() && gate.RestartsOnly(s.Transition)
@@ -126,6 +129,12 @@ func (r rule) blocks(s situation) bool {
 		return s.named && r.blockedBy(s)
 	}
 	return s.resumed && (!s.follower || !s.stalled()) || s.desired && r.blockedBy(s)
+}
+
+// postpones reports whether a run leaves a transition to the time after the halt that it is to end.
+func (r rule) postpones(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
+	needsBlocks := t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0 || t.Kind == v1alpha1.TransitionRestart && t.FromRevision == t.ToRevision
+	return r.endsHalt && needsBlocks && c != nil && c.Halted() && !gate.Untouched(c.Units.Each[ordinal], t)
 }
 
 func none(situation) bool { return false }

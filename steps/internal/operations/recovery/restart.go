@@ -272,7 +272,7 @@ func mayVote(c *census.Census, ordinal int, unit workload.Unit, height int64) bo
 // proveGroup waits for the restarted validators' signatures, and stalls those that give none.
 func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error {
 	height := r.Pending(batch[0]).Height
-	proven, left, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.abortProof()})
+	proven, left, cause := r.Prove(ctx, batch, restart.ProofOptions{Abort: r.abortProof(height)})
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
@@ -318,11 +318,11 @@ func (r *recovery) inSet(ordinal int) bool {
 
 // abortProof returns the rule that ends the proof of a recovery whose pods keep failing. That the
 // chain is halted is no reason: the nodes may need long to replay their last block.
-func (r *recovery) abortProof() func(context.Context, restart.Poll) error {
+func (r *recovery) abortProof(height int64) func(context.Context, restart.Poll) error {
 	var stuck time.Time
 	return func(ctx context.Context, p restart.Poll) error {
-		switch {
-		case p.Pulse.Blocks() > 0 && r.UpgradeWaits(ctx, p.Pulse):
+		switch resumed := p.Pulse.Blocks() > 0 || height > 0 && r.Last != nil && r.Last.Height > height+1; {
+		case resumed && r.UpgradeWaits(ctx, p.Pulse):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
 		case p.Trouble == "" || p.Busy || !p.Blind && (p.Starting || r.awaitsRetry()):
 			stuck = time.Time{}
