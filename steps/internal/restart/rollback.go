@@ -79,7 +79,7 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	if errors.Is(cause, errUnscheduled) {
 		g.s.Event(ctx, network.Warning, "Unscheduled", all+" keeps its previous revision: "+step.Line(cause))
 		return fault.New(fault.TimedOut, "%s %w before the pod template was tried: %w", all, ErrRolledBack, cause).
-			Hint("check that the pods can be scheduled, then run: %s", remedy.Roll())
+			Hint("check that the pods can be scheduled, then run: %s%s", remedy.Roll(), g.unjailHint(ordinals))
 	}
 	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
 	hint := remedy.New("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll())

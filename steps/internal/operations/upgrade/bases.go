@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -44,7 +45,9 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
 		deployed, errDeployed := workload.RevisionCreated(ctx, s.ClientsOf(o), base)
 		gone, err := false, cmp.Or(errWritten, errDeployed)
-		if err == nil && phase != beforeHalt {
+		if apierrors.IsNotFound(errDeployed) && phase != beforeHalt { // Kubernetes has pruned the revision
+			gone, err = true, errWritten
+		} else if err == nil && phase != beforeHalt {
 			gone, err = cannotStart(ctx, s, u, o, base)
 		}
 		switch {
@@ -53,7 +56,7 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		case err != nil:
 			return nil, err
 		case gone:
-			s.Warn(remedy.New("the pending pod template of %s is deployed, because the running revision needs an object that is gone", u.Order.Workload(o)))
+			s.Warn(remedy.New("the pending pod template of %s is deployed, because the proven revision, or an object that it needs, is gone", u.Order.Workload(o)))
 		// A remedy was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
 		case facts.Rejected(o), !written.Before(deployed) && (phase == beforeHalt || written.Before(halt())):
 			bases[template] = base
