@@ -165,7 +165,7 @@ func (c *Census) RefuseUnobserved(ordinal int, proof string) error {
 			Because("%s", fault.Several(c.WitnessProblems())).Hint("fix or replace the entries of spec.chain.witnesses, and %s", remedy.Again)
 	}
 	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", proof).
-		Hint("list sentries or other RPC nodes of the chain in spec.chain.witnesses, and %s", remedy.Again)
+		Hint("%s, and %s", remedy.Field("list sentries or other RPC nodes of the chain in", "spec.chain.witnesses"), remedy.Again)
 }
 
 // crossCheck compares the reference with every other witness, at the newest canonical commit that

@@ -86,7 +86,7 @@ func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent b
 	// The validator has signed the blocks after any snapshot, and cannot decide them again.
 	case len(c.Observers(v.Ordinal)) == 0 && !slices.ContainsFunc(c.Witnesses, c.Follows):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks", c.Title(v.Ordinal)).
-			Hint("add a validator, or connect a node and list it in spec.chain.witnesses; then %s", remedy.CommandAgain)
+			Hint("add a validator, or connect a node and %s; then %s", remedy.Field("list it in", "spec.chain.witnesses"), remedy.CommandAgain)
 	case !consent:
 		return false, refusePause(c, v).Hint("to accept that blocks pause until it has its new data, %s", remedy.Parameter(operation.ParamAllowPause, "run the command again with --allow-pause"))
 	}

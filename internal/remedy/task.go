@@ -12,6 +12,7 @@ const (
 	EmptyVolume        Task = "EmptyVolume"
 	FixNode            Task = "FixNode"
 	FixTemplate        Task = "FixTemplate"
+	MountVolume        Task = "MountVolume"
 	RaiseMaxValidators Task = "RaiseMaxValidators"
 	RemoveKeyCopy      Task = "RemoveKeyCopy"
 	RemovePrivateKey   Task = "RemovePrivateKey"

@@ -52,9 +52,12 @@ func (w *world) checkRefusal(j *job) {
 // message are used up, the user returns to the alternatives of the earlier ones.
 func (w *world) followAdvice() {
 	var received []message // the newest first
-	tried := attempts{}
+	tried, height := attempts{}, w.chain.Height()
 	w.lastTyped = nil
 	for round := 0; w.Violation == nil && w.condition(v1alpha1.ConditionStalled); round++ {
+		if w.halted() && w.chain.Height() != height { // another halt
+			tried, height = attempts{}, w.chain.Height()
+		}
 		stalled := w.stalledMessage()
 		received = slices.Insert(received, 0, stalled)
 		// Stalled lacks the error of a command that has had no lock, or after which reconcile has failed again.
@@ -90,7 +93,11 @@ func (w *world) stalledMessage() message {
 // only when no repair or command has helped.
 func (w *world) followAny(received []message, tried attempts) bool {
 	if w.halted() { // status prints the diagnosis beside the condition
-		received = slices.Insert(slices.Clone(received), 1, message{w.diagnose(), received[0].failed})
+		diagnosis, place := message{w.diagnose(), received[0].failed}, 1
+		if diagnosis.names(remedy.Upgrade()) && !w.upgradeAccepted() { // no other repair lasts without the binary
+			place = 0
+		}
+		received = slices.Insert(slices.Clone(received), place, diagnosis)
 	}
 	for _, try := range []func(message, attempts) bool{w.follow, w.investigate, w.concede} {
 		if slices.ContainsFunc(received, func(m message) bool { return try(m, tried) }) {
@@ -141,11 +148,15 @@ func (w *world) investigate(m message, tried attempts) bool {
 	if !m.asksFor(remedy.FixNode) && !withdrawn && !slices.ContainsFunc(inspections, m.names) {
 		return false
 	}
+	guide := message{Advice: w.troubleshoot()}
+	if w.hasMistake() && w.follow(guide, tried) {
+		return true
+	}
 	deletion := message{Advice: remedy.FixNode.As("delete the pods that have an outdated Secret or template").Advice()}
 	if w.carryOut(deletion, func(remedy.Command) bool { return w.forEach(w.replaceOutdatedPod) }) {
 		return w.continueWith(m, tried, true)
 	}
-	return w.follow(message{w.troubleshoot(), nil}, tried) || w.follow(message{remedy.Again.Advice(), m.failed}, tried)
+	return w.follow(guide, tried) || w.follow(message{remedy.Again.Advice(), m.failed}, tried)
 }
 
 // concede gives up a rule of the spec or the requested count, repairs a volume by hand, or waits.

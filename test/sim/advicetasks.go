@@ -36,6 +36,8 @@ func (w *world) repair(t remedy.Task, m message) bool {
 		return m.failed != nil && m.asksFor(remedy.SetParameter) && w.stopSigner(w.validators[m.failed.Validator])
 	case remedy.EmptyVolume:
 		return w.emptyVolume(m)
+	case remedy.MountVolume:
+		return w.mountVolumes()
 	case remedy.RestoreData:
 		return w.forEach(w.restoreData)
 	case remedy.FixTemplate, remedy.FixNode:
@@ -110,11 +112,16 @@ func (w *world) needsData(v *validator) bool {
 	return v.disk.Damage != "" || v.lostState > v.disk.Signed && !v.container.running() || tooOld
 }
 
-// restoreData gives a node a recent backup of its volume, with the highest signing state that it has had.
 func (w *world) restoreData(v *validator) bool {
 	if !w.needsData(v) {
 		return false
 	}
+	w.restoreBackup(v)
+	return true
+}
+
+// restoreBackup gives a node a recent backup of its volume, with the highest signing state that it has had.
+func (w *world) restoreBackup(v *validator) {
 	if v.container.running() {
 		v.container.exit(exitKilled, "terminated")
 	}
@@ -125,7 +132,6 @@ func (w *world) restoreData(v *validator) bool {
 		v.diskKey = w.chain.Validator(v.operator).Key
 	}
 	w.awaitKubelet(v)
-	return true
 }
 
 // awaitKubelet gives a container that has exited the time to start again.
@@ -145,10 +151,11 @@ func (w *world) restoreKeys() bool {
 	return true
 }
 
-// restoreKey puts the staked key back into a Secret, unless that key signs elsewhere.
+// restoreKey puts the staked key back into a Secret, unless that key signs elsewhere or is on its way.
 func (w *world) restoreKey(v *validator) bool {
-	staked := w.chain.Validator(v.operator)
-	if staked.Power == 0 || !w.lacksKey(v) || v.signerKey != "" || v.elsewhere != nil || v.arriving {
+	staked, t := w.chain.Validator(v.operator), w.entry(v).Transition
+	moving := t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled == ""
+	if staked.Power == 0 || moving || !w.lacksKey(v) || v.signerKey != "" || v.elsewhere != nil || v.arriving {
 		return false
 	}
 	w.tracef("> restore the staked key of %s", v.name)
@@ -320,6 +327,8 @@ func (w *world) setField(path string) bool {
 		w.NoBudget, patch = true, `"safety":{"faultBudget":0}`
 	case "spec.safety.minValidators":
 		patch = `"safety":{"minValidators":1}`
+	case "spec.chain.witnesses":
+		w.Witnesses, patch = true, fmt.Sprintf(`"chain":{"witnesses":[%q,%q]}`, witnessEndpoints[0], witnessEndpoints[1])
 	case "spec.stake.amount":
 		patch = fmt.Sprintf(`"stake":{"amount":"%d000000stake"}`, min(stakePower, w.largestStake()))
 	default:

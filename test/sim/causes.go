@@ -189,7 +189,8 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 		v.recordWhile(migratedData, (*validator).predatesData)
 	}
 	if broken(&p.Spec) {
-		w.blameTemplate(v, upgrading || w.recovering(v))
+		t := w.entry(v).Transition
+		w.blameTemplate(v, upgrading || w.recovering(v) || t != nil && t.Kind == v1alpha1.TransitionUpgrade)
 	}
 }
 

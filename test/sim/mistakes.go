@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
@@ -97,4 +98,17 @@ func (c *container) runLivenessProbe() {
 	}
 	c.w.checkStop(c.v, "a liveness probe that Rollcall has deployed kills")
 	c.exit(exitKilled, "terminated")
+}
+
+// mountVolumes corrects the start script, copies the data to the claims, and consents to the restarts.
+func (w *world) mountVolumes() bool {
+	if w.Storage != history.HiddenWrongMount {
+		return false
+	}
+	w.Storage = history.HiddenHome
+	if v := w.erased; v != nil {
+		w.restoreBackup(v)
+		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.ConsentAnnotation, v.name)
+	}
+	return true
 }

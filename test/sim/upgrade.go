@@ -158,6 +158,8 @@ func (w *world) fitsFork(v *validator, next *corev1.PodSpec) bool {
 	switch {
 	case w.sharesSet(v) || v.disk.Executed == 0 || v.disk.Executed >= w.chain.ForkHeight:
 		return upgraded
+	case v.disk.Damage != "" && !v.disk.Diverged: // no binary opens its data
+		return true
 	case v.disk.Executed == w.chain.ForkHeight-1 || v.resyncRequested: // it has halted, or gets current data
 		return old || upgraded
 	}

@@ -130,13 +130,27 @@ func (w *world) jailed(r chainmodel.Validator) {
 	}
 }
 
-// absences has the cause of each bonded validator that does not vote.
+// voters returns the validators of the next block. A transaction changes the records two blocks before the set.
+func (w *world) voters() (all []chainmodel.Validator) {
+	set := w.chain.Set(w.chain.Height() + 1)
+	for _, r := range w.chain.Validators() {
+		if m, member := set.Find(r.Key); member {
+			r.Status, r.Power = chain.Bonded, m.Power
+		} else if r.Status != chain.Bonded || w.operatedBy(r.Operator).rotation.key == "" { // the set may have the previous key
+			continue
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// absences has the cause of each voter that does not vote.
 type absences map[*validator]cause
 
 func (w *world) absences() absences {
 	all := absences{}
-	for _, r := range w.chain.Validators() {
-		if v := w.operatedBy(r.Operator); r.Status == chain.Bonded && !w.available(v, r.Key) {
+	for _, r := range w.voters() {
+		if v := w.operatedBy(r.Operator); !w.available(v, r.Key) {
 			all[v] = w.explain(v).cause
 		}
 	}
@@ -145,7 +159,7 @@ func (w *world) absences() absences {
 
 // halts reports whether the absent validators for which counts reports true hold a third of the power.
 func (w *world) halts(all absences, counts func(*validator, cause) bool) bool {
-	return !w.quorum(w.chain.Validators(), func(v *validator, _ string) bool {
+	return !w.quorum(w.voters(), func(v *validator, _ string) bool {
 		c, absent := all[v]
 		return !absent || !counts(v, c)
 	})

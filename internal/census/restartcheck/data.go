@@ -27,8 +27,8 @@ func ConsentCommand(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
 
 // DataAdvice is the remedy for a node whose data does not outlive its pod.
 func DataAdvice(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
-	return remedy.New("mount the volume at the node's home directory; then copy the data to it or let the node sync again, and allow the restart of one node at a time: %s",
-		ConsentCommand(n, name))
+	return remedy.New("%s; then copy the data to it or let the node sync again, and allow the restart of one node at a time: %s",
+		remedy.MountVolume.As("mount the volume at the node's home directory"), ConsentCommand(n, name))
 }
 
 // move is where the data is before a restart, and where the new pod expects it.
