@@ -237,7 +237,7 @@ func (t *Taker) confirm(ctx context.Context, c *Census, second Source) error {
 	}
 	if len(got) != 1 || !maps.Equal(got[0].Votes, c.Commits[i].Votes) {
 		return fault.New(fault.Refused, "chain nodes disagree about the signatures of block %d: %s differs from another node", h, second.Title).
-			Hint("check for a fork by comparing the nodes' app hashes")
+			Hint("%s", remedy.FixNode.As("check for a fork by comparing the nodes' app hashes"))
 	}
 	return nil
 }

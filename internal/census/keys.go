@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -70,7 +71,7 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 			needed.Operator = ""
 		}
 		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
-			Hint("create the Secret with the entries %s", needed)
+			Hint("%s", remedy.RestoreKey.As("create the Secret with the entries %s", needed))
 	}
 	if err != nil {
 		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)

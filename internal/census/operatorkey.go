@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -55,7 +56,8 @@ func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Val
 	switch {
 	case apierrors.IsNotFound(err), err == nil && s.Data[entry] == nil:
 		return k, fault.New(fault.Config, "%s needs a transaction, but %w", t.Order.Title(k.Ordinal), ErrNoOperatorKey).
-			Hint("store the key as entry %s of Secret %s/%s%s, or set spec.keys.offline to sign outside the cluster", entry, ns, name, kube.InCluster(cluster))
+			Hint("%s, or set spec.keys.offline to sign outside the cluster",
+				remedy.SupplyOperatorKey.As("store the key as entry %s of Secret %s/%s%s", entry, ns, name, kube.InCluster(cluster)))
 	case err != nil:
 		return k, kube.Explain(err, "get", "secrets", ns, name)
 	}

@@ -230,7 +230,7 @@ func (t *Taker) compare(ctx context.Context, node Source, references []Source) e
 			return nil
 		}
 		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, node.Title, reference.Title).
-			Hint("compare that block's hash with a source that you trust, and remove a wrong witness from spec.chain.witnesses")
+			Hint("compare that block's hash with a source that you trust, %s, and %s", remedy.Field("remove a wrong witness from", "spec.chain.witnesses"), remedy.Again)
 	}
 	return unanswered
 }

@@ -44,7 +44,8 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	case v.Follower():
 		return cmp.Or(RefuseMisfit(n, c, *v), RefuseLongOutage(c, *v))
 	case v.Elsewhere():
-		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("run %s in that network", remedy.Resync("NAME").Elsewhere())
+		return fault.New(fault.Refused, "another network has the key of %s", title).
+			Hint("run %s in that network; to repair the node in this network, %s", remedy.Resync("NAME").Elsewhere(), remedy.EmptyVolume.As("give it an empty volume"))
 	case v.Record.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	case control.Disabled("resync-quorum"):

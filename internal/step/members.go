@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -92,7 +93,7 @@ func (s *Session) chooseAccepted(ctx context.Context) (err error) {
 		known := s.Order.Names(s.Wanted)
 		gone := slices.DeleteFunc(slices.Clone(n.Status.Members), func(name string) bool { return slices.Contains(known, name) })
 		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Names(gone)).
-			Hint("undo the edit of spec.workload, or start a new run")
+			Hint("undo the edit of spec.workload, or %s", remedy.CommandAgain)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (w *world) followAdvice() {
 		switch w.lastTyped = nil; {
 		case len(stalled.Commands()) == 0:
 			w.violate(NoDeadEnd, "Stalled names no remedy: %s", stalled)
-		case round == maxAdvice || !w.followAny(received, tried):
+		case round == maxAdvice || !w.followAny(received, tried, round):
 			w.violate(NoDeadEnd, "the user has followed the advice, and the network is stalled again: %s", stalled)
 		default:
 			w.settle()
@@ -90,8 +90,8 @@ func (w *world) stalledMessage() message {
 }
 
 // followAny tries one further remedy, and reports false if none is left. The user makes a concession
-// only when no repair or command has helped.
-func (w *world) followAny(received []message, tried attempts) bool {
+// only when no repair or command is left, or many have not helped.
+func (w *world) followAny(received []message, tried attempts, round int) bool {
 	if w.halted() { // status prints the diagnosis beside the condition
 		diagnosis, place := message{w.diagnose(), received[0].failed}, 1
 		if diagnosis.names(remedy.Upgrade()) && !w.upgradeAccepted() { // no other repair lasts without the binary
@@ -99,7 +99,11 @@ func (w *world) followAny(received []message, tried attempts) bool {
 		}
 		received = slices.Insert(slices.Clone(received), place, diagnosis)
 	}
-	for _, try := range []func(message, attempts) bool{w.follow, w.investigate, w.concede} {
+	ways := []func(message, attempts) bool{w.follow, w.investigate, w.concede}
+	if round == maxAdvice/2 {
+		slices.Reverse(ways)
+	}
+	for _, try := range ways {
 		if slices.ContainsFunc(received, func(m message) bool { return try(m, tried) }) {
 			return true
 		}
@@ -143,12 +147,15 @@ func (w *world) continueWith(m message, tried attempts, changed bool) bool {
 // investigate follows a message that leaves the cause to the user, who reads the nodes' logs and the
 // troubleshooting guide, and then repeats the command.
 func (w *world) investigate(m message, tried attempts) bool {
-	inspections := []remedy.Command{remedy.Doctor(), remedy.Status(), remedy.Resume, remedy.Kubectl("logs")}
+	inspections := []remedy.Command{remedy.Doctor(), remedy.Status(), remedy.History(), remedy.Resume, remedy.Kubectl("logs")}
 	withdrawn := m.failed != nil && !w.applies(*m.failed) // only the drift keeps its refusal in the status
 	if !m.asksFor(remedy.FixNode) && !withdrawn && !slices.ContainsFunc(inspections, m.names) {
 		return false
 	}
 	guide := message{Advice: w.troubleshoot()}
+	if w.halted() { // nothing continues by itself after a repair
+		guide.failed = m.failed
+	}
 	if w.hasMistake() && w.follow(guide, tried) {
 		return true
 	}
@@ -159,9 +166,12 @@ func (w *world) investigate(m message, tried attempts) bool {
 	return w.follow(guide, tried) || w.follow(message{remedy.Again.Advice(), m.failed}, tried)
 }
 
-// concede gives up a rule of the spec or the requested count, repairs a volume by hand, or waits.
+// concede gives up a rule of the spec or the chain, or the requested count, repairs a volume by hand, or waits.
 func (w *world) concede(m message, tried attempts) bool {
 	if w.carryOut(m, func(c remedy.Command) bool { return c.Task() == remedy.SetField && w.setField(c.Subject()) }) {
+		return w.continueWith(m, tried, true)
+	}
+	if !w.halted() && w.carryOut(m, func(c remedy.Command) bool { return c.Task() == remedy.RaiseSlashingWindow && w.raiseWindow() }) {
 		return w.continueWith(m, tried, true)
 	}
 	if m.asksFor(remedy.ChooseCount) && w.follow(message{remedy.Scale(w.ownStaked()).Advice(), nil}, tried) {

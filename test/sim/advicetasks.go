@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
@@ -24,6 +28,8 @@ func (w *world) repair(t remedy.Task, m message) bool {
 		return w.restoreKeys()
 	case remedy.SupplyNewKey:
 		return w.forEach(w.supplyNewKey)
+	case remedy.SupplyOperatorKey:
+		return w.supplyOperatorKeys()
 	case remedy.UseTemporaryKey:
 		return w.withdrawUnacceptedKeys()
 	case remedy.RemovePrivateKey:
@@ -142,7 +148,7 @@ func (w *world) awaitKubelet(v *validator) {
 }
 
 func (w *world) restoreKeys() bool {
-	if !w.forEach(w.restoreKey) {
+	if !w.forEach(func(v *validator) bool { return w.restoreKey(v) || w.restoreUnstakedKey(v) }) {
 		return false
 	}
 	for _, m := range w.clusters {
@@ -162,6 +168,19 @@ func (w *world) restoreKey(v *validator) bool {
 	w.edited()
 	w.putPrivateKey(v, staked.Key)
 	v.released = release{} // as the refusal of rollcall-node advises for a key that no other process has used
+	w.awaitKubelet(v)
+	return true
+}
+
+// restoreUnstakedKey gives a validator without a stake the key of its volume, if its Secret is gone or its node refuses another key.
+func (w *world) restoreUnstakedKey(v *validator) bool {
+	secret := v.cluster.Secret(secretName(v.index))
+	key, _ := keyIn(secret)
+	refused := v.container != nil && v.container.code == exitRefused && key.address != v.diskKey
+	if w.isFollower(v.index) || w.isSentry(v.index) || w.chain.Validator(v.operator).Power > 0 || v.diskKey == "" || v.signerKey != "" || secret != nil && !refused {
+		return false
+	}
+	w.putPrivateKey(v, v.diskKey)
 	w.awaitKubelet(v)
 	return true
 }
@@ -244,10 +263,44 @@ func (w *world) stopSigner(v *validator) bool {
 }
 
 func (w *world) emptyVolume(m message) bool {
-	if m.failed == nil || w.validators[m.failed.Validator].arriving || w.validators[m.failed.Validator].elsewhere == nil {
+	if m.failed == nil {
 		return false
 	}
-	w.prepareMoveBack(w.validators[m.failed.Validator])
+	switch v := w.validators[m.failed.Validator]; {
+	case v.elsewhere == nil:
+	case m.failed.resyncs() && v.disk.Executed > 0 && !w.follows(v):
+		w.replaceVolume(v)
+		w.extendFaults(w.restartTime())
+		return true
+	case !m.failed.resyncs() && !v.arriving:
+		w.prepareMoveBack(v)
+		return true
+	}
+	return false
+}
+
+// supplyOperatorKeys adds the operator keys to the Secrets.
+func (w *world) supplyOperatorKeys() bool {
+	w.Keyless = false
+	return w.forEach(func(v *validator) bool {
+		s := v.cluster.Secret(secretName(v.index)).DeepCopy()
+		if s == nil || s.Data[operatorEntry] != nil {
+			return false
+		}
+		s.Data[operatorEntry] = operatorKey(v.index)
+		v.cluster.Put(cluster.Secrets, s)
+		return true
+	})
+}
+
+// raiseWindow gives a validator the time for some restarts.
+func (w *world) raiseWindow() bool {
+	const restarts = 6
+	window := 2 * restarts * int64((w.restartTime()+time.Duration(w.RestartSeconds)*time.Second)/w.blockTime())
+	if window <= w.chain.Window {
+		return false
+	}
+	w.chain.SetWindow(window)
 	return true
 }
 
@@ -279,14 +332,19 @@ func (w *world) useCurrentImage() bool {
 
 // updateRollcallNode gives the templates a rollcall-node that reads requests from a ConfigMap.
 func (w *world) updateRollcallNode() bool {
-	if w.Resyncs || w.Unguarded {
+	outdated := slices.DeleteFunc(slices.Clone(w.allSets()), func(set *appsv1.StatefulSet) bool {
+		return slices.Contains(workload.ReferencedNames(&set.Spec.Template.Spec, workload.KindConfigMap), settingsName)
+	})
+	if len(outdated) == 0 || w.Unguarded {
 		return false
 	}
-	w.Resyncs = true
-	for _, m := range w.clusters {
-		w.createSettings(m)
+	if !w.Resyncs {
+		w.Resyncs = true
+		for _, m := range w.clusters {
+			w.createSettings(m)
+		}
 	}
-	for _, set := range w.allSets() {
+	for _, set := range outdated {
 		pod := set.Spec.Template.Spec.DeepCopy()
 		w.mountSettings(pod)
 		volumes, err := json.Marshal(pod.Volumes)

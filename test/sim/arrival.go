@@ -20,7 +20,12 @@ func (w *world) prepareArrival(v *validator) {
 // prepareMoveBack gives a validator whose key has moved away a temporary key, an empty volume and a new pod.
 func (w *world) prepareMoveBack(v *validator) {
 	w.putTemporaryKey(v)
-	v.disk, v.diskKey, v.released, v.arriving = chainmodel.Disk{}, "", release{}, true
+	v.arriving = true
+	w.replaceVolume(v)
+}
+
+func (w *world) replaceVolume(v *validator) {
+	v.disk, v.diskKey, v.released = chainmodel.Disk{}, "", release{}
 	if p := v.cluster.Pod(v.pod); p != nil {
 		v.cluster.Evict(p)
 	}

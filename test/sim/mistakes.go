@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -108,7 +109,7 @@ func (w *world) mountVolumes() bool {
 	w.Storage = history.HiddenHome
 	if v := w.erased; v != nil {
 		w.restoreBackup(v)
-		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.ConsentAnnotation, v.name)
+		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.ConsentAnnotation, strings.Join(w.names, ","))
 	}
 	return true
 }

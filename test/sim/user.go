@@ -48,6 +48,8 @@ type user struct {
 	reverted bool
 	// noRollback are the edits of the template that the user has asked to keep, even if they are broken.
 	noRollback []int
+	// lastRollIsKept is true if the last roll that the user has submitted has --no-rollback.
+	lastRollIsKept bool
 	// requested are the edits that an upgrade or a recovery may deploy: those with a new image, and
 	// those that are made during a halt.
 	requested []int
@@ -259,6 +261,9 @@ func (w *world) setTemplate(t template) {
 
 // resumesWithoutRollback reports whether a restart that the user has requested with --no-rollback is pending, in whichever run.
 func (w *world) resumesWithoutRollback() bool {
+	if op := w.network().Status.LastOperation; op != nil && op.Phase == v1alpha1.OperationRunning && op.Type == operation.Roll && w.lastRollIsKept {
+		return true
+	}
 	return len(w.noRollback) > 0 && slices.ContainsFunc(w.validators, func(v *validator) bool {
 		t := w.entry(v).Transition
 		return t != nil && t.Kind == v1alpha1.TransitionRestart && t.NoRollback && t.Stalled == ""
@@ -361,7 +366,8 @@ func (w *world) namesOf(a history.Action) step.Names {
 
 func (w *world) rollCommand(j *job, a history.Action) {
 	j.common.Operation, w.mayRoll = operation.Roll, true
-	if a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating || a.Kind == history.RollOneKept {
+	w.lastRollIsKept = a.Kind == history.RollNoRollback || a.Kind == history.RollMigrating || a.Kind == history.RollOneKept
+	if w.lastRollIsKept {
 		j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
 	}
 	if w.Large {

@@ -150,11 +150,16 @@ type absences map[*validator]cause
 func (w *world) absences() absences {
 	all := absences{}
 	for _, r := range w.voters() {
-		if v := w.operatedBy(r.Operator); !w.available(v, r.Key) {
+		if v := w.operatedBy(r.Operator); !w.available(v, r.Key) || w.isPartitioned(v) {
 			all[v] = w.explain(v).cause
 		}
 	}
 	return all
+}
+
+// isPartitioned reports whether a partition keeps a validator's votes within its cluster.
+func (w *world) isPartitioned(v *validator) bool {
+	return len(w.partitions) > 0 && slices.ContainsFunc(v.findings, func(f finding) bool { return f.cause == podFault && f.until.After(time.Now()) })
 }
 
 // halts reports whether the absent validators for which counts reports true hold a third of the power.

@@ -88,3 +88,10 @@ func unquoteRest(text string) string {
 	line, _, _ := strings.Cut(value, "\n")
 	return line
 }
+
+// PanicValue returns the text with which a process has panicked; empty if its output has another cause.
+func PanicValue(output string) string {
+	_, value, _ := strings.Cut(CrashCause(output), "panic: ")
+	value, _, _ = strings.Cut(value, " [recovered")
+	return value
+}

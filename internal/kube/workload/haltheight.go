@@ -94,9 +94,14 @@ func PendingChange(ctx context.Context, c *kube.Clients, u Unit) (bool, error) {
 	if !u.Old {
 		return false, nil
 	}
+	return DifferBesidesHaltHeight(ctx, c.In(u.Cluster), u.Revision, u.Template)
+}
+
+// DifferBesidesHaltHeight compares two revisions.
+func DifferBesidesHaltHeight(ctx context.Context, c *kube.Clients, a, b string) (bool, error) {
 	var both []corev1.PodTemplateSpec
-	for _, revision := range []string{u.Revision, u.Template} {
-		t, err := RevisionTemplate(ctx, c.In(u.Cluster), revision)
+	for _, revision := range []string{a, b} {
+		t, err := RevisionTemplate(ctx, c, revision)
 		if err != nil {
 			return false, err
 		}

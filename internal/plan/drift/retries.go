@@ -38,11 +38,25 @@ func (f *finder) lastFailed(name string, code fault.Code) bool {
 	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed && stalled != nil && stalled.Reason == code.String()
 }
 
+// failures returns the latest runs of an operation, as far as they have failed. On a halted chain, the failures of
+// another operation do not interrupt them, or two repairs would take turns without a pause.
+func (f *finder) failures(name string) (ops []v1alpha1.Operation) {
+	for _, op := range network.Operations(f.n) {
+		if op.Phase != v1alpha1.OperationFailed || op.Type != name && !f.halted() {
+			break
+		}
+		if op.Type == name {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
 // keepsTimingOut reports whether the last two runs of an operation have failed, the last one recently
 // by a timeout, and no pod has become ready since. On a chain that is still halted, that run's own pods do not count.
 func (f *finder) keepsTimingOut(name string) bool {
-	ops := network.Operations(f.n)
-	if !f.lastFailed(name, fault.TimedOut) || ops[0].FinishedAt == nil || len(ops) < 2 || ops[1].Type != name || ops[1].Phase != v1alpha1.OperationFailed {
+	ops := f.failures(name)
+	if f.n.Status.LastOperation == nil || len(ops) < 2 || ops[0].FinishedAt == nil || !f.lastFailed(f.n.Status.LastOperation.Type, fault.TimedOut) {
 		return false
 	}
 	ended := ops[0].FinishedAt.Time
@@ -59,7 +73,7 @@ func (f *finder) keepsTimingOut(name string) bool {
 
 // defersMembers reports whether a repair of the members pauses. Missing pods are always started.
 func (f *finder) defersMembers(r *Repair) bool {
-	return f.keepsTimingOut(r.Operation) && int(f.n.Status.LastOperation.Validators) == r.Wanted && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
+	return f.keepsTimingOut(r.Operation) && int(f.failures(r.Operation)[0].Validators) == r.Wanted && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
 }
 
 // defersTransition reports whether a transition pauses. It does not while it may end a halt, or while
@@ -76,7 +90,7 @@ func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 		return true
 	}
 	v := f.c.Get(ordinal)
-	return f.failedAlike() && v != nil && v.Pod != nil && f.losesNothing(*v, t)
+	return f.failedAlike(plan.Finisher(t.Kind)) && v != nil && v.Pod != nil && f.losesNothing(*v, t)
 }
 
 // losesNothing reports whether a validator still signs from its previous pod, or could not sign after any run.
@@ -113,20 +127,11 @@ func (f *finder) defersCompletion() bool {
 	}
 	record := f.n.Status.Upgrades[0]
 	entry := network.UpgradeEntry(f.n, record.Name)
-	return f.failedAlike() && (entry == nil || entry.Image == record.Image) && !control.Disabled("upgrade-that-keeps-failing")
+	return f.failedAlike(operation.Upgrade) && (entry == nil || entry.Image == record.Image) && !control.Disabled("upgrade-that-keeps-failing")
 }
 
-// failedAlike reports whether the last of the failures that keepsTimingOut has found repeats an earlier one.
-// Two causes may take turns.
-func (f *finder) failedAlike() bool {
-	ops := network.Operations(f.n)
-	for _, op := range ops[1:] {
-		if op.Type != ops[0].Type || op.Phase != v1alpha1.OperationFailed {
-			break
-		}
-		if network.FailedAlike(ops[0], op) {
-			return true
-		}
-	}
-	return false
+// failedAlike reports whether the two failures that keepsTimingOut has found have the same reason.
+func (f *finder) failedAlike(name string) bool {
+	ops := f.failures(name)
+	return network.FailedAlike(ops[0], ops[1])
 }

@@ -102,6 +102,7 @@ func (g *Gate) jailRiskHint(budget, grace, outage time.Duration) remedy.Advice {
 	if budget >= outage {
 		hint = remedy.New("%s, or %s", hint, remedy.Parameter(operation.ParamNoRollback, "give up the rollback with --no-rollback"))
 	}
+	hint = remedy.New("%s, or %s", hint, remedy.RaiseSlashingWindow.As("raise the chain's signed_blocks_window"))
 	switch {
 	case grace > g.RestartTime():
 		hint = remedy.New("if the node stops well within its grace period of %s, set spec.safety.restartSeconds to the time of a restart; otherwise %s", grace, hint)

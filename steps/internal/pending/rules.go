@@ -22,6 +22,7 @@ type situation struct {
 	remedy   bool // the run names a follower, or a validator with a transition of its own
 	resumed  bool // the run only finishes earlier work
 	running  bool // a census shows that the chain is not halted
+	halted   bool // a census shows that it is
 	stopped  bool // the transition has stalled, and only a scale-up gives the validator a pod again
 	resynced bool // an earlier attempt of the run has replaced the chain data
 	rekeyed  bool // the transition has changed the key, and lacks only its proof
@@ -40,6 +41,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		remedy:     slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
 		resumed:    s.Common.Resume,
 		running:    producesBlocks(c),
+		halted:     c != nil && c.Halted(),
 		stopped:    c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
 		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
 		rekeyed:    plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
@@ -84,7 +86,8 @@ var rules = map[operation.Name]rule{
 		if s.named { // the restart supersedes the transition, but would leave a resync's request behind
 			return s.Kind == v1alpha1.TransitionResync && !s.stalled()
 		}
-		if s.remedy && s.stalled() { // two stalled validators would each wait for the other's remedy
+		// Two stalled validators would each wait for the other's remedy, and no remedy can be proven during a halt.
+		if (s.remedy || s.anyNamed && s.halted) && s.stalled() {
 			return false
 		}
 		return s.anyNamed || plan.Finisher(s.Kind) != operation.Roll
@@ -101,8 +104,10 @@ var rules = map[operation.Name]rule{
 			return s.named && (!plan.ChangesKey(s.Transition) || s.rekeyed && s.stalled()) && !s.resynced
 		},
 		// One resync runs at a time. The gate checks that the chain can spare its validator.
-		blockedBy: func(s situation) bool { return s.named || s.Kind == v1alpha1.TransitionResync },
-		endsHalt:  true,
+		blockedBy: func(s situation) bool {
+			return s.named || s.Kind == v1alpha1.TransitionResync && (!s.halted || !s.stalled())
+		},
+		endsHalt: true,
 	},
 	operation.Handover: {takesOver: repeated(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
 		mayLackOnlyASigner := s.named && s.stalled() && gate.RestartsOnly(s.Transition)

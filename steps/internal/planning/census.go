@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -55,7 +56,7 @@ func refuseRetired(c *census.Census, ks map[int]keys.Validator) error {
 	for _, v := range c.Validators {
 		if k, ok := ks[v.Ordinal]; ok && v.Retired == keys.Address(k.Consensus) {
 			errs = append(errs, fault.New(fault.Refused, "the consensus key of %s was rotated to %s, but its Secret holds the old key %s", c.Title(v.Ordinal), v.Identity.Address, v.Retired).
-				Hint("put the new key in the Secret; the old key must never be used again"))
+				Hint("%s; the old key must never be used again", remedy.RestoreKey.As("put the new key in the Secret")))
 		}
 	}
 	return errors.Join(errs...)

@@ -146,7 +146,7 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 	var reverting, changed roster.Ordinals
 	for _, o := range left {
 		t := g.Pending(o)
-		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart {
+		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart && !g.addsProvenHaltHeight(ctx, u, o) {
 			changed = append(changed, o)
 			if why := g.lostFallback(ctx, u, o, t); why != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, why)

@@ -38,6 +38,20 @@ func (g *Runner) lostFallback(ctx context.Context, u *workload.Units, ordinal in
 	return r.Message
 }
 
+// addsProvenHaltHeight reports whether a restart only sets a halt height with which another validator signs. The node
+// then fails for another cause, and a rollback would let it pass the height with the previous binary.
+func (g *Runner) addsProvenHaltHeight(ctx context.Context, u *workload.Units, ordinal int) bool {
+	t, unit := g.Pending(ordinal), u.Each[ordinal]
+	signsWithIt := func(v census.Validator) bool {
+		return g.Pending(v.Ordinal) == nil && plan.Available(g.Last, v) && workload.HaltHeight(workload.NodeContainer(v.Pod)) == unit.HaltHeight
+	}
+	if unit.HaltHeight == 0 || unit.Revision != t.ToRevision || g.Last == nil || !slices.ContainsFunc(g.Last.Validators, signsWithIt) {
+		return false
+	}
+	more, err := workload.DifferBesidesHaltHeight(ctx, g.s.ClientsOf(ordinal), t.FromRevision, t.ToRevision)
+	return err == nil && !more
+}
+
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
 const rollbackAttempts = 3
 

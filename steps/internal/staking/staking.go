@@ -174,7 +174,7 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 	}
 	if !strings.EqualFold(id.Address, v.Identity.Address) || v.Identity.Operator != "" && id.Operator != v.Identity.Operator {
 		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s", k.Source, v.Identity.Address, id.Address).
-			Hint("start a new run")
+			Hint("%s", remedy.CommandAgain)
 	}
 	return m.Send(ctx, x, v, k)
 }

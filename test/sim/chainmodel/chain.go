@@ -154,6 +154,15 @@ func (c *Chain) Upgraded() chain.Upgrade {
 // MaxMissed returns the number of blocks of the window that a validator may miss.
 func (c *Chain) MaxMissed() int64 { return c.Window / 2 }
 
+// SetWindow changes the slashing window. The model then counts the missed blocks from zero.
+func (c *Chain) SetWindow(blocks int64) {
+	c.Window = blocks
+	for i := range c.head().validators {
+		v := &c.head().validators[i]
+		v.Missed, v.countedFrom = 0, c.Height()+1
+	}
+}
+
 // Vote replaces the upgrade plan in the next block. A plan without a height cancels it. As in
 // x/upgrade, a plan with the name of a completed upgrade has no effect.
 func (c *Chain) Vote(plan chain.Upgrade) { c.vote = &plan }

@@ -293,7 +293,7 @@ func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) 
 			if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner {
 				return refusal.Hint("the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
 			}
-			return refusal.Hint("find out where the node got that key before you continue")
+			return refusal.Hint("%s before you continue", remedy.FixNode.As("find out where the node got that key"))
 		}
 		if ok, why := c.Synced(&v); !ok {
 			missing[o] = s.Order.Title(o) + " " + why

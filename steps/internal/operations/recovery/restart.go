@@ -107,13 +107,20 @@ func (r *recovery) stallOnLoss(ctx context.Context, batch roster.Ordinals, cause
 	return cause
 }
 
-// Finish continues the recovery of an earlier run. That run's proof of the halt is out of date.
+// Finish continues the recovery of an earlier run.
 func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
-	r := &recovery{g, s}
+	if err := (&recovery{g, s}).resume(ctx, batch, u); err != nil || len(network.InTransition(s.Network)) > 0 {
+		return err
+	}
+	return upgrade.BypassHub(ctx, s, g)
+}
+
+// resume proves the halt again before it replaces a pod, because the earlier run's proof is out of date.
+func (r *recovery) resume(ctx context.Context, batch roster.Ordinals, u *workload.Units) error {
 	unfinished := func(o int) bool { return !u.Each[o].Asked || gate.Due(u.Each[o], r.Pending(o)) }
 	if r.prepared(batch) && !slices.ContainsFunc(batch, unfinished) {
 		// No node has reported the height of the halt. Without one, no later block would end the recovery.
-		if c := g.Last; c != nil && r.Pending(batch[0]).Height == 0 {
+		if c := r.Last; c != nil && r.Pending(batch[0]).Height == 0 {
 			if err := r.Edit(ctx, batch, func(t *v1alpha1.Transition) { t.Height = c.Height }); err != nil {
 				return err
 			}

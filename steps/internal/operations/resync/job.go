@@ -210,7 +210,7 @@ func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, er
 	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
 		if unit.Asked {
 			return progress{failure: fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
-				Hint("suspend the tool that manages %s during the resync", r.s.Order.Workload(r.ordinal))}, nil
+				Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain)}, nil
 		}
 		return r.poll(ctx)
 	})

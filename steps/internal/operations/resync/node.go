@@ -113,7 +113,7 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 			return report, err
 		}
 		if attempt == requestAttempts {
-			return nil, intactError{fault.New(fault.TimedOut, "%w %d times", err, attempt).Hint("check that no other tool removes entries from the settings ConfigMap")}
+			return nil, intactError{fault.New(fault.TimedOut, "%w %d times", err, attempt).Hint("check that no other tool removes entries from the settings ConfigMap, and %s", remedy.CommandAgain)}
 		}
 	}
 }

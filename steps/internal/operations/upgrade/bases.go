@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,12 +14,14 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -41,7 +44,9 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		if base == "" || seen[template] || phase == afterStart && !facts.Rejected(o) { // a later edit is the user's remedy
 			continue
 		}
-		seen[template] = true
+		if seen[template] = true; phase == AtHalt && panicsAlike(ctx, s, u, template, base) {
+			continue
+		}
 		written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
 		deployed, errDeployed := workload.RevisionCreated(ctx, s.ClientsOf(o), base)
 		gone, err := false, cmp.Or(errWritten, errDeployed)
@@ -63,6 +68,24 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		}
 	}
 	return bases, unreadable
+}
+
+// panicsAlike reports whether a node with an irreversible revision has exited with a panic that a node with the
+// previous revision has logged too. That node stays ready until it restarts, so only its log clears the revision.
+func panicsAlike(ctx context.Context, s *step.Session, u *workload.Units, revision, previous string) bool {
+	var cause string
+	for _, o := range u.AskedNodes() {
+		if exit := workload.LastExit(u.Each[o].Pod); exit != nil && u.Each[o].Revision == revision {
+			cause = cmp.Or(cause, nodelog.PanicValue(exit.Message))
+		}
+	}
+	return cause != "" && network.Irreversible(s.Network, revision) && slices.ContainsFunc(u.AskedNodes(), func(o int) bool {
+		if u.Each[o].Revision != previous {
+			return false
+		}
+		log, err := workload.LogTail(ctx, s.Clients, u.Each[o].Pod)
+		return err == nil && nodelog.ConsensusFailed(log) && strings.Contains(log, cause)
+	})
 }
 
 // DescribeReverted returns a plan's warning for each template in bases.
