@@ -273,7 +273,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		case unit.Unknown != nil, leaving && !w.started, !leaving && w.belowHeight(ctx, f, o) && !w.needsPrevious(ctx, f, o):
 			behind = append(behind, o)
 		case leaving:
-		case w.retriesCrash(ctx, f, o):
+		case w.retries(ctx, f, o):
 			w.next.halted = append(w.next.halted, o)
 		case w.needs(o, unit) && w.withhold(ctx, f, o):
 			behind = append(behind, o)
@@ -307,12 +307,26 @@ func (w *waiter) belowHeight(ctx context.Context, f *Facts, ordinal int) bool {
 	return w.needs(ordinal, f.Units.Each[ordinal]) && !w.pending(ordinal) && !f.halted(ctx, ordinal, w.upgrade())
 }
 
-// retriesCrash reports whether an upgraded pod that crashes is replaced again. A user has repeated the
-// command, so the cause may be fixed, and the kubelet would wait for minutes.
-func (w *waiter) retriesCrash(ctx context.Context, f *Facts, ordinal int) bool {
+// retries reports whether an upgraded pod that cannot sign is replaced again. A user has repeated the command, so
+// the cause may be fixed. The kubelet would wait for minutes after a crash, and a node never reloads its key.
+func (w *waiter) retries(ctx context.Context, f *Facts, ordinal int) bool {
 	unit := f.Units.Each[ordinal]
-	crashes := w.pending(ordinal) && w.onTarget(unit) && workload.CrashLooping(unit.Pod)
-	return w.retry && crashes && !f.early(ctx, ordinal, w.upgrade()) && !holdsSignersKey(ctx, w.s, ordinal)
+	fails := w.retry && w.pending(ordinal) && w.onTarget(unit) && (workload.CrashLooping(unit.Pod) || w.lacksRestoredKey(ctx, f, ordinal))
+	return fails && !f.early(ctx, ordinal, w.upgrade()) && !holdsSignersKey(ctx, w.s, ordinal)
+}
+
+// lacksRestoredKey reports whether a node has started without the staked key, which its Secret has again.
+func (w *waiter) lacksRestoredKey(ctx context.Context, f *Facts, ordinal int) bool {
+	e := network.Entry(w.s.Network, ordinal)
+	if e == nil || e.RemoteSigner || !chain.Status(e.State).Staked() {
+		return false
+	}
+	node, responds := f.Nodes[ordinal]
+	if responds && node.Runs(e.Address) || !responds && gate.KeyReport(ctx, w.s, f.Units.Each[ordinal].Pod) != gate.NoKey {
+		return false
+	}
+	address, remote, err := gate.SecretKey(ctx, w.s, ordinal)
+	return err == nil && !remote && address == e.Address
 }
 
 func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
