@@ -53,6 +53,9 @@ func declaresHalt(n *v1alpha1.ValidatorNetwork, height int64) bool {
 // snapshot, so only a copy of another node's data repairs one of the diverged nodes.
 func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 	sources := slices.DeleteFunc(slices.Clone(reports), func(r nodeReport) bool { return r.inspection.Height == 0 })
+	if countResponding(reports) == 0 {
+		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s", remedy.RestoreData.As("restore the chain data from a backup"), d.Remedy)
+	}
 	if len(sources) == 0 {
 		return
 	}

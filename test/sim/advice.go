@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -21,7 +22,7 @@ import (
 // Stalled, and never reads its text.
 
 // maxAdvice is the number of remedies after which a network must have settled.
-const maxAdvice = 16
+const maxAdvice = 24
 
 // message is advice that the user has received.
 type message struct {
@@ -64,9 +65,7 @@ func (w *world) followAdvice() {
 		if j := w.lastTyped; j != nil && j.err != nil {
 			received = slices.Insert(received, 0, message{step.Advice(j.err), j.request})
 		}
-		if w.lastTyped != nil && w.lastTyped.progressed() {
-			delete(tried, request{Action: history.Action{Kind: history.SubmitSigned}}.String())
-		}
+		tried.reconsider(w.lastTyped)
 		switch w.lastTyped = nil; {
 		case len(stalled.Commands()) == 0:
 			w.violate(NoDeadEnd, "Stalled names no remedy: %s", stalled)
@@ -81,8 +80,19 @@ func (w *world) followAdvice() {
 	}
 }
 
-// progressed reports whether a command has succeeded, or has prepared a further transaction.
-func (j *job) progressed() bool { return j.err == nil || fault.Is(j.err, fault.SignatureRequired) }
+// reconsider forgets the attempts that a command has made worth repeating. j may be nil.
+func (a attempts) reconsider(j *job) {
+	if j == nil {
+		return
+	}
+	if j.err == nil && len(j.restarted)+len(j.bonded) > 0 {
+		clear(a)
+		a.first(*j.request)
+	}
+	if j.err == nil || fault.Is(j.err, fault.SignatureRequired) {
+		delete(a, request{Action: history.Action{Kind: history.SubmitSigned}}.String())
+	}
+}
 
 func (w *world) stalledMessage() message {
 	n := w.network()
@@ -163,7 +173,13 @@ func (w *world) investigate(m message, tried attempts) bool {
 	if w.carryOut(deletion, func(remedy.Command) bool { return w.forEach(w.replaceOutdatedPod) }) {
 		return w.continueWith(m, tried, true)
 	}
-	return w.follow(guide, tried) || w.follow(message{remedy.Again.Advice(), m.failed}, tried)
+	return w.follow(guide, tried) || w.follow(message{remedy.Again.Advice(), m.failed}, tried) || withdrawn && w.removeDrift(tried)
+}
+
+// removeDrift deploys a pending template, and confirms the count, as the condition Drifted asks.
+func (w *world) removeDrift(tried attempts) bool {
+	pending := slices.ContainsFunc(w.allSets(), func(set *appsv1.StatefulSet) bool { return set.Status.UpdatedReplicas < set.Status.Replicas })
+	return !w.halted() && (pending && w.follow(message{Advice: remedy.Roll().Advice()}, tried) || w.follow(message{Advice: remedy.Scale(w.ownStaked()).Advice()}, tried))
 }
 
 // concede gives up a rule of the spec or the chain, or the requested count, repairs a volume by hand, or waits.

@@ -80,7 +80,8 @@ func (w *world) rank(r request) int {
 	return 0
 }
 
-// applies reports false for a change of a key that the user has not prepared, or has withdrawn, and for the resync of a sound node.
+// applies reports false for a change of a key that the user has not prepared, or has withdrawn, for the resync of a
+// sound node, and for the recovery of a running chain.
 func (w *world) applies(r request) bool {
 	v := w.validators[r.Validator]
 	switch {
@@ -89,6 +90,8 @@ func (w *world) applies(r request) bool {
 		return w.lacksKey(v) || t != nil && (t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionRotate)
 	case r.resyncs():
 		return w.needsData(v) || !w.startedWithoutKey(v) && (!w.follows(v) || w.entry(v).Transition != nil)
+	case r.Kind == history.Recover || r.Kind == history.RecoverImage:
+		return w.halted()
 	case r.Kind == history.TakeKey:
 		return v.elsewhere == nil
 	}

@@ -196,6 +196,7 @@ func (w *world) supplyNewKey(v *validator) bool {
 		return false
 	}
 	w.putPrivateKey(v, wanted)
+	v.released = release{}
 	w.awaitKubelet(v)
 	return true
 }
@@ -385,6 +386,9 @@ func (w *world) setField(path string) bool {
 		w.NoBudget, patch = true, `"safety":{"faultBudget":0}`
 	case "spec.safety.minValidators":
 		patch = `"safety":{"minValidators":1}`
+	case "spec.safety.restartSeconds":
+		w.RestartSeconds = max(w.RestartSeconds, int(w.restartTime().Seconds()))
+		patch = fmt.Sprintf(`"safety":{"restartSeconds":%d}`, w.RestartSeconds)
 	case "spec.chain.witnesses":
 		w.Witnesses, patch = true, fmt.Sprintf(`"chain":{"witnesses":[%q,%q]}`, witnessEndpoints[0], witnessEndpoints[1])
 	case "spec.stake.amount":

@@ -178,6 +178,9 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	if w.startedWithoutKey(v) && !v.arriving && (!v.byRollcall || upgrading || v.secretEditedAt.After(v.deletedAt.Add(-visibleInAPI))) {
 		v.recordWhile(editedSecret, w.awaitsKey)
 	}
+	if private && key == v.released.key && !v.handover && !v.movable { // a start with the edited Secret has marked the volume
+		v.recordWhile(editedSecret, func(v *validator) bool { return v.released != release{} })
+	}
 	w.blameLostPod(v, p)
 	// A StatefulSet has one template, so it cannot recreate the pod of a node that was down at the
 	// upgrade height with the old binary, and those of the others with the new one.

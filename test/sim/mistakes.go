@@ -101,15 +101,15 @@ func (c *container) runLivenessProbe() {
 	c.exit(exitKilled, "terminated")
 }
 
-// mountVolumes corrects the start script, copies the data to the claims, and consents to the restarts.
+// mountVolumes corrects a wrong start script, copies the data to the claims, and consents to the restarts.
 func (w *world) mountVolumes() bool {
-	if w.Storage != history.HiddenWrongMount {
+	if w.Storage == history.WrongMount || w.network().Annotations[restartcheck.ConsentAnnotation] != "" {
 		return false
 	}
-	w.Storage = history.HiddenHome
-	if v := w.erased; v != nil {
-		w.restoreBackup(v)
-		w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.ConsentAnnotation, strings.Join(w.names, ","))
+	if w.erased != nil {
+		w.Storage = history.HiddenHome
+		w.restoreBackup(w.erased)
 	}
+	w.patch(cluster.Networks, networkName, cluster.Options{Manager: "kubectl-annotate"}, `{"metadata":{"annotations":{%q:%q}}}`, restartcheck.ConsentAnnotation, strings.Join(w.names, ","))
 	return true
 }

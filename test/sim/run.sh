@@ -135,10 +135,10 @@ all)
 	elif [[ -n ${ONLY:-}${RECORD:-} ]]; then
 		sharded Scenarios -scenarios="${ONLY:-}" ${RECORD:+-record} -failures=20
 	elif [[ -n ${SEEDS:-} && -n ${FAMILY:-} ]]; then
-		sharded Families -family="$FAMILY" -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
+		sharded Families -family="$FAMILY" -first="${FIRST:-1}" -seeds="$SEEDS" -failures="$SEEDS"
 		statistics
 	elif [[ -n ${SEEDS:-} ]]; then
-		sharded RandomHistories -first="${FIRST:-1}" -seeds="$SEEDS" -failures=20
+		sharded RandomHistories -first="${FIRST:-1}" -seeds="$SEEDS" -failures="$SEEDS"
 		statistics
 	else
 		check_simulator

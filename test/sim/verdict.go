@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/test/history"
 	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 )
 
@@ -189,6 +190,10 @@ func (w *world) coincides(all absences) bool {
 	return !w.halts(all, planned) && w.halts(all, func(v *validator, c cause) bool { return c != "" || planned(v, c) })
 }
 
+func (w *world) justFailed(v *validator) bool {
+	return time.Since(v.lastFault) <= w.stopTime()+2*w.blockTime()
+}
+
 // checkHaltStart judges the first missing block of an unplanned halt. checkStop has judged each stop before it.
 func (w *world) checkHaltStart() {
 	all := w.absences()
@@ -198,6 +203,8 @@ func (w *world) checkHaltStart() {
 	case w.attributeHalt(all), slices.ContainsFunc(w.validators, func(v *validator) bool { return v.paused }):
 	case w.coincides(all):
 		w.exempt("halt: a fault has coincided with a restart or a change of the set")
+	case w.Topology == history.PodNames && slices.ContainsFunc(w.validators, w.justFailed): // checkHalt judges it if it lasts
+		w.exempt("halt: a fault has briefly hit the relay between nodes with outdated addresses")
 	default:
 		w.violate(NoHalt, "the chain halts at height %d without a recorded cause", w.chain.Height())
 	}
