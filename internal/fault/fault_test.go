@@ -94,6 +94,7 @@ func TestNamesAreListedAsInASentence(t *testing.T) {
 
 func TestNodesShareWhatIsAwaitedOfThem(t *testing.T) {
 	t.Parallel()
+	require.Equal(t, "followers a and b to sync", fault.Several([]string{"follower a to sync", "follower b to sync"}))
 	require.Equal(t, "validator-0 and validator bob to sign; validator-1 has no route to a peer; validator-2 has no route to a peer",
 		fault.Several([]string{"validator-0 to sign", "validator-1 has no route to a peer", "validator-2 has no route to a peer", "validator bob to sign"}))
 }
