@@ -55,12 +55,13 @@ func whyUnfit(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Cens
 		_, _, err = r.Next(s.Network, c, roster.Ordinals{ordinal}, 1)
 		err = cmp.Or(err, g.PreviewJailRisk(ctx, c, *v, t))
 	}
-	switch h := c.Health(*v); {
+	switch h, facts := c.Health(*v), rollout.Of(s.Network, c.Units); {
 	case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
 		return step.Advice(err)
 	case h.State == census.Down && !c.Halted():
 		return remedy.New("%s; to restart it, run: %s", h.Message, byName)
-	case r.Fresh && rollout.Of(s.Network, c.Units).FailedBefore(ordinal):
+	// A validator's failure counts for the followers' templates too, and so does its next trial.
+	case r.Fresh && facts.FailedBefore(ordinal) && !facts.FailedBefore(roster.WithoutFollowers(r.Ordinals)...):
 		return remedy.New("its pod template has failed; to try it again, run: %s", byName)
 	}
 	return remedy.None
