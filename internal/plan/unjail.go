@@ -24,7 +24,7 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 	case v == nil || !wanted.Has(ordinal):
 		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: %s", remedy.Status())
 	case v.Elsewhere():
-		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("unjail the validator in that network")
+		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("run %s in that network", remedy.Unjail("NAME").Elsewhere())
 	case v.Record.Status == chain.Tombstoned:
 		return nil, refuseTombstoned(c.Units.Order, ordinal)
 	case !v.Staked() && v.Record.Stakeless:

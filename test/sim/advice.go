@@ -44,7 +44,7 @@ func (a attempts) first(what ...any) bool {
 // checkRefusal checks that a refusal advises something.
 func (w *world) checkRefusal(j *job) {
 	// The text of a stalled transition includes its advice.
-	if fault.Is(j.err, fault.Refused) && fault.Describe(j.err).Next == "" && !fault.Message(j.err).HasCommandLine() {
+	if fault.Is(j.err, fault.Refused) && fault.Describe(j.err).Next == "" && len(fault.Message(j.err).Commands()) == 0 {
 		w.violate(NoDeadEnd, "%s is refused without advice: %v", j.name, j.err)
 	}
 }

@@ -92,7 +92,7 @@ func (w *world) applies(r request) bool {
 		return w.needsData(v) || !w.startedWithoutKey(v) && (!w.follows(v) || w.entry(v).Transition != nil)
 	case r.Kind == history.Recover || r.Kind == history.RecoverImage:
 		return w.halted()
-	case r.Kind == history.TakeKey:
+	case r.Kind == history.TakeKey || r.Kind == history.Unjail:
 		return v.elsewhere == nil
 	}
 	return true

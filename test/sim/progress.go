@@ -66,6 +66,7 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 		return
 	}
 	w.do(w.withdrawCopies) // the refusal of any command names this edit
+	height := w.chain.Height()
 	j := w.typeCommand(request{Action: a})
 	w.await("a command does not end", func() bool { return j.ended })
 	if m := (message{Advice: step.Advice(j.err)}); a.Kind == history.ResyncArchive && fault.Is(j.err, fault.Refused) && m.asksFor(remedy.FixTemplate) && w.follow(m, attempts{}) {
@@ -81,7 +82,7 @@ func (w *world) mustSucceed(a history.Action, situation string) {
 		w.mustSucceed(history.Action{Kind: history.SubmitSigned}, situation)
 		return
 	}
-	if j.err != nil {
+	if j.err != nil && !w.excused(w.chain.Height() > height && w.haltIsPlanned(), "result: the chain has resumed, and halted for an upgrade before the proof") {
 		w.violate(NoDeadEnd, "%s, but %s fails: %s", situation, j.name, step.Line(j.err))
 	}
 	w.settle()

@@ -6,16 +6,19 @@ import (
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
-// Shrink returns a simpler history for which fails still reports true.
+// Shrink returns a simpler history for which fails still reports true. After a simplification, it first tries
+// those that it has not tried yet.
 func Shrink(h history.History, fails func(history.History) bool) history.History {
-	for {
-		candidates := simpler(h)
-		i := slices.IndexFunc(candidates, fails)
-		if i < 0 {
-			return h
+	candidates := simpler(h)
+	for i, refuted := 0, 0; refuted < len(candidates); {
+		if i %= len(candidates); fails(candidates[i]) {
+			h, refuted = candidates[i], 0
+			candidates = simpler(h)
+		} else {
+			i, refuted = i+1, refuted+1
 		}
-		h = candidates[i]
 	}
+	return h
 }
 
 // simpler returns the histories that differ from h by one simplification, the largest ones first.

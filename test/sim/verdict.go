@@ -187,7 +187,13 @@ func (w *world) attributeHalt(all absences) bool {
 // coincides reports whether a halt needs a recorded cause, and otherwise only restarts and validators that have yet to sign.
 func (w *world) coincides(all absences) bool {
 	planned := func(v *validator, c cause) bool { return c == "" && (w.plannedOutage(v) || v.signatures == 0) }
-	return !w.halts(all, planned) && w.halts(all, func(v *validator, c cause) bool { return c != "" || planned(v, c) })
+	lostRelay := func(v *validator) bool { // or a further node of the same validator
+		return slices.ContainsFunc(w.validators, func(other *validator) bool {
+			return len(other.findings) > 0 && !w.relays(other) && (other.operator == v.operator || w.isCutOff(v) && w.configured(v, other))
+		})
+	}
+	return !w.halts(all, func(v *validator, c cause) bool { return planned(v, c) && !lostRelay(v) }) &&
+		w.halts(all, func(v *validator, c cause) bool { return c != "" || planned(v, c) })
 }
 
 func (w *world) justFailed(v *validator) bool {

@@ -97,11 +97,13 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	}
 	g.s.Event(ctx, network.Warning, "PutBack", all+" was rolled back: "+step.Line(cause))
 	hint := remedy.New("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll())
-	if errors.As(cause, new(outOfTimeError)) {
+	if repair := g.Baselines.Remedy(cause); !repair.Empty() {
+		hint = remedy.New("%s; to continue afterwards, run: %s", repair, remedy.Roll())
+	} else if errors.As(cause, new(outOfTimeError)) {
 		hint = remedy.New("if the restart only needs longer, %s; otherwise %s", remedy.Field("raise", "spec.safety.restartSeconds"), hint)
 	}
 	return fault.New(fault.TimedOut, "%s %s with the new pod template and %w%s: %w", all, g.Symptom(ordinals, cause), ErrRolledBack, g.standing(ordinals[0]), cause).
-		Hint("%s%s", cmp.Or(g.Baselines.Remedy(cause), hint), g.unjailHint(ordinals))
+		Hint("%s%s", hint, g.unjailHint(ordinals))
 }
 
 // mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
