@@ -61,10 +61,15 @@ type HaltHeightChange struct {
 // Empty reports whether all nodes have the right halt height.
 func (h HaltHeightChange) Empty() bool { return len(h.Templates)+len(h.Pods) == 0 }
 
-// Removes reports whether nodes would stop at a height at which no upgrade takes place. No stalled
-// transition may delay that change.
+// Removes reports whether nodes would stop at a height at which no upgrade takes place.
 func (h HaltHeightChange) Removes() bool {
 	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
+}
+
+// Urgent reports whether no stalled transition may delay the change: it is a removal, or all validators will halt,
+// and their sentries would pass the height with the previous binary.
+func (h HaltHeightChange) Urgent() bool {
+	return h.Removes() || h.Height > 0 && len(h.Pods) > 0 && roster.IsFollower(h.Pods[0])
 }
 
 // PendingHaltHeight compares the nodes' halt height with spec.upgrades. On a halted chain it

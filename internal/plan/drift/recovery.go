@@ -48,7 +48,7 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 		found, answer = "has a halt height without an entry in spec.upgrades", remedy.Text("repair: remove it, and restart one validator at a time")
 	}
 	failed := f.failed(h.Pods)
-	if h.Removes() { // the nodes would stop, so only a template that is known to fail ends the removal
+	if h.Urgent() { // only a template that is known to fail ends it
 		failed = rollout.Of(f.n, f.c.Units).FailedBefore(h.Pods...)
 	}
 	switch refusal := f.o.Upgrades.HaltRefusal; {
@@ -56,7 +56,7 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 		answer = remedy.New("not repaired: %s", fault.Message(late))
 	case !refusal.Empty() && h.Height > 0:
 		answer = remedy.New("not repaired: %s", refusal)
-	case f.stalled && !h.Removes() || len(h.Templates) == 0 && failed:
+	case f.stalled && !h.Urgent() || len(h.Templates) == 0 && failed:
 		answer = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll(h.Pods))
 	default:
 		repairable = true

@@ -27,7 +27,7 @@ type situation struct {
 	resynced bool // an earlier attempt of the run has replaced the chain data
 	rekeyed  bool // the transition has changed the key, and lacks only its proof
 	follower bool // the node is a follower
-	urgent   bool // the run removes a halt height, at which healthy nodes would stop
+	urgent   bool // the run changes a halt height that cannot wait
 }
 
 // situationOf requires a pending transition. c is nil when no census was taken.
@@ -45,7 +45,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		stopped:    c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
 		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
 		rekeyed:    plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
-		urgent:     s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Removes(),
+		urgent:     s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Urgent(),
 	}
 }
 

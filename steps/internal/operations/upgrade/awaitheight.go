@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -54,6 +55,7 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 		if err := s.Choose(ctx, network.Facts{}); err != nil {
 			return false, "", err
 		}
+		before := next.Head
 		if err := next.follow(ctx, s); err != nil {
 			return false, "", unlessNeverAnswered(err, answered || time.Since(start) < answerLimit)
 		}
@@ -66,9 +68,17 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 		if next.Away() > Near && s.Common.Resume {
 			return false, "", fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
 		}
-		return next.Away() <= Near, next.String(), nil
+		return next.Away() <= Near, next.progress(before), nil
 	})
 	return step.Result{Message: next.String()}, err
+}
+
+// progress describes the wait, given the chain's height at the previous poll. The run holds no lock, so it outlasts a halt.
+func (n Next) progress(before int64) string {
+	if n.Head != before || n.Head == 0 || n.Interval > pollEvery/2 {
+		return n.String()
+	}
+	return fmt.Sprintf("%s; the chain has produced no block after height %d, and may be halted", n, n.Head)
 }
 
 // unlessNeverAnswered makes errNoAnswer final once the run is not patient. A run that has waited for days
