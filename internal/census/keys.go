@@ -70,8 +70,12 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 		if t.Network.Spec.Keys.OperatorSecret != "" {
 			needed.Operator = ""
 		}
+		next := remedy.RestoreKey.As("create the Secret with the entries %s", needed).Advice()
+		if entries := t.Network.Status.Roster; len(entries) > 0 && !slices.ContainsFunc(entries, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal }) {
+			next = remedy.New("%s, or %s", next, remedy.ChooseCount.As("request fewer validators"))
+		}
 		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
-			Hint("%s", remedy.RestoreKey.As("create the Secret with the entries %s", needed))
+			Hint("%s", next)
 	}
 	if err != nil {
 		return keys.Validator{}, kube.Explain(err, "get", "secrets", ns, name)

@@ -59,8 +59,8 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 		}
 		if wasImmutable(s) {
 			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret", t.Order.Title(ordinal), own, name).
-				Hint("migrate first: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
-					setName, remedy.ApplyRBAC(), remedy.Roll())
+				Hint("%s: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
+					remedy.MigrateSecrets.As("migrate first"), setName, remedy.ApplyRBAC(), remedy.Roll())
 		}
 	}
 	return t.refuseUnmounted(ctx, ordinal, own)

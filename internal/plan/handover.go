@@ -104,7 +104,8 @@ func handoverBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census) int64 {
 func RefuseSlowArrival(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int, mayMiss int64) error {
 	if need := handoverBlocks(n, c); mayMiss >= 0 && mayMiss < need {
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and a handover into this network takes at least %d", c.Title(ordinal), mayMiss, need).
-			Hint("keep the key in the source network; once the validator has signed more blocks, or the nodes start faster and spec.safety.restartSeconds is lower, %s", remedy.CommandAgain)
+			Hint("keep the key in the source network; once the validator has signed more blocks, or the nodes start faster and spec.safety.restartSeconds is lower, %s; or %s",
+				remedy.CommandAgain, remedy.RaiseSlashingWindow.As("raise the chain's signed_blocks_window"))
 	}
 	return nil
 }

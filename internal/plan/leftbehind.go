@@ -70,7 +70,7 @@ func Stranded(c *census.Census, followers roster.Ordinals, gone func(chain.Peer)
 func HaltingNodes(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) roster.Ordinals {
 	return Covered(n, c, wanted).And(slices.DeleteFunc(RunningFollowers(c.Units), func(o int) bool {
 		unit, t := c.Units.Each[o], network.Transition(n, o)
-		failed := c.Get(o) == nil || !c.Serves(*c.Get(o)) || t != nil && t.Stalled != "" || rollout.Of(n, c.Units).FailedBefore(o)
+		failed := c.Get(o) == nil || t == nil && !c.Serves(*c.Get(o)) || t != nil && t.Stalled != "" || rollout.Of(n, c.Units).FailedBefore(o)
 		return unit.Image == "" || unit.Controller != "" || unit.Obstacle != nil || failed || height > 0 && OtherImage(c.Units, o, "")
 	}))
 }

@@ -17,7 +17,8 @@ import (
 // RefuseStake explains with numbers why power may not join now.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
-	hint := remedy.New("%s, wait until the chain has jailed them, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.Field("lower", "spec.stake.amount"))
+	hint := remedy.New("%s, %s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.Wait.As("wait until the chain has jailed them"),
+		remedy.Field("lower", "spec.stake.amount"))
 	if p.Live == p.Total {
 		hint = remedy.New("%s to that power, then %s", remedy.Field("lower", "spec.stake.amount"), remedy.Again)
 	}

@@ -12,6 +12,7 @@ const (
 	EmptyVolume         Task = "EmptyVolume"
 	FixNode             Task = "FixNode"
 	FixTemplate         Task = "FixTemplate"
+	MigrateSecrets      Task = "MigrateSecrets"
 	MountVolume         Task = "MountVolume"
 	RaiseMaxValidators  Task = "RaiseMaxValidators"
 	RaiseSlashingWindow Task = "RaiseSlashingWindow"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -32,13 +33,25 @@ type message struct {
 }
 
 // attempts are the remedies that the user has tried since the last change.
-type attempts map[string]bool
+type attempts map[string]attempt
+
+type attempt int
+
+const (
+	notTried attempt = iota
+	carriedOut
+	// hadNoEffect is a command that has failed before it restarted a node.
+	hadNoEffect
+)
 
 // first records an attempt, and reports whether it is new.
 func (a attempts) first(what ...any) bool {
 	key := fmt.Sprint(what...)
-	defer func() { a[key] = true }()
-	return !a[key]
+	if a[key] != notTried {
+		return false
+	}
+	a[key] = carriedOut
+	return true
 }
 
 // checkRefusal checks that a refusal advises something.
@@ -85,9 +98,10 @@ func (a attempts) reconsider(j *job) {
 	if j == nil {
 		return
 	}
-	if j.err == nil && len(j.restarted)+len(j.bonded) > 0 {
-		clear(a)
-		a.first(*j.request)
+	if len(j.restarted)+len(j.bonded) > 0 {
+		maps.DeleteFunc(a, func(_ string, result attempt) bool { return result == hadNoEffect })
+	} else if j.err != nil {
+		a[j.request.String()] = hadNoEffect
 	}
 	if j.err == nil || fault.Is(j.err, fault.SignatureRequired) {
 		delete(a, request{Action: history.Action{Kind: history.SubmitSigned}}.String())
@@ -130,7 +144,7 @@ func (m message) asksFor(t remedy.Task) bool {
 // follow makes the repairs of a message, and types one of its commands.
 func (w *world) follow(m message, tried attempts) bool {
 	// The user has edited a Secret on purpose, and first tries to finish that change.
-	finishes := slices.ContainsFunc(w.requests(m), func(r request) bool { return r.changesKey() && !tried[r.String()] })
+	finishes := slices.ContainsFunc(w.requests(m), func(r request) bool { return r.changesKey() && tried[r.String()] == notTried })
 	repaired := w.carryOut(m, func(c remedy.Command) bool {
 		return !(finishes && c.Task() == remedy.RestoreKey) && w.repair(c.Task(), m)
 	})
@@ -184,10 +198,7 @@ func (w *world) removeDrift(tried attempts) bool {
 
 // concede gives up a rule of the spec or the chain, or the requested count, repairs a volume by hand, or waits.
 func (w *world) concede(m message, tried attempts) bool {
-	if w.carryOut(m, func(c remedy.Command) bool { return c.Task() == remedy.SetField && w.setField(c.Subject()) }) {
-		return w.continueWith(m, tried, true)
-	}
-	if !w.halted() && w.carryOut(m, func(c remedy.Command) bool { return c.Task() == remedy.RaiseSlashingWindow && w.raiseWindow() }) {
+	if w.carryOut(m, w.relax) {
 		return w.continueWith(m, tried, true)
 	}
 	if m.asksFor(remedy.ChooseCount) && w.follow(message{remedy.Scale(w.ownStaked()).Advice(), nil}, tried) {

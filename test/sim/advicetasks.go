@@ -294,6 +294,37 @@ func (w *world) supplyOperatorKeys() bool {
 	})
 }
 
+// migrateSecrets makes the Secrets mutable. The model restarts the kubelets, where a user would choose new names.
+func (w *world) migrateSecrets() bool {
+	if !w.Immutable {
+		return false
+	}
+	w.Immutable = false
+	for _, v := range w.validators {
+		if s := v.cluster.Secret(secretName(v.index)).DeepCopy(); s != nil {
+			s.Immutable = nil
+			v.cluster.Put(cluster.Secrets, s)
+		}
+	}
+	for _, m := range w.clusters {
+		m.RestartKubelets()
+	}
+	return true
+}
+
+// relax carries out a task that gives up a rule of the spec or the chain, or that is much work.
+func (w *world) relax(c remedy.Command) bool {
+	switch c.Task() {
+	case remedy.SetField:
+		return w.setField(c.Subject())
+	case remedy.RaiseSlashingWindow:
+		return !w.halted() && w.raiseWindow()
+	case remedy.MigrateSecrets:
+		return w.migrateSecrets()
+	}
+	return false
+}
+
 // raiseWindow gives a validator the time for some restarts.
 func (w *world) raiseWindow() bool {
 	const restarts = 6

@@ -210,7 +210,7 @@ func (w *world) account(produced bool) {
 	commit := w.chain.Commit(w.chain.Height())
 	attended := !w.abandoned || slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.process.killed && !j.process.returned })
 	// The lock's TTL delays the successor of a lost process, except in an upgrade.
-	attended = attended && (!w.holderIsLost() || w.holder().common.Operation == operation.Upgrade)
+	attended = attended && (!w.holderIsLost() || w.lastOperationIs(operation.Upgrade))
 	for _, r := range w.chain.Validators() {
 		switch v := w.operatedBy(r.Operator); {
 		case commit.Signed(r.Key):
@@ -226,6 +226,11 @@ func (w *world) account(produced bool) {
 			}
 		}
 	}
+}
+
+func (w *world) lastOperationIs(name string) bool {
+	op := w.network().Status.LastOperation
+	return op != nil && op.Type == name
 }
 
 // outOfReach reports whether a partition keeps Rollcall from acting on a validator: the lock's holder, or

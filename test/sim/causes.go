@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // This file records the faults and edits that keep a node from voting. An outage without such a record is Rollcall's.
@@ -267,8 +268,11 @@ func (w *world) lacksData(v *validator) bool {
 	return resyncing && !(c.running() && c.node.Synced && c.node.Failure == "")
 }
 
-// scaledAway records that the user has taken the pods above so many replicas. Reconcile must restore them.
+// scaledAway records that the user has taken the pods above so many replicas. Reconcile must restore them,
+// unless the drift policy takes that for a request, and the chain continues.
 func (w *world) scaledAway(replicas int) {
+	n := w.network()
+	requested := !w.Restores && !n.Spec.Safety.ProtectDelegations && roster.OrderOf(n).Count(replicas) >= int(n.Spec.Safety.MinValidators)
 	for _, v := range w.validators[replicas:] {
 		if v.container == nil {
 			continue
@@ -276,7 +280,7 @@ func (w *world) scaledAway(replicas int) {
 		w.stoppedByFault(v, 0, visibleInAPI)
 		var idle time.Duration
 		v.recordWhile(removedPod, func(v *validator) bool {
-			if (w.watching() || w.settling) && w.lockHolder() == "" && !w.waitsForKey(v) {
+			if (w.watching() || w.settling) && w.lockHolder() == "" && !w.waitsForKey(v) && (!requested || time.Since(w.lastBlock) > w.blockTime() && !w.haltIsPlanned()) {
 				idle += time.Second
 			}
 			return (w.isSurplus(v) || v.lacksPod()) && idle < repairLimit

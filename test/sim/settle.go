@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -80,8 +81,12 @@ func (w *world) awaitWatcher() {
 	})
 }
 
+// commandRuns ignores an upgrade that waits for its height without the lock, while the user must end another halt.
 func (w *world) commandRuns() bool {
-	return slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.isWatcher() })
+	outlasts := func(j *job) bool {
+		return j.common.Operation == operation.Upgrade && w.holder() != j && min(time.Since(w.lastBlock), time.Since(j.began)) > commandLimit*2/3 && !w.haltIsPlanned()
+	}
+	return slices.ContainsFunc(w.jobs, func(j *job) bool { return !j.ended && !j.isWatcher() && !outlasts(j) })
 }
 
 // haltedFor is the time without a block after which nothing but Rollcall or the user can end a

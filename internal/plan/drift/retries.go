@@ -53,10 +53,11 @@ func (f *finder) failures(name string) (ops []v1alpha1.Operation) {
 }
 
 // keepsTimingOut reports whether the last two runs of an operation have failed, the last one recently
-// by a timeout, and no pod has become ready since. On a chain that is still halted, that run's own pods do not count.
+// by a timeout, and no pod has become ready since. After another operation, the exit code is unknown, and any
+// failure counts. On a chain that is still halted, that run's own pods do not count.
 func (f *finder) keepsTimingOut(name string) bool {
 	ops := f.failures(name)
-	if f.n.Status.LastOperation == nil || len(ops) < 2 || ops[0].FinishedAt == nil || !f.lastFailed(f.n.Status.LastOperation.Type, fault.TimedOut) {
+	if len(ops) < 2 || ops[0].FinishedAt == nil || network.Operations(f.n)[0].Type == name && !f.lastFailed(name, fault.TimedOut) {
 		return false
 	}
 	ended := ops[0].FinishedAt.Time

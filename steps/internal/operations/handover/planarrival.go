@@ -130,12 +130,15 @@ func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, i
 	return err
 }
 
-// admitArrival is MayArrive with the check of the jail risk, while the source network still has the key.
+// admitArrival is MayArrive with the checks that would come too late once the source network has released the key.
 func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
+	if err := cmp.Or(MayArrive(s, ordinal, id, r), s.RefuseStaleKey(ctx, ordinal)); err != nil {
+		return err
+	}
 	jailer, jails := s.Adapter.(chain.Jailer)
 	// Without a stated restart time, the source network's check is at least as strict.
-	if err := MayArrive(s, ordinal, id, r); err != nil || !jails || r.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
-		return err
+	if !jails || r.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
+		return nil
 	}
 	c, err := censusWithNodeKey(ctx, s, ordinal)
 	if err != nil {

@@ -255,6 +255,7 @@ func checkSilence(c *census.Census, fresh []census.Validator, commits []chain.Co
 				continue
 			}
 			switch gone := seen.gone[v.Ordinal]; {
+			case seen.halted && c.Units.Order.IsRetired(v.Ordinal): // the higher pods of its StatefulSet need it, and it is not staked
 			case v.Member == nil: // it signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s", title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
 			case seen.halted:
