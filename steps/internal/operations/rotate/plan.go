@@ -48,7 +48,7 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if v != nil && v.Record.Address == key && runsWith(c, v, key) {
 		return nothingToRotate(ctx, s, c, *v)
 	}
-	if err := plan.RefuseInactiveKey(c, o, key); err != nil {
+	if err := cmp.Or(plan.RefuseInactiveKey(c, o, key), refuseStopped(s, c, o, key)); err != nil {
 		return step.Result{}, err
 	}
 	if err := upgrade.AdmitKeyRestart(ctx, s, c, o); err != nil {
@@ -72,6 +72,15 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		return step.Result{}, err
 	}
 	return planning.Accept(ctx, s, p)
+}
+
+// refuseStopped refuses to register a key with which no pod would sign.
+func refuseStopped(s *step.Session, c *census.Census, ordinal int, key string) error {
+	if v := c.Get(ordinal); v == nil || c.Units.Each[ordinal].Asked || v.Record.Address == key {
+		return nil
+	}
+	return fault.New(fault.Refused, "%s has no pod that could sign with the new key", c.Title(ordinal)).
+		Hint("%s, and rotate it after the validator has returned: %s", remedy.RestoreKey.As("restore the staked key"), remedy.Scale(len(s.Wanted)))
 }
 
 // nothingToRotate ends a run whose validator has the address in its Secret. That is no success if the

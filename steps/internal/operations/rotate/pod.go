@@ -24,6 +24,9 @@ func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Pla
 	if err == nil {
 		err = plan.RequireUnjailed(g.Last, o, "has changed")
 	}
+	if err == nil && !g.Last.Units.Each[o].Asked { // a restart needs no proof once its pod is scaled away
+		err = fault.New(fault.Refused, "the key of %s has changed, but the validator has no pod", s.Order.Title(o)).Hint("run: %s", remedy.Scale(len(s.Wanted)))
+	}
 	return roll.Result(restarts, g), err // only now has the gate seen the gaps between blocks
 }
 
