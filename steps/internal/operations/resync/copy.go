@@ -3,8 +3,10 @@ package resync
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
@@ -39,9 +41,22 @@ func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v censu
 	if !nodepod.Runs(workload.NodeContainer(source.Pod)) || log.Prepared != nil && !log.Prepared.Reverts {
 		return "", fault.New(fault.Refused, "%s runs no rollcall-node that can serve its data", from).
 			Hint("serve the output of %s at a URL, then run: %s",
-				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).In(source.Pod.Namespace), remedy.Resync(name).With(operation.ParamSnapshot, "URL"))
+				remedy.Kubectl("exec %s -- tar -c -C HOME data", source.Pod.Name).In(source.Pod.Namespace),
+				remedy.Resync(name).With(operation.ParamSnapshot, "URL").With(operation.ParamKeepOld, v.Divergence != ""))
 	}
 	return "http://" + net.JoinHostPort(source.Pod.Status.PodIP, strconv.Itoa(nodeapi.Port)) + nodeapi.DataPath, nil
+}
+
+// compareAppHashes marks the nodes that have diverged. On a halted chain, that is the side with less voting power, which may
+// be the right one. A user who keeps the previous data, and copies from that side or from an archive, has decided so.
+func (rs *resyncer) compareAppHashes(ctx context.Context, c *census.Census, ordinal int, r v1alpha1.ResyncRequest) {
+	rs.s.CompareAppHashes(ctx, c)
+	chosen := func(v census.Validator) bool {
+		return v.Node != nil && v.Divergence != "" && (r.From == rs.s.Order.Name(v.Ordinal) || r.From == "" && r.Snapshot != "")
+	}
+	if v := c.Get(ordinal); r.KeepOld && c.Halted() && v.Divergence == "" && slices.ContainsFunc(c.Validators, chosen) {
+		v.Divergence = "the node has another app hash than the source of its resync"
+	}
 }
 
 // noSnapshotComes is the refusal of a state sync that waits for a snapshot of a halted chain.

@@ -147,7 +147,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 			return false, fmt.Sprintf("a block after height %d", c.Height), nil
 		}
 		if c.Halted() {
-			rs.s.CompareAppHashes(ctx, c)
+			rs.compareAppHashes(ctx, c, ordinal, r)
 		}
 		v := c.Get(ordinal)
 		mayMiss, err := rs.jailBudget(ctx, c, v)

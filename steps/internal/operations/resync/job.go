@@ -289,7 +289,35 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 	if err := r.deleteJobs(ctx, "", nodeapi.Revert, nodeapi.Discard); err != nil {
 		return err
 	}
+	if err := r.revertStagedImage(ctx); err != nil {
+		return err
+	}
 	return r.s.Workload.SetRunning(ctx, r.ordinal, true, r.s.Change())
+}
+
+// revertStagedImage restores the node's revision if its pod template has got the image of a future upgrade. Without a
+// replica, a StatefulSet takes every template for its current revision, so no partition holds that image back.
+func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
+	n, err := r.s.Store.Get(ctx)
+	if err != nil || len(rollout.FutureUpgrades(n)) == 0 {
+		return err
+	}
+	u, err := r.Units(ctx)
+	if err != nil {
+		return err
+	}
+	t, unit := r.Pending(r.ordinal), u.Each[r.ordinal]
+	staged := slices.ContainsFunc(rollout.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == unit.Image })
+	if t == nil || !staged || unit.Asked || unit.Template == t.ToRevision || rollout.Predates(n, t.ToRevision, "") != nil {
+		return nil
+	}
+	plans := []workload.SetPlan{{Node: r.ordinal, Base: t.ToRevision}}
+	if err := r.Apply(ctx, plans); err != nil {
+		return err
+	}
+	gate.ReportReverted(ctx, r.s, u, plans)
+	_, err = r.Units(ctx)
+	return err
 }
 
 // deleteJobs deletes the Jobs of these stages, and waits until their pods are gone.

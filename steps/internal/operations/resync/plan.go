@@ -48,7 +48,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if rs.continues(o, c.Units.Each[o], request) {
 		return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 	}
-	s.CompareAppHashes(ctx, c)
+	rs.compareAppHashes(ctx, c, o, request)
 	s.ReadMeshFor(ctx, c, roster.Ordinals{o})
 	mayMiss, err := rs.jailBudget(ctx, c, v)
 	if err != nil {

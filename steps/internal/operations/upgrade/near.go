@@ -82,7 +82,9 @@ func refuseDue(s *step.Session, c *census.Census, u chain.Upgrade) error {
 // mayRepair reports whether a run may restart a node that cannot reach an upgrade's height otherwise. A failed
 // follower justifies only a run that names it, because the validators need not depend on it.
 func mayRepair(s *step.Session, c *census.Census) bool {
-	broken := func(v census.Validator) bool { return c.Stuck(v) || v.Pod != nil && workload.Trouble(v.Pod) != "" }
+	broken := func(v census.Validator) bool {
+		return c.Stuck(v) || v.Divergence != "" || v.Pod != nil && workload.Trouble(v.Pod) != ""
+	}
 	named := func(v census.Validator) bool {
 		return broken(v) && slices.Contains(s.Common.Names, s.Order.Name(v.Ordinal))
 	}
