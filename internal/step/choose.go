@@ -31,7 +31,8 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	if err := network.CheckCount(s.Network, count); err != nil {
 		return err
 	}
-	if s.Wanted, err = s.Order.First(count); err == nil {
+	// A count without enough candidates must not keep the running nodes from their repair or their upgrade.
+	if s.Wanted, err = s.Order.First(count); err == nil || operation.Of(s.Common.Operation).Restarts && len(s.Wanted) > 0 {
 		err = s.refuseRestarts()
 	}
 	if err != nil || !s.Common.Arrives() {

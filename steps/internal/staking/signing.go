@@ -3,6 +3,7 @@ package staking
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -28,7 +29,7 @@ func Signer(ctx context.Context, s *step.Session, k keys.Validator) (keys.Valida
 	if k.OperatorAddress == "" {
 		return k, fault.New(fault.Config, "%s has no operator address", s.Order.Title(k.Ordinal)).
 			Because("the chain has no validator with its consensus key, and the network signs offline").
-			Hint("add {name: %s, operator: ADDRESS} to spec.stake.validators", s.Order.Name(k.Ordinal))
+			Hint("%s", remedy.Field(fmt.Sprintf("add {name: %s, operator: ADDRESS} to", s.Order.Name(k.Ordinal)), "spec.stake.validators"))
 	}
 	return k, nil
 }

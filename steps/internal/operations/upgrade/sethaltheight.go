@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -43,8 +45,22 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	}
 	if err == nil {
 		s.ReadHaltHeights(ctx, c)
+		err = refuseEdited(ctx, s, c.Units, h)
 	}
 	return c, h, err
+}
+
+// refuseEdited ends a run whose pod template was edited since the admission of a halt height. Its plan would include that edit.
+func refuseEdited(ctx context.Context, s *step.Session, u *workload.Units, h plan.HaltHeightChange) error {
+	if h.Height == 0 || !s.Common.Resume {
+		return nil
+	}
+	for _, o := range h.Pods {
+		if edited, err := workload.PendingChange(ctx, s.Clients, u.Each[o]); err != nil || edited {
+			return cmp.Or[error](err, fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", u.Order.Title(o)).Hint("%s", remedy.CommandAgain))
+		}
+	}
+	return nil
 }
 
 // writeHaltHeight changes the templates. A removal by reconcile reverts the pending changes that it would
