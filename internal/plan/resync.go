@@ -51,7 +51,7 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	case control.Disabled("resync-quorum"):
 		return nil
 	case c.Halted() && workload.Ready(v.Pod) && v.Divergence == "":
-		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("find the cause with: %s", remedy.Doctor())
+		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("%s", soundNodeAdvice(c))
 	case c.Halted():
 		return nil
 	case !c.Signs(*v) || !workload.Ready(v.Pod) || c.Redundant(*v):
@@ -62,6 +62,15 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 		need = max(need, c.BlocksIn(3*LeastOutage(n, v.Pod)))
 	}
 	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
+}
+
+// soundNodeAdvice is for the resync of a node that has the app hash of most voting power, which may still be wrong.
+func soundNodeAdvice(c *census.Census) remedy.Advice {
+	advice := remedy.New("find the cause with: %s", remedy.Doctor())
+	if !slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Node != nil && v.Divergence != "" }) {
+		return advice
+	}
+	return remedy.New("if its app hash is the wrong one, specify --keep-old with --from or --snapshot, or %s; %s", remedy.RestoreData.As("restore its data from a backup"), advice)
 }
 
 // DataMayWork reports whether a member of the consensus set, or a follower, may work with its present chain data. Silence

@@ -99,13 +99,17 @@ func (a attempts) reconsider(j *job) {
 		return
 	}
 	if len(j.restarted)+len(j.bonded) > 0 {
-		maps.DeleteFunc(a, func(_ string, result attempt) bool { return result == hadNoEffect })
+		a.forgetFailures()
 	} else if j.err != nil {
 		a[j.request.String()] = hadNoEffect
 	}
 	if j.err == nil || fault.Is(j.err, fault.SignatureRequired) {
 		delete(a, request{Action: history.Action{Kind: history.SubmitSigned}}.String())
 	}
+}
+
+func (a attempts) forgetFailures() {
+	maps.DeleteFunc(a, func(_ string, result attempt) bool { return result == hadNoEffect })
 }
 
 func (w *world) stalledMessage() message {
@@ -210,9 +214,12 @@ func (w *world) concede(m message, tried attempts) bool {
 	if m.asksFor(remedy.Wait) && tried.first(remedy.Wait) {
 		w.tracef("> wait, as advised")
 		w.sleep(10 * time.Minute)
+		tried.forgetFailures()
 		return true
 	}
-	return false
+	// The user may have carried out a task before reading the message.
+	done := slices.ContainsFunc(m.Commands(), func(c remedy.Command) bool { return c.Task() != "" })
+	return done && w.follow(message{remedy.Again.Advice(), m.failed}, tried)
 }
 
 // carryOut offers each remedy of a message to do, and reports whether that has changed anything.

@@ -88,6 +88,8 @@ func (w *world) applies(r request) bool {
 	case r.changesKey() || r.Kind == history.HandoverOut:
 		t := w.entry(v).Transition
 		return w.lacksKey(v) || t != nil && (t.Kind == v1alpha1.TransitionHandover || t.Kind == v1alpha1.TransitionRotate)
+	case r.resyncs() && v.elsewhere != nil && !v.arriving:
+		return false
 	case r.resyncs():
 		return w.needsData(v) || !w.startedWithoutKey(v) && (!w.follows(v) || w.entry(v).Transition != nil)
 	case r.Kind == history.Recover || r.Kind == history.RecoverImage:
@@ -119,6 +121,9 @@ func (w *world) requestOf(c remedy.Command) (r request) {
 	}
 	for _, parameter := range slices.Backward(slices.Sorted(maps.Keys(c.Values))) { // floor refines side
 		w.setParameter(&r, parameter, c.Values[parameter])
+	}
+	if r.from != "" && r.keepOld && w.named(r.from).disk.Diverged { // the user decides which side is right
+		r.Validator, r.from = w.named(r.from).index, w.validators[r.Validator].name
 	}
 	return r
 }

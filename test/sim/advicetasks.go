@@ -81,6 +81,8 @@ func (w *world) troubleshoot() remedy.Advice {
 		case p == nil:
 		case w.needsData(v):
 			all = append(all, remedy.Resync(v.name).Advice())
+		case w.Topology != "" && w.Topology != history.PodNames && w.isCutOff(v) && !v.container.waiting && !w.halted():
+			all = append(all, remedy.AddPeers.As("list more peers").Advice())
 		case broken(&p.Spec) || !w.follows(v) && !w.halted():
 			all = append(all, remedy.Roll(v.name).Advice())
 		case r.Status == chain.Jailed && r.Power > 0 && v.elsewhere == nil:
@@ -422,6 +424,12 @@ func (w *world) setField(path string) bool {
 		patch = fmt.Sprintf(`"safety":{"restartSeconds":%d}`, w.RestartSeconds)
 	case "spec.chain.witnesses":
 		w.Witnesses, patch = true, fmt.Sprintf(`"chain":{"witnesses":[%q,%q]}`, witnessEndpoints[0], witnessEndpoints[1])
+	case "spec.stake.validators":
+		var entries []string
+		for _, v := range w.validators[:w.maxValidators()] {
+			entries = append(entries, fmt.Sprintf(`{"name":%q,"operator":%q}`, v.name, v.operator))
+		}
+		patch = `"stake":{"validators":[` + strings.Join(entries, ",") + `]}`
 	case "spec.stake.amount":
 		patch = fmt.Sprintf(`"stake":{"amount":"%d000000stake"}`, min(stakePower, w.largestStake()))
 	default:

@@ -148,6 +148,9 @@ func (w *world) stoppedByRollcall(v *validator, verb string) {
 // has scaled the StatefulSet. The manifests pause rollouts, so only Rollcall can start one.
 func (w *world) controllerDeletes(v *validator) {
 	w.tracef("the StatefulSet controller deletes %s%s", v.pod, v.cluster.suffix())
+	if w.scaledSet && w.Ordered { // an unready pod may have delayed the deletion
+		v.recordUntil(removedPod, time.Now().Add(w.stopTime()))
+	}
 	if w.scaledSet || w.isCounterpart(v) {
 		return
 	}

@@ -126,7 +126,7 @@ func (f *finder) desiredIsNewer(asked network.Desired) bool {
 // bearable reports whether the chain continues without the pods that were scaled away, both with the
 // present consensus set and with the bonded validators that are about to enter it.
 func (f *finder) bearable() bool {
-	now := f.c.Power
+	now, needsAll := f.c.Power, f.c.Halted() && f.c.Running() < f.Target
 	var entering quorum.Power
 	for _, v := range f.c.Validators {
 		switch asked := f.c.Units.Each[v.Ordinal].Asked; {
@@ -134,7 +134,7 @@ func (f *finder) bearable() bool {
 			if entering.Total += v.Record.Power; asked {
 				entering.Live += v.Record.Power
 			}
-		case !asked && v.Member != nil && f.c.Alive(v.Identity.Address):
+		case (!asked || needsAll && !workload.Ready(v.Pod)) && v.Member != nil && f.c.Alive(v.Identity.Address):
 			now.Live -= v.Member.Power // the recent commits still have its signatures
 		}
 	}
