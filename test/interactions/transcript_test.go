@@ -1,4 +1,4 @@
-//go:build e2e && (shared || live || nodes || clusters)
+//go:build e2e && (shared || live)
 
 package interactions
 
