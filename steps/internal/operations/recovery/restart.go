@@ -327,9 +327,10 @@ func (r *recovery) inSet(ordinal int) bool {
 // chain is halted is no reason: the nodes may need long to replay their last block.
 func (r *recovery) abortProof(height int64) func(context.Context, restart.Poll) error {
 	var stuck time.Time
+	resumed := r.Inherited && height > 0 && r.Last != nil && r.Last.Height > height+1 // before this proof
 	return func(ctx context.Context, p restart.Poll) error {
-		switch resumed := p.Pulse.Blocks() > 0 || height > 0 && r.Last != nil && r.Last.Height > height+1; {
-		case resumed && r.UpgradeWaits(ctx, p.Pulse):
+		switch {
+		case (resumed || p.Pulse.Blocks() > 0) && r.UpgradeWaits(ctx, p.Pulse):
 			return fault.New(fault.TimedOut, "the chain has halted again, and an upgrade is pending")
 		case p.Trouble == "" || p.Busy || !p.Blind && (p.Starting || r.awaitsRetry()):
 			stuck = time.Time{}
