@@ -9,6 +9,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -81,4 +82,15 @@ func TestASecondRunReportsWhatBecameOfTheFollowers(t *testing.T) {
 	require.Contains(t, p.Changes(), "remove staked from the followers, because its key has a stake")
 	require.Contains(t, hazardsOf(p), "follower gone has no pod")
 	require.Contains(t, hazardsOf(p), `follower moved now runs chain "other"`)
+}
+
+func TestANamedFollowerNeedsCurrentCRDs(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.set("val", 1)
+	s.set("sentry", 1)
+	_, err := s.try(Options{Followers: []string{"sentry"}, OlderCRDs: true})
+	require.Equal(t, fault.Config, fault.CodeOf(err))
+	require.ErrorContains(t, err, olderCRDs)
+	require.Equal(t, []string{"sentry"}, followersOf(s.adopt(Options{Followers: []string{"sentry"}})))
 }

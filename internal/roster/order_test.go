@@ -102,3 +102,13 @@ func TestExpand(t *testing.T) {
 	}
 	require.Equal(t, "{ordinal}-0", order("{ordinal}").Expand("{pod}", 0), "a replacement is not expanded again")
 }
+
+func TestOnlyListedValidatorsStayRetired(t *testing.T) {
+	t.Parallel()
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Workload.StatefulSet, n.Spec.Workload.Names = "{name}", []string{"alice", "carol"}
+	n.Status.Roster = []v1alpha1.RosterEntry{{Ordinal: 2, Name: "unlisted"}}
+	n.Spec.Retired = []string{"unknown", "unlisted", "carol"}
+	require.Equal(t, []string{"carol"}, roster.OrderOf(n).RetiredNames())
+	require.Equal(t, []string{"unknown", "unlisted", "carol"}, n.Spec.Retired, "the spec is unchanged")
+}

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -88,4 +90,22 @@ func TestStatusDoesNotPredictAPastJailing(t *testing.T) {
 		require.Contains(t, text, want)
 		require.NotContains(t, text, "unless it signs")
 	}
+}
+
+func TestStatusListsTheNodesOfASharedSigner(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "standby", StatefulSet: "standby", SignsFor: "validator-0"}}
+	c := inZones(n, "a", "b")
+	c.Height = 42
+	first := &c.Validators[0]
+	first.SharesSigner, first.Node = true, &chain.Node{Address: first.Identity.Address, Height: 42, Peers: 2}
+	first.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	standby := *first
+	standby.Ordinal, standby.Pod, standby.Node = c.Units.Order.Further()[0], nil, nil
+	c.Further = append(c.Further, standby)
+
+	text := statusText(t, picture{Network: n, census: c})
+	require.Regexp(t, `Shared signer +validator-0 has 2 nodes\s+validator-0: ready and synced\s+standby: .*no pod`, text)
+	require.NotRegexp(t, `Shared signer +validator-1`, text)
 }

@@ -115,6 +115,7 @@ func TestWhichDataAndSnapshotsAreUsable(t *testing.T) {
 		servers  int
 	}{
 		"the newest":                     {[]sibling{node(1, 310, 200, 300), node(201, 310), node(301, 310, 300)}, 300, 2},
+		"at most three servers":          {[]sibling{node(1, 310, 300), node(1, 310), node(1, 310), node(1, 310)}, 300, 3},
 		"not one before the upgrade":     {[]sibling{node(1, 310, 100)}, 0, 0},
 		"not one without later blocks":   {[]sibling{node(1, 310, 200, 308)}, 200, 1},
 		"not that of a node that stalls": {[]sibling{node(1, 310), node(1, 250, 200)}, 0, 0},

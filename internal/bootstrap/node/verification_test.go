@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,4 +116,30 @@ func TestAHealthyNodeSparesPublicNodes(t *testing.T) {
 			require.Greater(t, requests, 2000, "the node must still notice that it falls behind")
 		})
 	}
+}
+
+func TestAVerificationReportsWhileAStepMayWait(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	resynced(t, home)
+	var log strings.Builder
+	v, err := resync.Open(home, slog.New(slog.NewJSONHandler(&log, nil)))
+	require.NoError(t, err)
+	y, now := &verification{volume: v}, time.Unix(0, 0)
+	reportAfter := func(d time.Duration, requested bool) nodeapi.Phase {
+		log.Reset()
+		now = now.Add(d)
+		y.report(now, func() bool { return requested })
+		if s := nodeapi.ReadLog(log.String()).Sync; s != nil {
+			return s.Phase
+		}
+		return ""
+	}
+	require.Empty(t, reportAfter(0, true), "there is no request")
+	y.id = "x"
+	require.Equal(t, nodeapi.Verifying, reportAfter(0, true))
+	require.Empty(t, reportAfter(resync.ReportEvery/2, true), "the last report is recent")
+	require.NoError(t, v.Accept())
+	require.Equal(t, nodeapi.Replaced, reportAfter(resync.ReportEvery, true))
+	require.Empty(t, reportAfter(resync.ReportEvery, false), "the request is withdrawn")
 }

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+func TestAStateSyncSearchesForTwiceTheWait(t *testing.T) {
+	t.Parallel()
+	provider := chains.Endpoint(fakeProvider(t, func(string, string) int { return 0 }, `"earliest_block_height":"1"`, `"earliest_block_height":"8"`))
+	v, err := resync.Open(t.TempDir(), quiet)
+	require.NoError(t, err)
+	d := supplier{c: Config{Wait: time.Minute, Join: Join{ChainID: "recorded-1", RPC: []chains.Endpoint{provider}}}, volume: v, log: quiet}
+	y, err := d.replace(t.Context(), nodeapi.Resync{}, "")
+	require.NoError(t, err)
+
+	var seen symptoms
+	seen.sync.Searching = true
+	searchAt := func(second int64) error {
+		_, err := y.observe(sample{at: time.Unix(second, 0)}, seen, "validator-0")
+		return err
+	}
+	require.NoError(t, searchAt(0))
+	require.NoError(t, searchAt(119))
+	require.Equal(t, fault.Transient, fault.CodeOf(searchAt(121)))
+}
