@@ -5,12 +5,20 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 func TestWhatIsRepairedNow(t *testing.T) {
@@ -51,4 +59,70 @@ func TestTwoWhoDecideUponOneTokenAskForOneRun(t *testing.T) {
 	require.NotEqual(t, schedule.Name, request("demo", Settings{}, 8, map[string]string{}).Name)
 	require.Empty(t, schedule.Parameters, "the template has its own defaults")
 	require.Equal(t, map[string]string{"readyTimeout": "1m0s"}, watcher.Parameters)
+}
+
+// unlockedSession returns a session for a whole reconciliation, which reads the workloads from the fake API server.
+func unlockedSession(t *testing.T, f *steptest.Fake) *step.Session {
+	t.Helper()
+	labels := map[string]string{"app": "validator"}
+	set := &appsv1.StatefulSet{ObjectMeta: named("validator")}
+	set.Spec = appsv1.StatefulSetSpec{Replicas: new(int32(len(f.Validators))), Selector: &metav1.LabelSelector{MatchLabels: labels}}
+	set.Spec.Template.Spec = f.Validators[0].Pod.Spec
+	require.NoError(t, f.Kube.Tracker().Add(set))
+	for _, v := range f.Validators {
+		v.Pod.Namespace, v.Pod.Labels = set.Namespace, labels
+		v.Pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+		require.NoError(t, f.Kube.Tracker().Add(v.Pod))
+	}
+	run := f.Session(t)
+	// A release needs resource versions, which the fake API server lacks.
+	require.NoError(t, run.Clients.Dynamic.Resource(v1alpha1.LockResource).Namespace(set.Namespace).Delete(t.Context(), f.Network.Name, metav1.DeleteOptions{}))
+	fakes := &step.Substitutes{Clients: run.Clients, Adapter: func(*v1alpha1.ValidatorNetwork, []chain.Endpoint) (chain.Adapter, error) { return run.Adapter, nil }}
+	s := fakes.Open("reconcile", run.Common, nil, run.Log)
+	s.Store, s.Route, s.Out = run.Store, run.Route, run.Out
+	return s
+}
+
+func TestAReturnedKeyIsReportedEvenWithoutDrift(t *testing.T) {
+	t.Parallel()
+	for want, returned := range map[Ending]bool{AsWanted: false, Reported: true} {
+		steptest.Run(t, string(want), func(t *testing.T, f *steptest.Fake) {
+			f.Network.Spec.Validators, f.Network.Spec.Drift.Policy = 5, v1alpha1.DriftReport
+			network.Entry(f.Network, 0).RemoteSigner = returned
+			s := unlockedSession(t, f)
+			o, err := Once(t.Context(), s, Options{Show: func(drift.Report) error { return nil }}, nil)
+			require.NoError(t, err)
+			require.Empty(t, o.Report.Differences)
+			require.Equal(t, want, o.Ending)
+			require.Equal(t, returned, o.Message == network.KeyReturned(s.Network), o.Message)
+		})
+	}
+}
+
+func TestScaledAwayMembersAreRestoredWhenNoNodeResponds(t *testing.T) {
+	t.Parallel()
+	silence := fault.New(fault.Transient, "%w", census.ErrNoWitness)
+	for name, c := range map[string]struct {
+		cause   error
+		pods    int
+		repairs bool
+	}{
+		"too few pods for a quorum": {silence, 2, true},
+		"no pod is missing":         {silence, 5, false},
+		"a configuration error":     {fault.New(fault.Config, "%w", census.ErrNoWitness), 2, false},
+		"another failure":           {fault.New(fault.Transient, "the API server does not respond"), 2, false},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Network.Spec.Validators, f.Validators = 5, f.Validators[:c.pods]
+			options := Options{Settings: Settings{Budget: 4}, Show: func(drift.Report) error { return nil }}
+			o, err := withoutCensus(t.Context(), f.Session(t), options, Outcome{}, lock.Standing{}, c.cause)
+			if !c.repairs {
+				require.ErrorIs(t, err, c.cause)
+				require.Nil(t, o.Report.Repair)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, &drift.Repair{Operation: operation.ScaleUp, Wanted: 5, Changes: 3}, o.Report.Repair)
+		})
+	}
 }

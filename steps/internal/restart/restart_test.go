@@ -201,3 +201,27 @@ func TestTheRemedyOfAFailedRestart(t *testing.T) {
 		require.NotContains(t, err.Error(), "remain")
 	})
 }
+
+func TestOnlyAFailureWithANewTemplateIsRecorded(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		changed, reverting roster.Ordinals
+		failed             []string
+	}{
+		"no new template":    {},
+		"without a rollback": {changed: roster.Ordinals{0}, failed: []string{"bad"}},
+		"with a rollback":    {changed: roster.Ordinals{0}, reverting: roster.Ordinals{0}, failed: []string{"bad"}},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			if transition := f.Restarted(0); c.changed != nil {
+				transition.ToRevision = "bad"
+			}
+			g := runnerOn(t, f)
+			before := g.s.Network.Status.Revision
+			require.NoError(t, g.NoteFailure(t.Context(), g.Last.Units, c.changed, c.reverting))
+			require.ElementsMatch(t, c.failed, g.s.Network.Status.FailedRevisions)
+			require.Equal(t, c.reverting != nil, g.Pending(0).Kind == v1alpha1.TransitionRollback)
+			require.Equal(t, c.changed != nil, g.s.Network.Status.Revision > before, "the status was written")
+		})
+	}
+}

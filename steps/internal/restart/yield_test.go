@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -50,4 +51,22 @@ func TestOnlyAPodFromBeforeAnUpgradeStraggles(t *testing.T) {
 	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
 	require.True(t, g.straggles(workload.Unit{Pod: pod, Revision: "before"}))
 	require.False(t, g.straggles(workload.Unit{Pod: pod, Revision: "wrong image"}), "a rollback is its remedy")
+}
+
+func TestTheHintForANodeThatHasHaltedForAnUpgrade(t *testing.T) {
+	t.Parallel()
+	n, s := &v1alpha1.ValidatorNetwork{}, &step.Session{}
+	s.Network = n
+	g, unit := &Runner{s: s}, steptest.New(1).Validators[0].Unit
+	require.Contains(t, g.upgradeHint(unit).String(), "IMAGE")
+
+	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}}
+	require.Contains(t, g.upgradeHint(unit).String(), "rollcall upgrade")
+	require.NotContains(t, g.upgradeHint(unit).String(), "IMAGE", "the entry has the image")
+
+	n.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionUpgradeUnprepared, Status: metav1.ConditionTrue, Message: "an obstacle"}}
+	require.Contains(t, g.upgradeHint(unit).String(), "an obstacle")
+
+	n.Status.Conditions[0].Status = metav1.ConditionFalse
+	require.NotContains(t, g.upgradeHint(unit).String(), "an obstacle")
 }

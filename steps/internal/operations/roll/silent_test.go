@@ -69,3 +69,27 @@ func TestARollDoesNotWaitForAPodThatWasScaledAway(t *testing.T) {
 	require.ErrorContains(t, err, "validator-3 is in the consensus set")
 	require.Contains(t, fault.Describe(err).Next, "kubectl rollcall scale 5")
 }
+
+func TestARollWaitsBrieflyForASilentValidatorWithPeers(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change func(*turn, *census.Census)
+		waits  bool
+	}{
+		"right after a restart":      {func(*turn, *census.Census) {}, true},
+		"the last block of the wait": {func(_ *turn, c *census.Census) { c.Height += resumeBlocks - 1 }, true},
+		"the wait is over":           {func(_ *turn, c *census.Census) { c.Height += resumeBlocks }, false},
+		"the validator signs":        {func(_ *turn, c *census.Census) { c.Commits[2].Votes["E"] = chain.ForBlock }, false},
+		"the node has no peer":       {func(_ *turn, c *census.Census) { c.Validators[0].Node.Peers = 0 }, false},
+		"the node does not respond":  {func(_ *turn, c *census.Census) { c.Validators[0].Node = nil }, false},
+		"outside the consensus set":  {func(_ *turn, c *census.Census) { c.Validators[0].Member = nil }, false},
+		"no previous restart":        {func(next *turn, _ *census.Census) { next.afterProof = false }, false},
+		"the chain is halted":        {func(next *turn, _ *census.Census) { next.halted = true }, false},
+	} {
+		r, found := bystander()
+		found.Height, found.Validators[0].Node.Peers = 100, 1
+		next := &turn{roller: r, afterProof: true, first: found.Height}
+		c.change(next, found)
+		require.Equal(t, c.waits, next.mayResume(found, found.Validators) != nil, name)
+	}
+}

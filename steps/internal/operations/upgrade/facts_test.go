@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 var v2 = chain.Upgrade{Name: "v2", Height: 500}
@@ -73,4 +74,21 @@ func TestWhichNodeHasHaltedForAnUpgrade(t *testing.T) {
 			require.Equal(t, c.want, f.halted(t.Context(), 0, v2))
 		})
 	}
+}
+
+// sessionWithPlan returns a session whose nodes report a plan, which may be empty.
+func sessionWithPlan(t *testing.T, f *steptest.Fake, planned chain.Upgrade) *step.Session {
+	t.Helper()
+	s := f.Session(t)
+	s.Adapter = struct {
+		chain.Adapter
+		chain.Upgrader
+	}{s.Adapter, fakeUpgrader{plan: planned}}
+	return s
+}
+
+// exitWith puts a validator's pod into a crash loop with a termination message.
+func exitWith(v *steptest.Validator, message string) {
+	v.Crash()
+	v.Pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: message}
 }

@@ -8,6 +8,10 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 func TestHowFarAnUpgradeIs(t *testing.T) {
@@ -52,5 +56,53 @@ func TestWhatTheLastRunLeft(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})
+	}
+}
+
+func TestAnUnreadableClusterIsNotMistakenForMissingStatefulSets(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		unknown error
+		want    fault.Code
+	}{
+		"the cluster does not respond":   {fault.New(fault.Transient, "%w", workload.ErrUnknown), fault.Transient},
+		"the cluster has no StatefulSet": {nil, fault.Config},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Spread()
+			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: v2.Name, Height: v2.Height, Image: "chain:v2"}}
+			for _, v := range f.Validators {
+				v.Unit = workload.Unit{Asked: true, Unknown: c.unknown}
+			}
+			_, err := Draft(t.Context(), sessionWithPlan(t, f, v2), Target{Image: "chain:v2"})
+			require.Equal(t, c.want, fault.CodeOf(err), "%v", err)
+			if c.unknown != nil {
+				require.ErrorIs(t, err, c.unknown)
+			}
+		})
+	}
+}
+
+func TestWhichImageAnUpgradeGets(t *testing.T) {
+	t.Parallel()
+	entries := []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:entry"}}
+	records := []v1alpha1.UpgradeStatus{{Name: "v2", Image: "chain:recorded"}}
+	for name, c := range map[string]struct {
+		entries         []v1alpha1.UpgradeSpec
+		records         []v1alpha1.UpgradeStatus
+		parameter, want string
+	}{
+		"no image is known":                 {},
+		"the parameter":                     {parameter: "chain:new", want: "chain:new"},
+		"the entry precedes the status":     {entries: entries, records: records, want: "chain:entry"},
+		"the entry was removed":             {records: records, want: "chain:recorded"},
+		"the parameter corrects the status": {records: records, parameter: "chain:new", want: "chain:new"},
+	} {
+		s := &step.Session{}
+		s.Network = &v1alpha1.ValidatorNetwork{}
+		s.Network.Spec.Upgrades, s.Network.Status.Upgrades = c.entries, c.records
+		got, err := imageFor(s, Next{Upgrade: v2}, c.parameter)
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, got, name)
 	}
 }

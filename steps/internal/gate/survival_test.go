@@ -1,0 +1,70 @@
+package gate
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestWhatARestartRecordsAboutTheChainData(t *testing.T) {
+	t.Parallel()
+	const (
+		before = 100_000
+		script = "/run.sh" // the spec does not show the home directory
+		direct = "simd start --home /data"
+	)
+	for name, c := range map[string]struct {
+		command              string
+		height               int64 // 0: the node does not respond
+		age                  time.Duration
+		consent, fails, kept bool
+		lostBy               string
+	}{
+		"the data has survived":             {command: script, height: before, kept: true},
+		"the node has not started":          {command: script},
+		"the node had the time to sync":     {command: script, height: before, age: time.Hour},
+		"a survival that the spec implies":  {command: direct, height: before},
+		"a survival despite a consent":      {command: direct, height: before, consent: true},
+		"a loss":                            {command: direct, height: 1, fails: true, lostBy: "validator-0"},
+		"a reset on purpose":                {command: direct, height: 1, consent: true},
+		"an accepted loss, unproven mounts": {command: script, height: 1, consent: true, lostBy: "validator-0"},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			revision := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: steptest.Revision, Namespace: f.Network.Namespace}}
+			revision.Data.Raw = fmt.Appendf(nil, `{"spec":{"template":{"spec":{"containers":[
+				{"name":"node","command":["sh","-c",%q],"volumeMounts":[{"name":"data","mountPath":"/data"}]}]}}}}`, c.command)
+			require.NoError(t, f.Kube.Tracker().Add(revision))
+			v := f.Validators[0]
+			v.Claims, v.Pod.CreationTimestamp = []string{"data"}, metav1.NewTime(time.Now().Add(-c.age))
+			f.Restarted(0).Before = &v1alpha1.Baseline{DataHeight: before}
+			if c.consent {
+				f.Network.Annotations = map[string]string{restartcheck.ConsentAnnotation: "validator-0"}
+			}
+			g, nodes := gateOn(t, f), map[int]chain.Node{}
+			if c.height > 0 {
+				nodes[0] = chain.Node{Height: c.height}
+			}
+			if err := g.Baselines.CompareData(t.Context(), g.Last.Units, nodes, roster.Ordinals{0}); c.fails {
+				require.Equal(t, fault.TimedOut, fault.CodeOf(err))
+			} else {
+				require.NoError(t, err)
+			}
+			record, _, err := g.s.Checks(g.Last.Units).Record(t.Context(), 0, steptest.Revision, steptest.Revision)
+			require.NoError(t, err)
+			require.Equal(t, c.kept, record.KeptSince != nil)
+			require.Equal(t, c.lostBy, record.LostBy)
+			require.Equal(t, c.height == 1, g.Pending(0).Before.DataHeight == 0, "only a loss clears the baseline")
+		})
+	}
+}
