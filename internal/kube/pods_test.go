@@ -26,6 +26,8 @@ func TestToPods(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusForbidden)
 			_, _ = io.WriteString(w, refusal)
+		case "/api/v1/namespaces/ns/pods/http:node-3:26657/proxy":
+			http.Error(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"address not allowed","reason":"BadRequest","code":400}`, http.StatusBadRequest)
 		default:
 			t.Errorf("asked for %s", r.URL)
 		}
@@ -59,4 +61,7 @@ func TestToPods(t *testing.T) {
 
 	_, _, err = post("http://node-2:26657")
 	require.True(t, apierrors.IsForbidden(err), "the API server's own answer is no pod's: %v", err)
+
+	_, _, err = post("http://node-3:26657")
+	require.True(t, apierrors.IsBadRequest(err), "the API server refuses a pod without an address: %v", err)
 }

@@ -21,6 +21,8 @@ type sample struct {
 	StakeTimeout time.Duration `split_words:"true" default:"2m" desc:"how long"`
 	Must         string        `required:"true" desc:"something needed"`
 	Count        int32         `default:"3" desc:"how many"`
+	DataZone     string        `split_words:"true" desc:"words that meet at a and Z"`
+	AuthzAddress string        `split_words:"true" desc:"words that meet at z and A"`
 }
 
 // unset takes every ROLLCALL_ variable away for the test's time. Tests that use

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -56,6 +57,34 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, !c.starts, workload.HasFence(set))
 			require.Equal(t, c.starts, recorder.started)
+		})
+	}
+}
+
+func TestTheSecretOfAReleasedKeyCountsOnlyForANewValidator(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		key                      int
+		operator, wantValidators string
+	}{
+		"the public key": {0, "0", "4"},
+		"new keys":       {steptest.SpareKey, "previous", "5"},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			v, e := f.Validators[0], network.Entry(f.Network, 0)
+			e.State, e.RemoteSigner, e.Operator = v1alpha1.BondElsewhere, true, c.operator
+			v.Key, v.Remote = c.key, c.key == 0
+			s := f.Session(t)
+			successors, err := others(t.Context(), s)
+			require.NoError(t, err)
+			units, err := s.Workload.List(t.Context())
+			require.NoError(t, err)
+			ks, err := load(t.Context(), s, units, successors)
+			require.NoError(t, err)
+			require.Equal(t, c.wantValidators, result(ks).Outputs["validators"])
+			for o, k := range ks {
+				require.Equal(t, steptest.Address(f.Validators[o].Key), keys.Address(k.Consensus))
+			}
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package stake
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
@@ -12,8 +13,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/staking"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
 // look is a census of four validators that sign, and of new ones of which those
@@ -102,4 +106,35 @@ func TestWhoCantBeStakedDoesntKeepTheOthers(t *testing.T) {
 	now, _ = picked(t, q, look(51, true, true, true))
 	require.Equal(t, []int{5}, now)
 	require.False(t, q.skip(5, fault.New(fault.TimedOut, "transaction AB is in no block")), "it may still get into one")
+}
+
+func TestAFailureEndsTheStepOnlyIfItsTransactionMayBeInFlight(t *testing.T) {
+	t.Parallel()
+	poor, pending := fault.New(fault.Chain, "insufficient funds"), fault.New(fault.TimedOut, "transaction AB is in no block")
+	for name, c := range map[string]struct {
+		failures      map[int]error
+		ends, skipped error
+	}{
+		"no failure":         {},
+		"nothing was sent":   {failures: map[int]error{3: unsent{poor}}, skipped: poor},
+		"an unknown outcome": {failures: map[int]error{4: pending}, ends: pending},
+		"both":               {failures: map[int]error{3: unsent{poor}, 4: pending}, ends: pending, skipped: poor},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			var batch []census.Validator
+			for _, o := range []int{2, 3, 4} {
+				batch = append(batch, census.Validator{Ordinal: o, Identity: chain.Identity{Address: steptest.Address(o)}})
+			}
+			join := staking.Move{Note: staking.NoteJoined, Send: func(_ context.Context, _ *staking.Sender, v census.Validator, _ keys.Validator) (chain.Receipt, error) {
+				err := c.failures[v.Ordinal]
+				return chain.Receipt{Sent: err == nil}, err
+			}}
+			q := &queue{failed: map[int]error{}}
+			sent, err := q.send(t.Context(), f.Session(t), batch, join)
+			require.ErrorIs(t, err, c.ends)
+			require.NotErrorIs(t, err, poor)
+			require.ErrorIs(t, q.failures(), c.skipped)
+			require.Equal(t, len(batch)-len(c.failures), sent)
+		})
+	}
 }

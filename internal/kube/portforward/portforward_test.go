@@ -2,6 +2,7 @@ package portforward
 
 import (
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
@@ -39,4 +40,22 @@ func TestWhatAConnectionReads(t *testing.T) {
 	require.EqualError(t, err, "refused")
 	_, err = readFrom(t, "\x00"+strings.Repeat("x", 2*maxMessage))
 	require.ErrorContains(t, err, "too big")
+}
+
+func TestOnlyAForbiddenHandshakeIsAMissingPermission(t *testing.T) {
+	t.Parallel()
+	dial := func(status int) error {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		defer server.Close()
+		address, err := url.Parse(server.URL)
+		require.NoError(t, err)
+		_, err = Dial(t.Context(), server.Client().Transport, address)
+		return err
+	}
+	require.ErrorIs(t, dial(http.StatusForbidden), ErrForbidden)
+	for _, status := range []int{http.StatusUnauthorized, http.StatusNotFound, http.StatusBadGateway} {
+		err := dial(status)
+		require.ErrorContains(t, err, http.StatusText(status))
+		require.NotErrorIs(t, err, ErrForbidden)
+	}
 }
