@@ -63,6 +63,7 @@ func TestWitnessesWithoutAllBlocks(t *testing.T) {
 		"all blocks":                          {[2]int64{1, 1}, 1000, 990, 10},
 		"the best node was just state-synced": {[2]int64{997, 1}, 1000, 989, 10},
 		"both were":                           {[2]int64{997, 995}, 1000, 995, 4},
+		"a tie keeps the newer commits":       {[2]int64{997, 996}, 1000, 997, 3},
 		"the best node doesn't tell":          {[2]int64{0, 1}, 1000, 989, 10},
 		"a chain that began with block 1000":  {[2]int64{1000, 1000}, 1005, 1000, 5},
 		"the first block of such a chain":     {[2]int64{1000, 1000}, 1000, 0, 0},

@@ -174,3 +174,10 @@ func TestTheTextOfPeersIsBoundedAndQuoted(t *testing.T) {
 	one := fmt.Sprintf(`unmanaged peer "a\n%s..." is stuck at height 7; `, strings.Repeat("b", 30))
 	require.Equal(t, strings.Repeat(one, 3)+"and 47 more", describeUnmanaged(slices.Repeat([]chain.PeerState{peer}, 50)))
 }
+
+func TestOnlyTheFirstFailedFollowerIsQuoted(t *testing.T) {
+	t.Parallel()
+	followers := []failedFollower{{nodeReport: nodeReport{name: "s"}, detail: "bad block"}, {nodeReport: nodeReport{name: "t"}, detail: "bad flag"}}
+	require.Equal(t, "follower s fails: bad block", describeFollowers(followers[:1]))
+	require.Equal(t, "follower s fails: bad block; follower t fails", describeFollowers(followers))
+}

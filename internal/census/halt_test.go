@@ -90,6 +90,28 @@ func TestAHaltIsDistinguishedFromSlowAndIdleChains(t *testing.T) {
 	}
 }
 
+func TestAStuckNodeLagsInBothBlocksAndTime(t *testing.T) {
+	t.Parallel()
+	head := chain.Node{Height: 100, BlockTime: time.Unix(1700000000, 0)}
+	old := head.BlockTime.Add(-time.Hour)
+	for name, c := range map[string]struct {
+		node  *chain.Node
+		stuck bool
+	}{
+		"three blocks and an hour behind": {&chain.Node{Height: 97, BlockTime: old}, true},
+		"two blocks behind after a halt":  {&chain.Node{Height: 98, BlockTime: old}, false},
+		"three recent blocks behind":      {&chain.Node{Height: 97, BlockTime: head.BlockTime.Add(-3 * time.Second)}, false},
+		"catching up":                     {&chain.Node{Height: 97, BlockTime: old, CatchingUp: true}, false},
+		"no block yet":                    {&chain.Node{}, false},
+		"no response":                     {nil, false},
+	} {
+		found := &Census{Height: head.Height, BlockTime: head.BlockTime}
+		require.False(t, found.Stuck(Validator{Node: c.node}), "%s, without a witness", name)
+		found.Witnesses = []Witness{{Node: &head}}
+		require.Equal(t, c.stuck, found.Stuck(Validator{Node: c.node}), name)
+	}
+}
+
 func TestAMarkedErrorKeepsItsTextAndCode(t *testing.T) {
 	t.Parallel()
 	cause := fault.New(fault.Transient, "no answer").Hint("check the pods")

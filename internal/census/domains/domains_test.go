@@ -74,6 +74,20 @@ func TestASuggestedPlacement(t *testing.T) {
 	}
 }
 
+func TestAZoneInUseIsFilledToJustBelowAThird(t *testing.T) {
+	t.Parallel()
+	for total, want := range map[int64][]domains.Move{
+		601: {{Validator: "v2", To: "b"}},
+		600: {{Validator: "v1", New: 1}, {Validator: "v2", New: 2}},
+	} {
+		s := inZones("aaabcd")
+		s.Power = quorum.Power{Total: total, Live: total}
+		moves, tooStrong := s.Rebalance(v1alpha1.DomainZone)
+		require.Empty(t, tooStrong)
+		require.Equal(t, want, moves, "total power %d", total)
+	}
+}
+
 func TestEverySuggestionSurvives(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(43, 4))

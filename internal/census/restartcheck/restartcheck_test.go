@@ -66,6 +66,16 @@ func verdict(t *testing.T, c Checker, name Name, r Restart) Verdict {
 	return result.Verdict
 }
 
+func TestAPendingTemplateIsAPossibleRestart(t *testing.T) {
+	t.Parallel()
+	u := &workload.Units{Each: map[int]workload.Unit{
+		0: {Revision: "old", Next: "old", Template: "new"},
+		1: {Revision: "old", Next: "new", Template: "new"},
+	}}
+	require.Equal(t, []Restart{{Revision: "old"}, {Revision: "new"}}, Possible(u, roster.Ordinals{0}))
+	require.Equal(t, []Restart{{Ordinal: 1, Revision: "new"}}, Possible(u, roster.Ordinals{1}), "a lost pod gets the template too")
+}
+
 func TestWhereTheDataIs(t *testing.T) {
 	t.Parallel()
 	for fields, want := range map[string]Verdict{

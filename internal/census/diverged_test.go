@@ -1,0 +1,43 @@
+package census
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// fakeSplit is a halted chain on which each node's endpoint is its app hash.
+type fakeSplit struct{ fakeInspector }
+
+func (fakeSplit) Inspect(_ context.Context, e chain.Endpoint) (chain.Inspection, error) {
+	return chain.Inspection{Height: liveHead, AppHash: string(e)}, nil
+}
+
+func TestAnAppHashSplitCountsEachValidatorsPowerOnce(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		power    int64  // of validator 1, which has two nodes; validator 0 has 3
+		diverged []bool // validator 0, validator 1 and its further node
+	}{
+		"more nodes, but less power": {2, []bool{false, true, true}},
+		"equal power":                {3, []bool{true, true, true}},
+		"more power":                 {4, []bool{true, false, false}},
+	} {
+		k, found := taker(fakeSplit{}, liveHead, liveHead)
+		k.Network.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "standby", SignsFor: "v-1"}}
+		found.Get(0).Member, found.Get(1).Member = &chain.Member{Power: 3}, &chain.Member{Power: c.power}
+		standby := *found.Get(1)
+		standby.Ordinal = roster.OrderOf(k.Network).Further()[0]
+		found.Height, found.Progress, found.Further = liveHead, Stopped, []Validator{standby}
+		k.Route = func(o int) chain.Endpoint { return map[int]chain.Endpoint{0: "AA", 1: "BB", standby.Ordinal: "BB"}[o] }
+		k.CompareAppHashes(t.Context(), found)
+		for i, v := range found.Nodes() {
+			require.Equal(t, c.diverged[i], v.Divergence != "", "%s: node %d", name, i)
+		}
+	}
+}
