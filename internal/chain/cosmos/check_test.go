@@ -303,6 +303,24 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 	}
 }
 
+func TestOnlyAMajorityOfStakesContradictsThePowerReduction(t *testing.T) {
+	t.Parallel()
+	a := adapterFor(t, newFake(t))
+	// Each stake has power 100 by the option, 10 by a tenfold reduction, and 7 by no reduction.
+	for powers, want := range map[[4]int64][]string{
+		{100, 100, 100, 10}: nil,
+		{10, 10, 7, 7}:      nil,
+		{10, 10, 10, 100}:   {"powerReduction must be 10000000, not 1000000"},
+	} {
+		records := []validator{somebody(t, 1, 100), somebody(t, 2, 100), somebody(t, 3, 100), somebody(t, 4, 100)}
+		var set chain.Set
+		for i, power := range powers {
+			set.Members = append(set.Members, chain.Member{Address: keys.Address(records[i].pubKey), Power: power})
+		}
+		require.Equal(t, want, a.checkReduction(records, set), "powers %v", powers)
+	}
+}
+
 func TestTheWrongCoinTypeIsTold(t *testing.T) {
 	t.Parallel()
 	f := newFake(t) // validator 4 is staked by the operator of coin type 118
@@ -396,6 +414,19 @@ func TestRefusalsSayWhichOptionIsWrong(t *testing.T) {
 		err := c.refusal.fault()
 		require.True(t, fault.Is(err, c.code), "%s: %v", name, err)
 		require.ErrorContains(t, err, c.says, name)
+	}
+}
+
+func TestOnlyAQueryRefusedWithoutACodespaceSuggestsAnotherApplication(t *testing.T) {
+	t.Parallel()
+	for refusal, want := range map[*Refusal]bool{
+		{Stage: StageQuery, Code: 1}:                                       true,
+		{Stage: StageCheck, Code: 1}:                                       false,
+		{Stage: StageQuery, Codespace: spaceSDK, Code: codeUnknownRequest}: false,
+	} {
+		err := refusal.fault()
+		require.Equal(t, fault.Chain, fault.CodeOf(err))
+		require.Equal(t, want, strings.Contains(err.Error(), "another CometBFT application"), "%v", err)
 	}
 }
 

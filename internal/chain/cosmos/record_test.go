@@ -73,6 +73,16 @@ func TestRecordNeedsNoKeys(t *testing.T) {
 	}
 }
 
+func TestEachWithdrawalHasItsHeightAndItsEnd(t *testing.T) {
+	t.Parallel()
+	entry := func(height, end uint64) message {
+		return message(nil).uint(1, height).sub(2, message(nil).uint(1, end)).str(4, "1").uint(5, 9) // with a balance and an unbonding ID
+	}
+	all, err := parseUnbonding(message(nil).sub(1, message(nil).str(1, "delegator").sub(3, entry(5, 1000)).sub(3, entry(77, 2000))))
+	require.NoError(t, err)
+	require.Equal(t, []withdrawal{{height: 5, end: time.Unix(1000, 0).UTC()}, {height: 77, end: time.Unix(2000, 0).UTC()}}, all)
+}
+
 func TestWithdrawalsAreLimitedByTheChain(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)

@@ -136,6 +136,7 @@ func TestSending(t *testing.T) {
 			require.True(t, r.Sent)
 			require.Equal(t, announced[len(announced)-1], r.Hash)
 			require.Equal(t, f.included[r.Hash].Height, r.Height)
+			require.Equal(t, r.Height+2, r.Effective, "CometBFT changes the set two blocks later")
 		})
 	}
 }

@@ -181,6 +181,18 @@ func TestOptions(t *testing.T) {
 	require.ErrorContains(t, err, "at most commissionMaxRate")
 }
 
+func TestAnInvalidPrefixIsReportedOnlyForTheOptionThatSetsIt(t *testing.T) {
+	t.Parallel()
+	options := []string{"bech32Prefix", "validatorPrefix", "consensusPrefix"}
+	for _, invalid := range options {
+		_, err := parseSettings(map[string]string{invalid: "Cosmos"})
+		require.Equal(t, fault.Config, fault.CodeOf(err), invalid)
+		for _, option := range options {
+			require.Equal(t, option == invalid, strings.Contains(err.Error(), option), "%s: %v", option, err)
+		}
+	}
+}
+
 func TestEveryOptionIsDocumentedWithItsDefault(t *testing.T) {
 	t.Parallel()
 	doc, err := os.ReadFile("doc.go")

@@ -162,6 +162,22 @@ esac`), ""))
 	require.NoFileExists(t, lines[0])
 }
 
+func TestAddressesAreDerivedOnceForEachValidator(t *testing.T) {
+	t.Parallel()
+	// Each address ends with the number of keys that the tool has loaded.
+	a := made(t, with(tool(t, `
+case $1 in
+key) echo >>"$0.loads" ;;
+*) echo "$1$(grep -c '' "$0.loads")" ;;
+esac`), ""))
+	for _, number := range []string{"1", "2", "1"} {
+		key := []byte(strings.Repeat(number, 32))
+		id, err := a.Identity(keys.Validator{Consensus: key, Operator: keys.Secret(secretWords)})
+		require.NoError(t, err)
+		require.Equal(t, chain.Identity{Address: keys.Address(key), PubKey: key, Account: "account" + number, Operator: "operator" + number}, id)
+	}
+}
+
 func TestAKeyIsRedactedHoweverItIsWritten(t *testing.T) {
 	t.Parallel()
 	const key = "0xabcdef0123456789abcdef0123456789"
