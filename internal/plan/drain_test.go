@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // midnight is when the first of the last commits was made; there is one each second.
@@ -130,5 +131,34 @@ func TestWhoMayBeDrained(t *testing.T) {
 			require.Equal(t, c.want == "", why == "", why)
 			require.Contains(t, why, c.want)
 		})
+	}
+}
+
+func TestNoDrainWhileASharedSignerLacksANode(t *testing.T) {
+	t.Parallel()
+	const fewer = "standby is not ready and synced, so its signer has fewer nodes"
+	for name, c := range map[string]struct {
+		height int64
+		lost   bool // its pod, since the census
+		want   string
+	}{
+		"both nodes serve":   {height: 100},
+		"one node is behind": {height: 50, want: fewer},
+		"one pod is lost":    {height: 100, lost: true, want: fewer},
+	} {
+		n, f := network(), running(4).ready()
+		n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: "standby", SignsFor: "validator-0"}}
+		f.Units.Order = roster.OrderOf(n)
+		v := f.Get(0)
+		v.SharesSigner, v.Node = true, &chain.Node{Address: address(0), Height: f.Height, Peers: 3}
+		standby := *v
+		standby.Ordinal, standby.Node = f.Units.Order.Further()[0], &chain.Node{Address: address(0), Height: c.height, Peers: 3}
+		f.Further = []census.Validator{standby}
+		if !c.lost {
+			f.Units.Each[standby.Ordinal] = workload.Unit{Pod: standby.Pod}
+		}
+		why := plan.RefuseDrain(n, f.Census, f.Units, budgetsFor("1")...)
+		require.Equal(t, c.want == "", why == "", "%s: %s", name, why)
+		require.Contains(t, why, c.want, name)
 	}
 }

@@ -34,6 +34,16 @@ func TestWhomARecoveryRestarts(t *testing.T) {
 	require.Equal(t, roster.Ordinals{0, 2, 3}, plan.Recovered(n, u, first(t, 4)), "only a handover may restart a validator whose key moves")
 }
 
+func TestARecoveryLeavesOutOnlySparesWithTheirOwnWorkload(t *testing.T) {
+	t.Parallel()
+	n, u := rostered(2), running(4).Units
+	n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: 2, State: "Unstaked"}, v1alpha1.RosterEntry{Ordinal: 3, State: "Unstaked"})
+	wanted := roster.Ordinals{0, 2} // 1 is only in the set, 2 is only desired, and 3 is a spare
+	require.Equal(t, roster.Ordinals{0, 1, 2, 3}, plan.Recovered(n, u, wanted), "one StatefulSet for all")
+	u.Set = nil
+	require.Equal(t, roster.Ordinals{0, 1, 2}, plan.Recovered(n, u, wanted), "one StatefulSet for each")
+}
+
 func TestARecoveryDoesNotInterruptAnUpgrade(t *testing.T) {
 	t.Parallel()
 	n, u := rostered(4), running(4).parallel().Units

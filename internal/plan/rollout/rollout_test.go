@@ -61,6 +61,25 @@ func TestTheFallbackOfATrial(t *testing.T) {
 	}
 }
 
+func TestARestartWithoutRollbackBindsANodeOnceItsPodHasTheRevision(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		pods       string
+		noRollback bool
+		want       string
+	}{
+		"the new pod has started":      {"aat", true, "t2"},
+		"the pod is not replaced yet":  {"aaa", true, "a2"},
+		"the pod is deleted":           {"aa-", true, "a2"},
+		"the pod has another revision": {"aab", true, "a2"},
+		"a restart with a rollback":    {"aat", false, "a2"},
+	} {
+		f := world{pods: c.pods, each: true}.facts()
+		f.n.Status.Roster[2].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: "a2", ToRevision: "t2", NoRollback: c.noRollback}
+		require.Equal(t, c.want, f.Needs(2), name)
+	}
+}
+
 func TestNoFallbackCrossesAStalledRecovery(t *testing.T) {
 	t.Parallel()
 	f := world{pods: "bbb", proven: "bba", crashes: true, each: true}.facts()
