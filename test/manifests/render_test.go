@@ -3,6 +3,7 @@ package manifests
 import (
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,8 +24,13 @@ func besideManifests(t *testing.T, folder string) string {
 	return filepath.Join(top, folder)
 }
 
+// rendering serializes kustomize, which keeps its OpenAPI schema in global maps.
+var rendering sync.Mutex
+
 func render(t *testing.T, dir string) []byte {
 	t.Helper()
+	rendering.Lock()
+	defer rendering.Unlock()
 	m, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), dir)
 	require.NoError(t, err)
 	text, err := m.AsYaml()

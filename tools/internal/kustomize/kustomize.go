@@ -4,6 +4,7 @@ package kustomize
 import (
 	"os"
 	"path/filepath"
+	"sync"
 
 	"sigs.k8s.io/kustomize/api/krusty"
 	"sigs.k8s.io/kustomize/api/resource"
@@ -11,6 +12,9 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/yaml"
 )
+
+// rendering serializes kustomize, which keeps its OpenAPI schema in global maps.
+var rendering sync.Mutex
 
 // Build returns the objects of k, each with the label app.kubernetes.io/part-of=rollcall. The
 // resources and components of k are directories below root, in which nothing is written.
@@ -45,6 +49,8 @@ func Build(root string, k types.Kustomization) ([]*resource.Resource, error) {
 	if err := os.WriteFile(filepath.Join(tmp, "kustomization.yaml"), text, 0o600); err != nil {
 		return nil, err
 	}
+	rendering.Lock()
+	defer rendering.Unlock()
 	objects, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), tmp)
 	if err != nil {
 		return nil, err
