@@ -6,6 +6,7 @@
 - cases: ^followers/halt-height/corrupt/(9|10)/
   cause: "I2 (no halt): the chain halts at height N, because Rollcall has stopped"
   reason: >-
+    An open fault, because reconcile could remove the halt height from the validators instead.
     One of two sentries is lost, so the other one gets the halt height only with a pause. The run asks for a repair or for --allow-pause,
     and the simulated user does not act before the height.
 - cases: ^deployments/halt-height/lose-volume/
