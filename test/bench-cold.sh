@@ -4,7 +4,7 @@
 # and empty caches, in a directory that is removed afterwards. Ctrl-C prints the phases so far.
 #
 # AGAINST is another commit to compare with, "source" for the last commit with Kubernetes built from
-# source, or "none".
+# source, or "none". TEST=1 also runs the last commit's first `make test` while its demo is still up.
 #
 # CPU time is the whole host's, so nothing else should run. Results are the files that Go has added
 # to its cache, mostly compiled packages.
@@ -67,6 +67,9 @@ measure() {
 	done
 	mark "$1" end
 	running=
+	if [ "$1" = current ] && [ -n "${TEST:-}" ]; then
+		KUBERNETES=$3 make --no-print-directory -C "$dir/rollcall" test
+	fi
 	remove_run
 }
 
