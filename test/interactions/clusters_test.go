@@ -67,7 +67,7 @@ func clustersAdoption(t *testing.T, s *clustersSite) {
 			require.Equal(t, want, s.in[m].rosterEntry(t, ordinal).Cluster, "the roster in member %s", m)
 		}
 	}
-	s.run(t, "b", fault.OK, "status")
+	recorder{network: s.network}.record(t, "status-clusters", fault.OK, "status --context b")
 	s.run(t, "a", fault.OK, "doctor")
 	s.run(t, "d", fault.OK, "verify")
 }

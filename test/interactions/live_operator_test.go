@@ -139,7 +139,7 @@ func TestLiveSignedFiles(t *testing.T) {
 
 func liveSubmitBadFiles(t *testing.T, l *live) {
 	n := l.ours
-	l.expect(t, fault.SignatureRequired, "tx show validator-0", "scale", "1", "--without-argo")
+	recorder{n, []string{"--without-argo"}}.record(t, "scale-offline", fault.SignatureRequired, "scale 1")
 	request, sent := l.request(t, 0), n.transactions(t)
 	refuse := func(code fault.Code, cause, content string) {
 		t.Helper()

@@ -51,6 +51,7 @@ func nodesDrainTogether(t *testing.T, n *network) {
 
 	uncordonFirst()
 	n.requireExit(t, second, fault.OK)
+	recorder{network: n}.keep(t, "drain", "kubectl drain NODE --ignore-daemonsets --delete-emptydir-data", second.output.String())
 	n.awaitNewBlocks(t, 3)
 	uncordonSecond()
 }

@@ -68,6 +68,7 @@ func nodesPowerOff(t *testing.T, n *network) {
 	require.Equal(t, metav1.ConditionFalse, n.condition(t, v1alpha1.ConditionReady))
 	require.Empty(t, n.kubectl(t, "get", "job", stuck, "-o", `jsonpath={.status.conditions[?(@.type=="Complete")]}`), "the report must come from a later Job")
 
+	recorder{network: n}.record(t, "status-lost-node", fault.OK, "status")
 	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", validator(3), "--without-argo"), "kubectl taint node "+node)
 	for _, p := range n.listPods(t, validatorSelector) {
 		require.Equal(t, before[p.Name], p.UID, "pod %s was replaced", p.Name)

@@ -10,7 +10,7 @@
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
 # KEEP=1 reuses the four clusters of the suite "clusters", and leaves them running. TAGS adds build tags.
 # DAEMONS selects rows of the suite "matrix".
-# RECORD=1 rewrites the transcripts of the suites "shared" and "live", which the guides quote.
+# RECORD=1 rewrites the transcripts that the guides quote.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"

@@ -1,4 +1,4 @@
-//go:build e2e && (shared || live)
+//go:build e2e && (shared || live || nodes || clusters)
 
 package interactions
 
