@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/ed25519"
 	"encoding/base64"
 	"errors"
@@ -35,7 +36,7 @@ type Adapter struct {
 	alreadySent  *regexp.Regexp
 
 	mu         sync.Mutex
-	identities map[string]chain.Identity // by consensus address
+	identities map[[sha256.Size]byte]chain.Identity // by the hash of both keys
 }
 
 var _ chain.Adapter = (*Adapter)(nil)
@@ -52,7 +53,7 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 		return nil, fault.New(fault.Config, "the exec adapter requires a chain ID and an RPC endpoint")
 	}
 	return &Adapter{
-		Config: c, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[string]chain.Identity{},
+		Config: c, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[[sha256.Size]byte]chain.Identity{},
 		voteForBlock: pattern(c.VoteForBlock), voteForNil: pattern(c.VoteForNil), sequence: pattern(c.SequenceTrouble), alreadySent: pattern(c.AlreadySent),
 	}, nil
 }
@@ -326,8 +327,9 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 	if _, err := a.call(ctx, &a.Key, d, k.Operator); err != nil {
 		return fmt.Errorf("load the key in %s: %w", k.Source, err)
 	}
+	pair := sha256.Sum256(append([]byte(address), k.Operator...))
 	a.mu.Lock()
-	id, known := a.identities[address]
+	id, known := a.identities[pair]
 	a.mu.Unlock()
 	if !known {
 		id = chain.Identity{Address: address, PubKey: k.Consensus}
@@ -344,7 +346,7 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 			}
 		}
 		a.mu.Lock()
-		a.identities[address] = id
+		a.identities[pair] = id
 		a.mu.Unlock()
 	}
 	d.Account, d.Operator = id.Account, id.Operator

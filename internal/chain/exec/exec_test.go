@@ -176,6 +176,9 @@ esac`), ""))
 		require.NoError(t, err)
 		require.Equal(t, chain.Identity{Address: keys.Address(key), PubKey: key, Account: "account" + number, Operator: "operator" + number}, id)
 	}
+	id, err := a.Identity(keys.Validator{Consensus: []byte(strings.Repeat("1", 32)), Operator: keys.Secret("a corrected key")})
+	require.NoError(t, err)
+	require.Equal(t, "operator4", id.Operator, "a known consensus key with another operator key")
 }
 
 func TestAKeyIsRedactedHoweverItIsWritten(t *testing.T) {
