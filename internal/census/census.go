@@ -116,7 +116,7 @@ type Census struct {
 	Successors []chain.Member
 	// Witnesses are those of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
-	// Mesh has the connections between the validators' nodes; nil until ReadMesh, unless a node has no peers.
+	// Mesh has the connections between the validators' nodes; nil until ReadMesh or readMeshIfNeeded sets it.
 	Mesh mesh.Mesh
 	// HaltIgnored has the cause for each node that does not confirm its pod's halt height; nil until ReadHaltHeights.
 	HaltIgnored map[int]string
@@ -325,7 +325,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 		return err
 	}
 	t.steer(c)
-	t.explainIsolation(ctx, c)
+	t.readMeshIfNeeded(ctx, c)
 	c.Progress, err = t.progress(ctx, c)
 	return err
 }

@@ -56,9 +56,13 @@ func (t *Taker) ReadMeshFor(ctx context.Context, c *Census, restarted roster.Ord
 	}
 }
 
-// explainIsolation reads the mesh only if a node has no peers, so that a healthy network pays nothing.
-func (t *Taker) explainIsolation(ctx context.Context, c *Census) {
-	if slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) }) {
+// readMeshIfNeeded reads the mesh only if a node has no peers, or a follower would pass the validators' halt height,
+// so that a healthy network pays nothing.
+func (t *Taker) readMeshIfNeeded(ctx context.Context, c *Census) {
+	halts := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > c.Height }
+	passes := func(v Validator) bool { return v.Node != nil && !halts(v) }
+	if slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) }) ||
+		slices.ContainsFunc(c.Followers(), passes) && slices.ContainsFunc(c.Validators, halts) && !slices.ContainsFunc(c.Validators, passes) {
 		t.ReadMesh(ctx, c)
 	}
 }

@@ -89,7 +89,8 @@ func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted ro
 	// A roll starts only while there is time to restart every node, so that the way back is open if
 	// it fails. Once it is too late for both directions, the shorter one is the better chance.
 	left, lacking, having := height-c.Height, len(set.Pods), len(removal.Pods.Without(set.Pods))
-	if roster.IsFollower(set.Pods[0]) { // only followers lack it, which is no reason to abandon the upgrade
+	// A follower without it is no reason to abandon the upgrade, unless the quorum is connected only through that node.
+	if roster.IsFollower(set.Pods[0]) && len(Indispensable(c, set.Pods)) == 0 {
 		if left < restartBlocks(n, c, 1) {
 			return HaltHeightChange{Height: height}
 		}
@@ -147,7 +148,7 @@ func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Cen
 		return nil
 	}
 	pods := len(c.Units.Pods())
-	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s", h.Abandoned, Count(pods, "validator"), Count(int(restartBlocks(n, c, pods)), "block")).
+	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s", h.Abandoned, Count(pods, "node"), Count(int(restartBlocks(n, c, pods)), "block")).
 		Hint("choose a later height; if spec.upgrades has an entry for this height, %s: %s", remedy.RemoveUpgrade.As("remove it first"), edit.Network(n))
 }
 

@@ -3,12 +3,6 @@
 #   cases:  a regular expression for the names of the cases
 #   cause:  the beginning of the cause, as the report prints it
 #   reason: why the failure remains
-- cases: ^followers/halt-height/corrupt/(9|10)/
-  cause: "I2 (no halt): the chain halts at height N, because Rollcall has stopped"
-  reason: >-
-    An open fault, because reconcile could remove the halt height from the validators instead.
-    One of two sentries is lost, so the other one gets the halt height only with a pause. The run asks for a repair or for --allow-pause,
-    and the simulated user does not act before the height.
 - cases: ^deployments/halt-height/lose-volume/
   cause: "I2 (no halt): the chain stays halted"
   reason: >-
