@@ -106,3 +106,8 @@ type Transition struct {
 	// +optional
 	Stalled string `json:"stalled,omitempty"`
 }
+
+// AwaitsRelease reports whether the transition, which may be nil, is a handover whose previous signer is not yet proven to have stopped.
+func (t *Transition) AwaitsRelease() bool {
+	return t != nil && t.Kind == TransitionHandover && t.MinSigningHeight == 0
+}

@@ -38,7 +38,7 @@ const (
 	CauseUnknown         Cause = "Unknown"
 )
 
-// causeKeyless takes a validator's power away, but is never blamed: only the repair of the others lets its handover continue.
+// causeKeyless takes a validator's power away, but is blamed last: the repair of the others lets its handover continue.
 const causeKeyless Cause = "Keyless"
 
 // Diagnosis explains a halt.
@@ -218,6 +218,8 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		}
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)
+	case findings[causeKeyless].power > 0 && !able.OK():
+		d.explain(causeKeyless, findings[causeKeyless])
 	case !(quorum.Power{Total: total, Live: ours}).OK() && ours > 0:
 		d.explainMinority(reports, ours)
 	default:
@@ -277,6 +279,9 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
 		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods", remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
+	case causeKeyless:
+		d.Cause, what = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
+		d.Remedy = remedy.Text("the handover cannot continue without blocks: start exactly one signer with the key and the node's priv_validator_state.json")
 	case CauseDoubleSignCheck:
 		what = "double_sign_check_height stops the node at its own signature"
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()

@@ -60,6 +60,9 @@ func TestTheCauseOfAHalt(t *testing.T) {
 				crashedWith("panic: nil map")(r)
 			}
 		}, 450, CauseBinaryFails, "on validator-0 (power 150 of 450)"},
+		"a handover of a key that the quorum needs": {1, func(r *nodeReport) {
+			r.node, r.power, r.starting, r.keyless = nil, 150, true, true
+		}, 450, CauseTooLittlePower, "a handover has removed the key on validator-0"},
 		"a stuck round":       {2, func(r *nodeReport) { r.inspection.Stuck = true }, 400, CauseStuckRound, "prevote step on validator-0, validator-1"},
 		"external validators": {0, nil, 1000, CauseTooLittlePower, "only 400 of 1000"},
 		"a harmless fault":    {1, withoutPod, 400, CauseUnknown, "show no fault"},

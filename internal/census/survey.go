@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -76,11 +75,15 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 	inspected := t.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
 	diverged := t.divergences(ctx, t.references(nodes, witnesses), inspected, power)
 	ordinals := running.And(slices.Collect(maps.Keys(power))).And(units.Order.Followers())
+	keyless := map[int]bool{}
+	for _, e := range t.Network.Status.Roster {
+		keyless[int(e.Ordinal)] = e.Transition.AwaitsRelease()
+	}
 	found, _ := askEach(ordinals, func(o int) (nodeReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		r := nodeReport{ordinal: o, name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
-		r.keyless = awaitsRelease(t.Network, o)
+		r.keyless = keyless[o]
 		if n, responds := nodes[o]; responds {
 			r.node = &n
 		}
@@ -99,13 +102,6 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 		reports = append(reports, found[o])
 	}
 	return &survey{units: units, ordinals: ordinals, reports: reports, total: total}, nil
-}
-
-func awaitsRelease(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
-	return slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		t := e.Transition
-		return int(e.Ordinal) == ordinal && t != nil && t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0
-	})
 }
 
 // startMargin is how much longer than its predecessor a container must run to count as starting.

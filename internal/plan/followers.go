@@ -37,7 +37,7 @@ func RefuseMisfit(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Valid
 
 // MisfitAdvice is the remedy for census.Misfit.
 func MisfitAdvice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
-	return remedy.New("remove its entry from spec.workload.followers (%s), then run: %s", edit.Network(n), remedy.Adopt())
+	return remedy.New("remove its entry from spec.workload.followers: %s; then run: %s", edit.Network(n), remedy.Adopt())
 }
 
 // nextFollower is NextRestart once only followers are left. They go one at a time: first those that have failed,

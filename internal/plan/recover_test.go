@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -88,6 +89,18 @@ func TestWhoseDataMayBeReplaced(t *testing.T) {
 			require.Equal(t, fault.Refused, fault.CodeOf(err))
 			require.ErrorContains(t, err, c.refusal)
 		})
+	}
+}
+
+func TestTheSourceOfAHandoverKeepsItsVolume(t *testing.T) {
+	t.Parallel()
+	for _, source := range []bool{false, true} {
+		n, c := rostered(4), running(4)
+		c.Get(2).Record.Status = chain.Moved
+		n.Status.Roster[2].State, n.Status.Roster[2].RemoteSigner = v1alpha1.BondState(chain.Moved), source
+		next := fault.Describe(plan.RefuseResync(n, c.Census, c.Get(2), 100)).Next
+		require.Contains(t, next, "in that network")
+		require.Equal(t, !source, strings.Contains(next, "empty volume"), next)
 	}
 }
 

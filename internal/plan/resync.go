@@ -44,8 +44,11 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	case v.Follower():
 		return cmp.Or(RefuseMisfit(n, c, *v), RefuseLongOutage(c, *v))
 	case v.Elsewhere():
-		return fault.New(fault.Refused, "another network has the key of %s", title).
-			Hint("run %s in that network; to repair the node in this network, %s", remedy.Resync("NAME").Elsewhere(), remedy.EmptyVolume.As("give it an empty volume"))
+		advice := remedy.New("run %s in that network", remedy.Resync("NAME").Elsewhere())
+		if Arriving(n, v.Ordinal) { // the volume of a source records its handover
+			advice = remedy.New("%s; to repair the node in this network, %s", advice, remedy.EmptyVolume.As("give it an empty volume"))
+		}
+		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("%s", advice)
 	case v.Record.Status == chain.Tombstoned:
 		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	case control.Disabled("resync-quorum"):

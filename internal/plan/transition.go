@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Finisher is the operation whose steps finish a transition of a kind.
@@ -77,7 +78,7 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 		return v.Member == nil && !v.Staked() || c.Redundant(*v)
 	case Obsolete(c, ordinal, t):
 		return true
-	case t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0:
+	case t.AwaitsRelease():
 		return false // the key signs although it must not
 	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 && (t.Height > 0 || c.Taken.Sub(c.BlockTime) < lagBlocks*c.Interval):
 		return true // it has stalled for a halt that is over
@@ -107,4 +108,10 @@ func RequireUnjailed(c *census.Census, ordinal int, change string) error {
 	}
 	return fault.New(fault.TimedOut, "the key of %s %s, but the chain has jailed the validator", c.Title(ordinal), change).
 		Hint("do not start the previous signer again; run: %s", remedy.Unjail(c.Units.Order.Name(ordinal)))
+}
+
+// Arriving reports whether another network has a validator's key, and its node here has a temporary key.
+func Arriving(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
+	e := network.Entry(n, ordinal)
+	return e != nil && chain.Status(e.State) == chain.Moved && !e.RemoteSigner
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -119,8 +120,7 @@ func (p *Proof) missingOutsideSet(v *census.Validator, height int64) string {
 // Arriving reports whether a validator of another network has a node with a temporary key here. That node
 // must work when the key arrives.
 func Arriving(s *step.Session, ordinal int) bool {
-	e := network.Entry(s.Network, ordinal)
-	return e != nil && chain.Status(e.State) == chain.Moved && !e.RemoteSigner && s.Wanted.Has(ordinal)
+	return plan.Arriving(s.Network, ordinal) && s.Wanted.Has(ordinal)
 }
 
 // Remaining formats the blocks until the chain jails a validator; empty when that is unknown.

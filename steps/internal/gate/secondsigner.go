@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -26,7 +26,7 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 		return nil
 	}
 	// The entry of a validator that moves into this network has its temporary key.
-	arriving := chain.Status(e.State) == chain.Moved && !e.RemoteSigner && !control.Disabled("arriving-key")
+	arriving := plan.Arriving(s.Network, int(e.Ordinal)) && !control.Disabled("arriving-key")
 	if !arriving && !e.RemoteSigner {
 		return nil
 	}

@@ -138,7 +138,7 @@ func (r rule) blocks(s situation) bool {
 
 // postpones reports whether a run leaves a transition to the time after the halt that it is to end.
 func (r rule) postpones(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
-	needsBlocks := t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == 0 || t.Kind == v1alpha1.TransitionRestart && t.FromRevision == t.ToRevision
+	needsBlocks := t.AwaitsRelease() || t.Kind == v1alpha1.TransitionRestart && t.FromRevision == t.ToRevision
 	return r.endsHalt && needsBlocks && c != nil && c.Halted() && !gate.Untouched(c.Units.Each[ordinal], t)
 }
 

@@ -45,7 +45,7 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 // requested the new signer yet. Such a node does not sync.
 func (h *Handover) AwaitsRelease(ordinal int, unit workload.Unit) bool {
 	t := h.Pending(ordinal)
-	return t != nil && t.Kind == v1alpha1.TransitionHandover && t.Side != plan.In && t.Stalled == "" && t.MinSigningHeight == 0 && !gate.Untouched(unit, t) &&
+	return t.AwaitsRelease() && t.Side != plan.In && t.Stalled == "" && !gate.Untouched(unit, t) &&
 		!control.Disabled("handover-in-upgrade")
 }
 

@@ -99,7 +99,7 @@ func checkNode(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	switch prepared := nodeapi.ReadLog(log).Prepared; {
 	case c.Halted() && !isSet:
 		return fault.New(fault.Refused, "%s does not have halt height %d, and no restart can set it while the chain is halted", title, h.Height).
-			Hint("%s (%s), then run: %s", remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"), edit.Network(s.Network), remedy.Recover())
+			Hint("%s: %s; then run: %s", remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"), edit.Network(s.Network), remedy.Recover())
 	case c.Height >= h.Height && !isSet:
 		return plan.HaltHeightChange{Abandoned: h.Height}.RefuseLate(s.Network, c)
 	case prepared != nil && (prepared.SnapshotInterval == nil || isSet && prepared.HaltHeight != h.Height):
@@ -188,7 +188,7 @@ func (f *Facts) RefuseSplit(ctx context.Context, u chain.Upgrade) error {
 	}
 	return haltRefusal{fault.New(fault.Refused, "%s (power %d of %d) did not halt at height %d, so the new binary would have no quorum; no pod was replaced",
 		fault.Names(f.Units.Order.Names(passing)), power, total, entry.HaltHeight).
-		Hint("%s (%s); if the chain is halted, then run: %s", remedy.RemoveUpgrade.As("remove the entry %s", entry.Name), edit.Network(n), remedy.Recover())}
+		Hint("%s: %s; if the chain is halted, then run: %s", remedy.RemoveUpgrade.As("remove the entry %s", entry.Name), edit.Network(n), remedy.Recover())}
 }
 
 // failsBelow reports whether a validator's only node keeps failing before it has halted for an upgrade.

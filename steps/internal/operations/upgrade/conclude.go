@@ -68,7 +68,7 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 	switch t, pod := d.gate.Pending(first), last.units.Each[first].Pod; {
 	case d.unknown.Has(first):
 		hint = remedy.New("when that cluster responds, reconcile upgrades its nodes, or run: %s", remedy.Upgrade())
-	case t != nil && t.Kind == v1alpha1.TransitionHandover && t.Stalled != "" && t.MinSigningHeight == 0:
+	case t.AwaitsRelease() && t.Stalled != "":
 		hint = remedy.New("its node has no signer until its handover continues: %s", network.Advice(d.s.Network, t.Stalled))
 	case last.stuck.Has(first):
 		hint = cmp.Or(d.cutOffHint(ctx),
