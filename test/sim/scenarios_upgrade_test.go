@@ -139,7 +139,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		"halt-height-withdrawn":       {shows: "TemplateReverted", lacks: "created: .*edit 1"},
 		"one of two sentries fails while the halt height is set": {
 			history: scenario(behindSharedSet, action{Kind: history.UpgradeAtHeight, N: 300}, on(history.CorruptData, sentryA).during(17, 0)),
-			codes:   []fault.Code{fault.Refused}, shows: `(?s)only through follower sentry-b.*HaltHeightAbandoned`, lacks: "created: chain:v1-fork",
+			codes:   []fault.Code{fault.TimedOut}, shows: `(?s)only through follower sentry-b.*HaltHeightAbandoned`, lacks: "created: chain:v1-fork",
 		},
 		"a halt height that only two validators have": {
 			history: scenario(history.Setup{Resyncs: true, NodeReader: true}, nodeFault(cordonHalfway, 2, 300), fork,
