@@ -281,7 +281,7 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods", remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
 	case causeKeyless:
 		d.Cause, what = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
-		d.Remedy = remedy.Text("the handover cannot continue without blocks: start exactly one signer with the key and the node's priv_validator_state.json")
+		d.Remedy = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")
 	case CauseDoubleSignCheck:
 		what = "double_sign_check_height stops the node at its own signature"
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()

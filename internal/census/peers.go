@@ -60,7 +60,7 @@ func (t *Taker) ReadMeshFor(ctx context.Context, c *Census, restarted roster.Ord
 // so that a healthy network pays nothing.
 func (t *Taker) readMeshIfNeeded(ctx context.Context, c *Census) {
 	halts := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > c.Height }
-	passes := func(v Validator) bool { return v.Node != nil && !halts(v) }
+	passes := func(v Validator) bool { return v.Node != nil && (v.Follower() || v.Member != nil) && !halts(v) }
 	if slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) }) ||
 		slices.ContainsFunc(c.Followers(), passes) && slices.ContainsFunc(c.Validators, halts) && !slices.ContainsFunc(c.Validators, passes) {
 		t.ReadMesh(ctx, c)

@@ -45,8 +45,7 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 // requested the new signer yet. Such a node does not sync.
 func (h *Handover) AwaitsRelease(ordinal int, unit workload.Unit) bool {
 	t := h.Pending(ordinal)
-	return t.AwaitsRelease() && t.Side != plan.In && t.Stalled == "" && !gate.Untouched(unit, t) &&
-		!control.Disabled("handover-in-upgrade")
+	return t.AwaitsRelease() && t.Side != plan.In && t.Stalled == "" && !gate.Untouched(unit, t) && !control.Disabled("handover-in-upgrade")
 }
 
 // ResumeRelease continues such a handover until the new signer may start.
