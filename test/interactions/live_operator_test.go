@@ -139,7 +139,8 @@ func TestLiveSignedFiles(t *testing.T) {
 
 func liveSubmitBadFiles(t *testing.T, l *live) {
 	n := l.ours
-	recorder{n, []string{"--without-argo"}}.record(t, "scale-offline", fault.SignatureRequired, "scale 1")
+	output := recorder{n, []string{"--without-argo"}}.record(t, "scale-offline", fault.SignatureRequired, "scale 1")
+	require.Contains(t, output, "tx show validator-0")
 	request, sent := l.request(t, 0), n.transactions(t)
 	refuse := func(code fault.Code, cause, content string) {
 		t.Helper()

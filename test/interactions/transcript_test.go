@@ -23,12 +23,13 @@ type recorder struct {
 	flags []string // that a transcript omits
 }
 
-// record runs a command of the plugin, and compares its exit code and its output.
-func (r recorder) record(t *testing.T, name string, want fault.Code, command string) {
+// record runs a command of the plugin, compares its exit code and its output, and returns the output.
+func (r recorder) record(t *testing.T, name string, want fault.Code, command string) string {
 	t.Helper()
 	p := r.submit(t, append(strings.Fields(command), r.flags...)...)
 	assert.Equal(t, want, r.exitCode(t, p), "exit code of %s", command)
 	r.compare(t, name, command, p.output.String())
+	return p.output.String()
 }
 
 func (r recorder) compare(t *testing.T, name, command, output string) {
