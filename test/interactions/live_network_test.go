@@ -169,7 +169,7 @@ func (l *live) manifest(t *testing.T) []*unstructured.Unstructured {
 	// The cluster has its own /tmp, but sees its own directory.
 	plugin := filepath.Join(filepath.Dir(os.Getenv("KUBECONFIG")), "kubectl-rollcall-"+l.ours.namespace)
 	execute(t, "", "cp", binary(t, "kubectl-rollcall"), plugin)
-	objects := kubetest.Decode(t, []byte(execute(t, "", "cluster", clusterArgs("exec", "--", plugin, "new", "node", "--chain=demo-chain",
+	objects := kubetest.Decode(t, []byte(execute(t, "", "cluster", clusterArgs("exec", "--", plugin, "new", "node", "--chain=demo-chain", "--without-reconcile",
 		"--name="+l.ours.namespace, "--image="+l.ours.image, "--node-image="+chainImage, "--rollcall-image="+rollcallImage, "--accounts="+strconv.Itoa(len(accounts)),
 		"--join="+chainID, "--genesis=http://"+published+"/genesis.json", "--rpc="+l.witness(t, 0)+","+l.witness(t, 1),
 		"--operator="+strings.Join(accounts, ","), "--stake="+liveStake+"stake", "--moniker="+liveMoniker, "--commission-rate=0.05")...)))

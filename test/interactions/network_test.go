@@ -39,6 +39,7 @@ type options struct {
 	onDelete    bool // the manifest specifies the update strategy OnDelete
 	serverSide  bool // the manifest is applied server-side, as by Helm 4 or Flux
 	validated   bool // the chain binary validates the genesis
+	watched     bool // the manifest includes the watcher and the reconcile CronJob
 	rotatesKeys bool // the chain supports the rotation of consensus keys
 }
 
@@ -106,6 +107,7 @@ func (n *network) delete(t *testing.T) {
 func (n *network) manifest(t *testing.T) []*unstructured.Unstructured {
 	t.Helper()
 	objects := kubetest.Decode(t, []byte(execute(t, "", "kubectl-rollcall", "new", "devnet", "--chain=demo-chain",
+		"--without-reconcile="+strconv.FormatBool(!n.watched),
 		"--name="+n.namespace, "--chain-id="+chainID, "--validators="+strconv.Itoa(n.validators), "--accounts="+strconv.Itoa(n.candidates), "--each="+strconv.FormatBool(n.each),
 		"--image="+n.image, "--node-image="+chainImage, "--rollcall-image="+rollcallImage)))
 	for _, o := range objects {

@@ -75,6 +75,7 @@ func (m *manifest) flags(cmd *cobra.Command, validators, accounts int) {
 	f.StringVar(&m.part, "part", "", "print only one part of the manifest: network or rollcall")
 	completeFlag(cmd, "part", cobra.FixedCompletions([]string{partNetwork, partRollcall}, cobra.ShellCompDirectiveNoFileComp))
 	f.BoolVar(&m.withoutArgo, "without-argo", false, "omit the Argo WorkflowTemplates; operations run as Jobs")
+	f.BoolVar(&m.WithoutReconcile, "without-reconcile", false, "omit the watcher and the reconcile CronJob; nothing then detects or repairs drift")
 	f.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; defaults to the published image of this version")
 	f.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; defaults to Rollcall's image with the suffix -node")
 }
@@ -92,7 +93,7 @@ func (m *manifest) complete() (err error) {
 
 // write the file, and what the person should know of it.
 func (m *manifest) write(cmd *cobra.Command, o *options) error {
-	notes, err := o.ask(cmd.Context(), callerOf(cmd), &m.Options, !m.withoutArgo)
+	notes, err := o.ask(cmd.Context(), callerOf(cmd), m)
 	if err != nil {
 		return err
 	}
@@ -205,7 +206,8 @@ const askLimit = 2 * time.Second
 
 // ask looks whether the cluster, if one answers, is ready for the file. A namespace with
 // another network is refused; what else is missing is told.
-func (o *options) ask(ctx context.Context, to remedy.Caller, d *devnet.Options, argo bool) (notes []string, err error) {
+func (o *options) ask(ctx context.Context, to remedy.Caller, m *manifest) (notes []string, err error) {
+	d, argo := &m.Options, !m.withoutArgo
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
 	if err != nil {
 		return nil, nil // no cluster: nothing to look at
@@ -229,6 +231,13 @@ func (o *options) ask(ctx context.Context, to remedy.Caller, d *devnet.Options, 
 				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", d.Name, n.GetName(), id).Hint("choose another --name")
 			}
 			notes = append(notes, fmt.Sprintf("Namespace %s already has this network. Applying the manifest updates it and generates no new keys.", d.Name))
+			note, err := m.checkFirstReconcile(ctx, clients, &n)
+			if err != nil {
+				return nil, err
+			}
+			if !note.Empty() {
+				notes = append(notes, to.Render(note))
+			}
 		}
 	}
 	groups, err := clients.Kube.Discovery().ServerGroups()

@@ -42,6 +42,8 @@ type Options struct {
 	BlockTime            time.Duration
 	// Each gives each validator a StatefulSet of its own.
 	Each bool
+	// WithoutReconcile omits the watcher and the reconcile CronJob.
+	WithoutReconcile bool
 	// RollcallImage has the steps, NodeImage rollcall-node; empty where the chain's image has it.
 	RollcallImage, NodeImage string
 }

@@ -21,7 +21,8 @@ func TestRollcallIsTheBase(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(`
 namespace: pocket
 resources: [../base]
-components: [../components/network-roles]
+components: [../components/network-roles, ../components/cronjob, ../components/watcher]
+labels: [{pairs: {app.kubernetes.io/part-of: rollcall}}]
 images: [{name: rollcall, newName: local.test/rollcall, newTag: dev}]
 `), 0o600))
 	want, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), dir)

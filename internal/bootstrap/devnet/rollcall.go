@@ -54,26 +54,26 @@ func embedded(dir string) (all []*yaml.Node, err error) {
 	return all, nil
 }
 
-// Rollcall returns Rollcall's own part of the file: manifests/base with the component network-roles
-// for this namespace, and the network's Role. Argo's templates are included only if argo is true.
+// Rollcall returns Rollcall's own part of the file: manifests/base with the components network-roles, cronjob and
+// watcher for this namespace, and the network's Role. Argo's templates are included only if argo is true.
 func (o *Options) Rollcall(argo bool) ([]byte, error) {
-	all, err := embedded("manifests/base")
-	if err != nil {
-		return nil, err
-	}
+	dirs := []string{"manifests/base"}
 	if argo {
-		templates, err := embedded("workflows/templates")
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, templates...)
+		dirs = append(dirs, "workflows/templates")
 	}
 	if o.Each {
-		right, err := embedded("manifests/components/own-workloads")
+		dirs = append(dirs, "manifests/components/own-workloads")
+	}
+	if !o.WithoutReconcile {
+		dirs = append(dirs, "manifests/components/cronjob", "manifests/components/watcher")
+	}
+	var all []*yaml.Node
+	for _, dir := range dirs {
+		objects, err := embedded(dir)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, right...)
+		all = append(all, objects...)
 	}
 	for _, d := range all {
 		object := d.Content[0]
