@@ -3,7 +3,7 @@
 # goals, and writes them to out/bench.json. A count or size that misses its goal fails the run;
 # times are only reported.
 #
-# ONLY selects parts, separated by commas. "speed" stands for the parts of the speed targets in
+# ONLY selects parts, separated by commas. "speed" stands for the main figures of
 # docs/reference/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."

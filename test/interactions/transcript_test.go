@@ -34,6 +34,7 @@ func (r recorder) record(t *testing.T, name string, want fault.Code, command str
 
 func (r recorder) compare(t *testing.T, name, command, output string) {
 	t.Helper()
+	output = strings.ReplaceAll(output, " --as ann", "") // advice repeats the impersonation of sharedSite, which the command line omits
 	r.keep(t, name, "kubectl rollcall "+command, r.withoutAddedNamespace(output))
 }
 

@@ -1,7 +1,7 @@
 // Package rollout decides which revision each node must run, now and if its pod is lost. It performs no
 // I/O, so runs, dry runs and reconcile reach the same decision. workload.Apply writes the result.
 //
-// The rules, which docs/concepts/restarts.md explains:
+// The rules, which docs/development/spec/restarts.md explains:
 //
 //  1. A node keeps its proven revision until a request gives it the pod template.
 //  2. Any other revision is on trial, and the node falls back to its proven revision.

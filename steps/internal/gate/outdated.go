@@ -30,7 +30,7 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 	replaced, errReplaced := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), upgrades[0].PreviousRevisions[i])
 	written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(ordinal), revision)
 	switch err := cmp.Or(errReplaced, errWritten); {
-	case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // an exception of docs/concepts/unanswered-checks.md
+	case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // an exception of docs/development/spec/unanswered-checks.md
 		return nil
 	case err != nil:
 		return err

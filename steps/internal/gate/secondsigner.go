@@ -35,7 +35,7 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 		return err
 	}
 	if err != nil || ks[ordinal].Remote {
-		return nil //nolint:nilerr // a missing or unreadable Secret is an exception of docs/concepts/unanswered-checks.md
+		return nil //nolint:nilerr // a missing or unreadable Secret is an exception of docs/development/spec/unanswered-checks.md
 	}
 	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
 	case arriving && !recorded:
