@@ -22,6 +22,7 @@ const (
 	EventRepairing          = "Repairing"          // Reconcile has started a repair.
 	EventAsWanted           = "AsWanted"           // The drift is gone.
 	EventRestored           = "Restored"           // The network was restored from a backup.
+	EventChainForgotten     = "ChainForgotten"     // The records of a previous chain were removed.
 	EventSucceeded          = "Succeeded"          // A run has reached its goal.
 )
 

@@ -480,6 +480,15 @@ type ManifestNumbers struct {
 	Validators int32 `json:"validators"`
 }
 
+// BlockStatus identifies a block, and with it one history of a chain.
+type BlockStatus struct {
+	// Height of the block.
+	Height int64 `json:"height"`
+	// Time in the block's header, in RFC 3339 with nanoseconds.
+	// +kubebuilder:validation:MaxLength=40
+	Time string `json:"time"`
+}
+
 // ValidatorNetworkStatus is the observed state of a network.
 type ValidatorNetworkStatus struct {
 	// ObservedGeneration is the generation of the spec that this status reflects.
@@ -497,6 +506,9 @@ type ValidatorNetworkStatus struct {
 	// Height of the chain at which the status was observed.
 	// +optional
 	Height int64 `json:"height,omitempty"`
+	// Block is a block shortly below that height. A chain without it was reset or rolled back.
+	// +optional
+	Block *BlockStatus `json:"block,omitempty"`
 	// Wanted is the desired validator count of the last accepted plan.
 	// +optional
 	Wanted int32 `json:"wanted,omitempty"`

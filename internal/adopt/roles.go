@@ -31,6 +31,11 @@ func (in *inventory) networkNamed(name string) *v1alpha1.ValidatorNetwork {
 func (a *adoption) findNetwork(ctx context.Context) error {
 	id := a.chainID()
 	same := slices.DeleteFunc(a.allNetworks().networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != id })
+	if len(same) == 0 {
+		if err := a.refuseRelaunched(); err != nil {
+			return err
+		}
+	}
 	if err := a.chooseNetwork(same); err != nil {
 		return err
 	}
@@ -50,6 +55,22 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 			if err := a.dropNodesOf(ctx, n, cluster); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// refuseRelaunched names a network of another chain that has the nodes as its validators. A second network could not change them.
+func (a *adoption) refuseRelaunched() error {
+	for _, n := range a.allNetworks().networks {
+		order := roster.OrderOf(n)
+		inSet := func(v *node) bool { return !order.Named() && v.set != nil && v.set.Name == order.Pattern() }
+		listed := func(o int) bool { return describedAs(order, o, a.nodes) != nil }
+		if slices.ContainsFunc(a.nodes, inSet) || slices.ContainsFunc(roster.WithoutFollowers(order.Separate()), listed) {
+			return fault.New(fault.Refused, "the nodes run chain %s, but their workloads belong to ValidatorNetwork %s of chain %s",
+				a.chainID(), n.Name, n.Spec.Chain.ChainID).
+				Hint("to keep that network for the new chain, run %s; otherwise delete it first: %s",
+					remedy.ForgetChain().Of(n.Namespace, n.Name), remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace))
 		}
 	}
 	return nil

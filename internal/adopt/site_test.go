@@ -120,7 +120,9 @@ func (s *site) try(o Options) (*Proposal, error) {
 	}
 	require.NoError(s.t, a.chooseChain())
 	a.identifyWorkloads()
-	require.NoError(s.t, a.findNetwork(ctx))
+	if err := a.findNetwork(ctx); err != nil {
+		return nil, err
+	}
 	if a.network = a.existing.DeepCopy(); a.network == nil {
 		a.network = newNetwork("ns", "net", "net")
 	}

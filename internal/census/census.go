@@ -320,6 +320,9 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 	if err := t.consensus(ctx, c, o); err != nil {
 		return err
 	}
+	if err := t.sameHistory(ctx, c); err != nil {
+		return err
+	}
 	rest = slices.DeleteFunc(rest, func(o int) bool { v := c.Get(o); return v.Member != nil && !v.SharesSigner || v.Node != nil })
 	if _, err := t.interview(ctx, c, rest); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -189,11 +188,12 @@ func (t *Taker) sameChain(c *Census) error {
 			height = max(height, w.Node.Height)
 		}
 	}
-	if height == 0 || t.Network.Status.Height <= height+RecordedLead {
+	recorded := RecordedHeight(t.Network)
+	if height == 0 || recorded <= height+RecordedLead {
 		return nil
 	}
 	if !complete { // the recorded height may be that of a node which is unavailable now
-		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d", height, t.Network.Status.Height).
+		return fault.New(fault.Transient, "the nodes that respond are behind the chain: the best is at height %d, but the ValidatorNetwork's status records height %d", height, recorded).
 			Hint("check the validators' nodes and spec.chain.witnesses: %s", remedy.Doctor())
 	}
 	return ResetError(t.Network, height)
@@ -211,13 +211,6 @@ func mostRespond(c *Census) bool {
 		}
 	}
 	return responding > 2*failing
-}
-
-// ResetError is the error for a chain that is far below the height in the network's status.
-func ResetError(n *v1alpha1.ValidatorNetwork, height int64) error {
-	return fault.New(fault.Refused, "chain %s is at height %d, but the ValidatorNetwork's status records height %d: the chain was restarted with the same chain ID, or rolled back", n.Spec.Chain.ChainID, height, n.Status.Height).
-		Hint("if this is intended, clear the recorded height and roster, then %s: %s",
-			remedy.CommandAgain, remedy.Kubectl(`patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Name).In(n.Namespace))
 }
 
 // confirm checks that a second node tells the same about the newest canonical

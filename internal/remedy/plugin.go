@@ -130,6 +130,9 @@ func PauseRollouts() Command { return plugin("adopt", "--pause-rollouts", "--no-
 // AdoptSpare adopts a node that may be staked later.
 func AdoptSpare(name string) Command { return plugin("adopt", "--spare", name) }
 
+// ForgetChain removes the records of a chain that was reset.
+func ForgetChain() Command { return plugin("forget-chain") }
+
 // Restore restores a backup.
 func Restore() Command { return plugin("restore", "BACKUP", "--identity", "FILE") }
 

@@ -180,7 +180,7 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 		}
 		defer assign(networkName)
 		for _, a := range []asked{
-			{name: "nodes of another chain", network: "other-chain", code: 2, says: []string{`is a node of chain "rollcall-demo-1", but the network's chain is "other-1"`, `correct the chain ID`}},
+			{name: "nodes of another chain", network: "other-chain", code: 2, says: []string{`is a node of chain "rollcall-demo-1", but the network's chain is "other-1"`, `kubectl rollcall forget-chain`}},
 			{name: "RPC down", network: "rpc-down", code: 75, says: []string{`no validator's RPC endpoint responded`, `:26699`, `connection refused`, `check .*spec.chain.rpc`}},
 			{name: "RPC returns garbage", network: "rpc-garbage", code: 7, says: []string{`:26660`, `check .*RPC`}},
 		} {

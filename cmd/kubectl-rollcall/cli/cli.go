@@ -51,7 +51,7 @@ func Command() *cobra.Command {
 			cmd.GroupID = "recover"
 		}
 	}
-	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore())
+	addGroup(root, "recover", "Troubleshoot and recover:", o.doctor(), o.lock(), o.forceUnlock(), o.backup(), o.restore(), o.forgetChain())
 	addGroup(root, "create", "Create or adopt a network:", o.adopt(), o.create(), o.clusters(), o.rbac(), o.profile())
 	addGroup(root, "other", "Other commands:", versionCommand())
 	root.SetHelpCommandGroupID("other")

@@ -102,14 +102,9 @@ func (n *Nodes) Commits(ctx context.Context, e chain.Endpoint, from, to int64) (
 
 func (n *Nodes) sameChain(e chain.Endpoint, node chain.Node) error {
 	if node.ChainID != n.chainID {
-		return otherChain(e, node.ChainID, n.chainID)
+		return chain.OtherID(e, node.ChainID, n.chainID)
 	}
 	return nil
-}
-
-func otherChain(e chain.Endpoint, found, want string) error {
-	return fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, found, want).
-		Hint("correct the chain ID or the endpoint")
 }
 
 // verify asks an endpoint for its chain id, unless it has told lately. With

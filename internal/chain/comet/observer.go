@@ -238,7 +238,7 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 	}
 	// Behind a load balancer, the status may have come from another node.
 	if c.isWitness(e) && c.chainID != "" && h.chainID != c.chainID {
-		return otherChain(e, h.chainID, c.chainID)
+		return chain.OtherID(e, h.chainID, c.chainID)
 	}
 	// A second node that says the very same needs no second look.
 	if *into, known = c.proven.get(h.digest); known {

@@ -129,8 +129,7 @@ func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err
 		return n, r.garbage("chainID", errors.New("the value is empty"))
 	}
 	if n.ChainID != a.chainID {
-		return n, fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, n.ChainID, a.chainID).
-			Hint("correct the chain ID or the endpoint")
+		return n, chain.OtherID(e, n.ChainID, a.chainID)
 	}
 	if n.Height, err = r.number("height", true); err != nil {
 		return n, err

@@ -135,8 +135,7 @@ func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err
 		return n, err
 	}
 	if n.ChainID = b.Header.NetworkID; n.ChainID != a.chainID {
-		return n, fault.New(fault.Config, "%s is a node of chain %q, but the network's chain is %q", e, n.ChainID, a.chainID).
-			Hint("correct the chain ID or the endpoint")
+		return n, chain.OtherID(e, n.ChainID, a.chainID)
 	}
 	n.BlockTime, n.AppHash = b.at, strings.ToUpper(b.Header.StateHash)
 	return n, nil

@@ -129,6 +129,9 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	if accepted != nil && f.precedes(accepted) {
 		f.Repair, f.Blocked = accepted, remedy.None
 	}
+	if f.Repair != nil && !f.Repair.Resume && f.stopping() {
+		f.Repair, f.Blocked = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s", n.Spec.Workload.StatefulSet, remedy.Scale(f.Target))
+	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
 	f.followers()
 	f.restarts()

@@ -184,6 +184,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a hand scales up":       {change: func(s *scene) { s.replicas(6).pod(5) }, found: "ReplicasChanged StatefulSet validator; NotStaked validator-5", repair: "scale-up to 6 (1)"},
 		"a hand scales down":     {change: func(s *scene) { s.replicas(4) }, found: "ReplicasChanged StatefulSet validator; StakedButGone validator-4", repair: "scale-down to 4 (1)"},
 		"below the minimum":      {change: func(s *scene) { s.replicas(2) }, found: "OutOfBounds StatefulSet validator", repair: "scale-up to 5 (3)"},
+		"stopped on purpose":     {change: func(s *scene) { s.o.Budget = 99; s.replicas(0) }, found: "OutOfBounds StatefulSet validator", held: "StatefulSet validator has no replica; to start it again, run kubectl rollcall scale 5"},
 		"above the limit":        {change: func(s *scene) { s.o.Budget = 99; s.replicas(17) }, found: "OutOfBounds StatefulSet validator", repair: "scale-down to 5 (12)"},
 		"more than the budget":   {change: func(s *scene) { s.replicas(10) }, found: "ReplicasChanged StatefulSet validator", held: "5 validators would change, which exceeds the budget of 4: run scale-up to 10 manually"},
 		"the recorded number":    {change: func(s *scene) { s.n.Spec.Drift.Policy = "restore"; s.replicas(4) }, found: "ReplicasChanged StatefulSet validator", repair: "scale-up to 5 (1)"},

@@ -152,6 +152,13 @@ func Settled(n *v1alpha1.ValidatorNetwork) int {
 	return 0
 }
 
+// stopping reports whether a user has stopped the whole chain, as for a pause or a reset. The census is then possible
+// only because the pods have yet to terminate.
+func (f *finder) stopping() bool {
+	u := f.c.Units
+	return u.Set != nil && workload.Replicas(u.Set) == 0 && len(f.c.Witnesses)+len(u.Order.Further()) == 0
+}
+
 // scaledAway returns the repair of a StatefulSet whose remaining nodes are too few for a census, or nil.
 // A StatefulSet without replicas was stopped on purpose.
 func (f *finder) scaledAway() *Repair {

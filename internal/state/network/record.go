@@ -21,7 +21,7 @@ import (
 // whether the network is as wanted.
 func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	st := &n.Status
-	st.Height, st.Validators = c.Height, 0
+	st.Height, st.Block, st.Validators = c.Height, c.Landmark(), 0
 	if c.Units.Set != nil { // pods of workloads of their own have no selector in common
 		st.Selector = metav1.FormatLabelSelector(c.Units.Set.Spec.Selector)
 	}

@@ -776,6 +776,22 @@ spec:
           status:
             description: ValidatorNetworkStatus is the observed state of a network.
             properties:
+              block:
+                description: Block is a block shortly below that height. A chain without
+                  it was reset or rolled back.
+                properties:
+                  height:
+                    description: Height of the block.
+                    format: int64
+                    type: integer
+                  time:
+                    description: Time in the block's header, in RFC 3339 with nanoseconds.
+                    maxLength: 40
+                    type: string
+                required:
+                - height
+                - time
+                type: object
               bonded:
                 description: Bonded is the number of validators in the roster that
                   are in the consensus set.

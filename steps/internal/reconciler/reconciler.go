@@ -205,6 +205,9 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if err := c.Recorded.unlessRepeated(s, "no census", func() error { return recordUnreachable(ctx, s, cause) }); err != nil {
 		return o, errors.Join(cause, err)
 	}
+	if errors.Is(cause, census.ErrReset) {
+		return o, cause // the accepted work belongs to the previous chain
+	}
 	upgrades, err := upgrade.Check(ctx, s, nil)
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", err)

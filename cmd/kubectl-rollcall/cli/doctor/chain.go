@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -90,9 +91,15 @@ func (x *examination) withoutCensus(ctx context.Context, t *census.Taker, cause 
 		}
 		problems = append(problems, x.unanswered(t, o, errs[o]))
 	}
-	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond", len(nodes)), x.fixNodes(), problems)
+	fix, forget := x.fixNodes(), remedy.New("if the nodes are meant to run a new chain: %s", x.plugin(remedy.ForgetChain()))
+	if len(nodes) == 0 && errors.As(cause, new(*chain.IDError)) {
+		fix = forget
+	}
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
 	switch {
 	case len(nodes) == 0:
+	case errors.Is(cause, census.ErrReset):
+		x.add(checkConsensus, Failed, forget, "%s", fault.Describe(cause).Summary)
 	case errors.Is(cause, census.ErrNoWitness):
 		x.add(checkConsensus, Failed, remedy.New("read the nodes' logs: %s", x.kubectl("logs POD")), "%s", step.Advice(cause))
 	default:
@@ -111,9 +118,9 @@ func (x *examination) unanswered(t *census.Taker, ordinal int, err error) string
 // consensus reports the health verdicts on the chain and on the desired validators.
 func (x *examination) consensus(c *census.Census) {
 	var problems []string
-	chain := c.ChainHealth()
-	if chain.State == census.Down {
-		problems = append(problems, chain.Message)
+	health := c.ChainHealth()
+	if health.State == census.Down {
+		problems = append(problems, health.Message)
 	}
 	fix := remedy.New("%s, and read the logs of the validators that are not signing", x.plugin(remedy.Status()))
 	for _, v := range c.Validators {
@@ -127,5 +134,5 @@ func (x *examination) consensus(c *census.Census) {
 			fix = remedy.New("compare its binary and settings with the other nodes', then replace its data: %s", x.plugin(remedy.Resync(name)))
 		}
 	}
-	x.addProblems(checkConsensus, chain.Message, fix, problems)
+	x.addProblems(checkConsensus, health.Message, fix, problems)
 }

@@ -40,6 +40,8 @@ func (x *examination) resources(ctx context.Context) bool {
 	switch unknown, err := crds.UnknownFields(ctx, x.d.Clients); {
 	case err != nil:
 		x.note(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
+	case len(unknown) == 1 && unknown[0] == "ValidatorNetwork.status.block":
+		x.add(check, Warning, fix, "the CRDs lack status.block, so a reset of the chain may go unnoticed")
 	case len(unknown) > 0:
 		x.add(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Clip(strings.Join(unknown, ", "), 300))
 	default:

@@ -38,6 +38,7 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 	switch {
 	case c != nil && len(c.Observers()) > 0 && !c.Halted() && !Incomplete(s.Network, c.Units): // the usual case costs one query
 		planned, err = a.PlannedUpgradeAt(ctx, census.Endpoint(s.Network, c.Observers()[0]))
+		err = cmp.Or(err, census.RefuseReplanned(s.Network, planned, c.Height))
 	default:
 		if f, err = Observe(ctx, s); err == nil {
 			planned = f.Planned

@@ -45,6 +45,9 @@ type Facts struct {
 // over the witnesses, which no longer report the plan once the other validators have applied it.
 func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
 	f, err := observeNodes(ctx, s)
+	if err == nil {
+		err = census.RefuseReplanned(s.Network, f.Planned, f.Head)
+	}
 	if halted := err == nil && f.Planned.Height > 0 && (f.Head == 0 || f.Head >= f.Planned.Height); err != nil || halted {
 		return f, err
 	}

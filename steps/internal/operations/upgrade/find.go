@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -190,7 +191,7 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 		return nil, fault.New(fault.Config, "the network has no StatefulSet to upgrade")
 	}
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
-	if fault.Is(err, fault.Transient) || err != nil && next.Away() == 0 { // the pods alone show who needs the new binary
+	if podsSuffice(err, next) {
 		c, err = &census.Census{Height: cmp.Or(f.Head, next.Height), Interval: next.Interval}, nil
 	}
 	if err != nil {
@@ -214,6 +215,11 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 		p.Rolling.Upgrade.Warnings = planWarnings(ctx, f, c, p.Rolling.Upgrade, next.Away() == 0)
 	}
 	return p, nil
+}
+
+// podsSuffice reports whether an upgrade continues after a failed census: the pods alone show who needs the new binary.
+func podsSuffice(err error, next Next) bool {
+	return fault.Is(err, fault.Transient) || err != nil && next.Away() == 0 && !errors.Is(err, census.ErrReset)
 }
 
 // planWarnings returns what a user should know before the height.

@@ -153,7 +153,11 @@ func (f *Facts) needsNewTemplate(ordinal int) bool {
 	if !u.Shared(ordinal) {
 		return rollout.PodPredates(n, u.Each[ordinal]) == nil
 	}
-	return !setIsBehind(u, ordinal, func(o int) bool { return u.Each[o].Pod == nil || rollout.PodPredates(n, u.Each[o]) != nil })
+	behind := func(o int) bool { return u.Each[o].Pod == nil || rollout.PodPredates(n, u.Each[o]) != nil }
+	if record := n.Status.Upgrades[0]; record.Applied && f.Head < record.Height && len(slices.DeleteFunc(u.AskedNodes(), behind)) == 0 {
+		return false // no pod or node shows the upgrade, so the nodes may be starting a new chain
+	}
+	return !setIsBehind(u, ordinal, behind)
 }
 
 // wouldLoseBinary reports whether an upgraded pod would come back with the previous binary, and a run can correct that.

@@ -1,0 +1,58 @@
+package forget
+
+import (
+	"context"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// mayRecreate refuses a change of the chain ID that could not be completed, or that would give the nodes two networks.
+func mayRecreate(ctx context.Context, s *step.Session, chainID string) error {
+	n := s.Network
+	remove := remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace)
+	switch {
+	case n.Spec.Clusters != nil: // the other members would replicate the old object again
+		return fault.New(fault.Refused, "the nodes run chain %s, but the chain ID of a network in several clusters cannot be changed", chainID).
+			Hint("in each member, run %s; then run %s with --clusters %s", remove, remedy.Adopt(), strings.Join(n.Spec.Clusters.Names, ","))
+	case len(n.Finalizers) > 0:
+		return fault.New(fault.Refused, "ValidatorNetwork %s cannot be recreated for chain %s, because it has finalizers", n.Name, chainID).
+			Hint("run %s, and then %s", remove, remedy.Adopt())
+	}
+	others, err := s.Store.Others(ctx)
+	if err != nil {
+		return err
+	}
+	own := s.Order.Workloads()
+	for _, other := range others {
+		for w := range roster.OrderOf(other).Workloads() {
+			if _, shared := own[w]; shared && other.Spec.Chain.ChainID == chainID {
+				return fault.New(fault.Refused, "ValidatorNetwork %s already manages these nodes on chain %s", other.Name, chainID).
+					Hint("delete the obsolete network: %s", remove)
+			}
+		}
+	}
+	return s.Store.Recreate(ctx, chainID, true)
+}
+
+// recreate gives the network another chain ID, and carries its status over.
+func recreate(ctx context.Context, s *step.Session, chainID string, status v1alpha1.ValidatorNetworkStatus) (*v1alpha1.ValidatorNetwork, error) {
+	if err := s.Store.Recreate(ctx, chainID, false); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout) // only this process has the status now
+	defer cancel()
+	return s.Store.Replace(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		n.Status = *status.DeepCopy()
+		n.Status.ObservedGeneration = n.Generation
+		for i := range n.Status.Conditions {
+			n.Status.Conditions[i].ObservedGeneration = n.Generation
+		}
+		return true
+	})
+}

@@ -1,0 +1,158 @@
+// Package forget removes Rollcall's records of a chain that was reset or relaunched.
+//
+// It starts and stops no pod, and changes no key, volume or signing state. The status is written last, because it
+// holds the evidence that an interrupted command needs again.
+package forget
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Operation is the command's name in the lock and in the history.
+const Operation = "forget-chain"
+
+// Plan is what forgetting the chain changes.
+type Plan struct {
+	census.Reset
+	// Changes has a line for each change.
+	Changes []string
+	// Next is what the user does afterwards.
+	Next remedy.Advice
+
+	validators int32 // of the new chain; 0 if no node shows them
+	workloads  []workload.SetPlan
+	requests   []resyncRequest
+}
+
+// Prepare reads the network and plans the changes. It fails unless the recorded history is proven to be gone.
+func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
+	if err := s.Read(ctx); err != nil {
+		return nil, err
+	}
+	units, err := workload.New(s.Clients, s.Network).List(ctx) // every member cluster must respond
+	if err != nil {
+		return nil, err
+	}
+	sets, err := readWorkloads(ctx, s, units.Order)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Next: remedy.Verify().Advice()}
+	if p.Reset, err = prove(ctx, s, units, sets); err != nil {
+		return nil, err
+	}
+	if p.validators = int32(p.Voting); units.Set != nil {
+		p.validators = int32(workload.Replicas(units.Set))
+	}
+	after := s.Network.DeepCopy()
+	network.ForgetChain(after, p.validators)
+	p.describe(s.Network, after)
+	p.planWorkloads(s.Network, units, sets)
+	p.advise(units, after.Spec.Wanted)
+	if p.ChainID != s.Network.Spec.Chain.ChainID {
+		p.add("recreate the ValidatorNetwork with chain ID %s; also change the ID in your manifest", p.ChainID)
+		return p, mayRecreate(ctx, s, p.ChainID)
+	}
+	return p, nil
+}
+
+func (p *Plan) add(format string, args ...any) {
+	p.Changes = append(p.Changes, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) describe(before, after *v1alpha1.ValidatorNetwork) {
+	p.add("forget the recorded height, members, upgrades, revisions, transactions and operations")
+	if pending := network.DescribeTransitions(before); pending != "" {
+		p.add("abandon the %s", pending)
+	}
+	for _, u := range before.Spec.Upgrades {
+		switch {
+		case slices.Contains(after.Spec.Upgrades, u):
+		case u.HaltHeight > 0:
+			p.add("remove %s from spec.upgrades; also remove it from your manifest, if that has it", u.Name)
+		default:
+			p.add("remove %s from spec.upgrades", u.Name)
+		}
+	}
+	if len(before.Spec.Retired) > 0 {
+		p.add("remove %s from spec.retired", fault.Names(before.Spec.Retired))
+	}
+	if was := network.Target(before, network.Facts{}); was != after.Spec.Wanted {
+		p.add("change the desired count from %d to %d", was, after.Spec.Wanted)
+	}
+}
+
+func (p *Plan) advise(u *workload.Units, count int32) {
+	if stopped(u) {
+		p.Next = remedy.New("start the nodes, then run %s", remedy.Verify())
+		if u.Set != nil {
+			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", u.Set.Name, count).InCluster(u.Order.Cluster(0)).Advice()
+		}
+	}
+	for _, pod := range u.Pods() {
+		if height := workload.HaltHeight(workload.NodeContainer(pod)); height > 0 {
+			p.Next = remedy.New("the running pods still halt at height %d; restart them before that: %s", height, remedy.Roll())
+		}
+	}
+}
+
+// Apply takes the lock, proves the reset again, and forgets the chain.
+func (p *Plan) Apply(ctx context.Context, s *step.Session, lockWait time.Duration) (err error) {
+	s.Common.Operation = Operation
+	l, err := s.Lock(s.Network)
+	if err != nil {
+		return err
+	}
+	if s.Held, err = l.Acquire(ctx, lockWait); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Held.Release(context.WithoutCancel(ctx))) }()
+	ctx, stop := s.Held.Keep(ctx)
+	defer stop()
+	now, err := Prepare(ctx, s)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(now.Changes, p.Changes) {
+		return fault.New(fault.Transient, "the network has changed since the changes were shown; nothing was forgotten").Hint("%s", remedy.CommandAgain)
+	}
+	if err := now.cleanWorkloads(ctx, s); err != nil {
+		return err
+	}
+	return now.record(ctx, s)
+}
+
+func (p *Plan) record(ctx context.Context, s *step.Session) error {
+	if err := s.Held.Check(ctx); err != nil {
+		return err
+	}
+	message := "forgot the previous chain: " + p.Evidence
+	n, err := s.Store.Replace(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		network.ForgetChain(n, p.validators)
+		op := s.Operation(n.Spec.Wanted, s.Held.Token())
+		network.Begin(n, op, s.Now())
+		network.Succeed(n, op.Run.UID, op.Step, message, s.Now())
+		return true
+	})
+	if err == nil && p.ChainID != n.Spec.Chain.ChainID {
+		n, err = recreate(ctx, s, p.ChainID, n.Status)
+	}
+	if err != nil {
+		return err
+	}
+	s.Network = n
+	s.Event(ctx, network.Normal, v1alpha1.EventChainForgotten, message)
+	return nil
+}

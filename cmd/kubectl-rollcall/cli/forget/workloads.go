@@ -1,0 +1,99 @@
+package forget
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// nodeSet is a result of workload.StatefulSetOf, with one of its nodes.
+type nodeSet struct {
+	*appsv1.StatefulSet
+	node int
+}
+
+// resyncRequest is an entry of the nodes' settings that would give a new pod data of the previous chain.
+type resyncRequest struct {
+	node      int
+	configMap string
+}
+
+// readWorkloads returns the StatefulSets and Deployments that exist, including those without replicas.
+func readWorkloads(ctx context.Context, s *step.Session, order roster.Order) (sets []nodeSet, _ error) {
+	existing, err := workload.Claims(ctx, s.Clients, order)
+	if err != nil {
+		return nil, err
+	}
+	nodes := order.Workloads()
+	for _, w := range slices.SortedFunc(maps.Keys(existing), roster.Workload.Compare) {
+		if !order.Editable(nodes[w]) {
+			continue
+		}
+		set, err := workload.StatefulSetOf(ctx, s.Clients, order, nodes[w])
+		if err != nil {
+			return nil, err
+		}
+		sets = append(sets, nodeSet{set, nodes[w]})
+	}
+	return sets, nil
+}
+
+// planWorkloads finds what runs have left on the workloads. The fencing token and the fence of a moved key stay.
+func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, u *workload.Units, sets []nodeSet) {
+	for _, set := range sets {
+		name, node := workload.Of(set.StatefulSet), workload.TemplateNode(set.StatefulSet)
+		change, before := workload.SetPlan{Node: set.node, HaltHeight: new(int64(0))}, len(p.Changes)
+		if height := workload.HaltHeight(node); height > 0 {
+			p.add("remove halt height %d from %s", height, name)
+		}
+		if name.Kind == roster.Deployment && set.Status.CurrentRevision != set.Status.UpdateRevision {
+			change.Base = set.Status.CurrentRevision
+			p.add("discard the staged change of %s", name)
+		}
+		if set.Annotations[workload.OverrideAnnotation] != "" {
+			change.Strategy = workload.Pause
+			p.add("end Rollcall's OnDelete strategy of %s, if all its pods have the template", name)
+		}
+		if len(p.Changes) > before {
+			p.workloads = append(p.workloads, change)
+		}
+		settings, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, node)
+		for _, o := range network.InTransition(n) {
+			if err == nil && u.Order.Workload(o) == name && network.Transition(n, o).Resync != nil {
+				p.requests = append(p.requests, resyncRequest{o, settings})
+			}
+		}
+	}
+}
+
+func (p *Plan) cleanWorkloads(ctx context.Context, s *step.Session) error {
+	for _, r := range p.requests {
+		if err := s.Held.Check(ctx); err != nil {
+			return err
+		}
+		c, patch := s.ClientsOf(r.node), fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Order.Name(r.node)))
+		options := metav1.PatchOptions{FieldManager: fieldmanager.Rollcall}
+		_, err := c.Kube.CoreV1().ConfigMaps(c.Namespace).Patch(ctx, r.configMap, types.MergePatchType, patch, options)
+		if err != nil && !apierrors.IsNotFound(err) {
+			return kube.Explain(err, "patch", "configmaps", c.Namespace, r.configMap)
+		}
+	}
+	_, err := s.Workload.Apply(ctx, p.workloads, s.Change())
+	return err
+}

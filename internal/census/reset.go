@@ -1,0 +1,245 @@
+package census
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file compares the nodes' history with the history that the status records.
+
+// ErrReset is in the error for a chain whose history contradicts the network's status.
+var ErrReset = errors.New("the chain was restarted with the same chain ID, or rolled back")
+
+// ResetError is the error for a chain that is far below the height in the network's status.
+func ResetError(n *v1alpha1.ValidatorNetwork, height int64) error {
+	return resetError(n, belowRecord(n, height))
+}
+
+func resetError(n *v1alpha1.ValidatorNetwork, evidence string) error {
+	return fault.New(fault.Refused, "chain %s %s: %w", n.Spec.Chain.ChainID, evidence, ErrReset).Hint("if this is intended, run: %s", ResetRemedy(n))
+}
+
+// ResetRemedy is the command after a reset with the same chain ID. The plugin can query only CometBFT nodes,
+// and the other adapters have no upgrades to forget.
+func ResetRemedy(n *v1alpha1.ValidatorNetwork) remedy.Command {
+	if adapters.OnCometBFT(n.Spec.Chain.Adapter) {
+		return remedy.ForgetChain()
+	}
+	return remedy.Kubectl(`patch validatornetwork %s --subresource=status --type=merge -p '{"status":{"height":null,"roster":null}}'`, n.Name).In(n.Namespace)
+}
+
+// RecordedHeight is the highest block that the chain has reached according to the status; 0 if none is recorded.
+func RecordedHeight(n *v1alpha1.ValidatorNetwork) int64 {
+	height := n.Status.Height
+	for _, u := range n.Status.Upgrades {
+		if u.Applied {
+			height = max(height, u.Height)
+		}
+	}
+	return height
+}
+
+func belowRecord(n *v1alpha1.ValidatorNetwork, height int64) string {
+	return fmt.Sprintf("is at height %d, but the ValidatorNetwork's status records height %d", height, RecordedHeight(n))
+}
+
+// Landmark returns the block by which the status identifies this history; nil if the chain is too young. It is an
+// old block of the census, because a recovery may produce the newest again. The first block has the genesis' time
+// in every history.
+func (c *Census) Landmark() *v1alpha1.BlockStatus {
+	if len(c.Commits) < 3 || c.Commits[1].Time.IsZero() {
+		return nil
+	}
+	return &v1alpha1.BlockStatus{Height: c.Commits[1].Height, Time: c.Commits[1].Time.UTC().Format(time.RFC3339Nano)}
+}
+
+// landmarkOf returns the recorded block. Clearing status.height also withdraws it.
+func landmarkOf(n *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
+	b := n.Status.Block
+	if b == nil || b.Height > n.Status.Height {
+		return chain.Commit{}, false
+	}
+	at, err := time.Parse(time.RFC3339Nano, b.Time)
+	return chain.Commit{Height: b.Height, Time: at}, err == nil
+}
+
+// sameHistory finds a reset that the heights do not show, because the new chain has passed the recorded height.
+// It usually costs no request: a process that ran before the recorded block cannot have another history.
+func (t *Taker) sameHistory(ctx context.Context, c *Census) error {
+	observers := roster.WithoutFollowers(c.Observers())
+	if len(observers) == 0 {
+		return nil
+	}
+	v, evidence := c.Get(observers[0]), ""
+	block, _ := landmarkOf(t.Network)
+	ranBefore := func(o int) bool {
+		at := workload.Started(c.Get(o).Pod)
+		return !at.IsZero() && at.Before(block.Time)
+	}
+	if !slices.ContainsFunc(observers, ranBefore) {
+		evidence = t.otherBlock(ctx, t.endpoint(v.Ordinal), *v.Node, c.Commits)
+	}
+	for _, u := range t.Network.Status.Upgrades {
+		if evidence == "" && slices.Contains(u.PreviousImages, workload.NodeContainer(v.Pod).Image) {
+			evidence = t.lacksUpgrade(ctx, t.endpoint(v.Ordinal), *v.Node, u)
+		}
+	}
+	if evidence == "" {
+		return nil
+	}
+	if !mostRespond(c) {
+		return fault.New(fault.Transient, "the node of %s %s, and too few other nodes respond", c.Title(v.Ordinal), evidence).
+			Hint("check the validators' nodes: %s", remedy.Doctor())
+	}
+	return resetError(t.Network, evidence)
+}
+
+// otherBlock describes how a node's blocks contradict the recorded block. A failed query is no evidence.
+func (t *Taker) otherBlock(ctx context.Context, e chain.Endpoint, node chain.Node, known []chain.Commit) string {
+	block, recorded := landmarkOf(t.Network)
+	if !recorded || node.Earliest > block.Height || node.Height == 0 {
+		return ""
+	}
+	differs := node.BlockTime.After(block.Time) // in one history, no lower block is later
+	if node.Height > block.Height {
+		if len(known) == 0 || known[0].Height > block.Height {
+			known, _ = t.Adapter.Commits(ctx, e, block.Height, block.Height)
+		}
+		differs = slices.ContainsFunc(known, func(k chain.Commit) bool { return k.Height == block.Height && !k.Time.Equal(block.Time) })
+	}
+	if !differs {
+		return ""
+	}
+	return fmt.Sprintf("lacks the block %d that the ValidatorNetwork's status records", block.Height)
+}
+
+// onChain reports whether the chain itself must know an upgrade as applied.
+func onChain(u v1alpha1.UpgradeStatus) bool { return u.Applied && !u.Skipped && !u.Unvoted }
+
+// lacksUpgrade describes a recorded upgrade whose height a node has passed without it. A failed query is no evidence.
+func (t *Taker) lacksUpgrade(ctx context.Context, e chain.Endpoint, node chain.Node, u v1alpha1.UpgradeStatus) string {
+	history, ok := t.Adapter.(chain.UpgradeHistory)
+	if !ok || !onChain(u) || node.Height <= u.Height+1 {
+		return ""
+	}
+	if at, err := history.AppliedUpgrade(ctx, e, u.Name); err != nil || at == u.Height {
+		return ""
+	}
+	return fmt.Sprintf("has not applied upgrade %q at height %d, as the ValidatorNetwork's status records", u.Name, u.Height)
+}
+
+// RefuseReplanned returns an ErrReset for a plan whose name is recorded as applied at another height: x/upgrade
+// accepts no name twice. head is the height of the node that reports the plan.
+func RefuseReplanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) error {
+	if evidence := replanned(n, planned, head); evidence != "" {
+		return resetError(n, evidence)
+	}
+	return nil
+}
+
+func replanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
+	behind := head > 0 && head+RecordedLead < n.Status.Height // its plan may have been moved since
+	for _, u := range n.Status.Upgrades {
+		if u.Name == planned.Name && u.Height != planned.Height && onChain(u) && !behind {
+			return fmt.Sprintf("plans upgrade %q at height %d, but the ValidatorNetwork's status records it as applied at height %d", u.Name, planned.Height, u.Height)
+		}
+	}
+	return ""
+}
+
+// Reset is the proof that the validators have left the recorded history.
+type Reset struct {
+	// ChainID is that of the new chain.
+	ChainID string
+	// Evidence is a clause for the user.
+	Evidence string
+	// Voting is the number of validators whose nodes report voting power.
+	Voting int
+}
+
+// testimony is what one node shows about the recorded history.
+type testimony struct {
+	chain.Node
+	evidence string // of another history; empty if there is none
+}
+
+// ProveReset asks every validator's node and every witness. It returns a fault.Refused if one of them has the recorded
+// history, and a fault.Transient unless more than two thirds have another.
+func (t *Taker) ProveReset(ctx context.Context, u *workload.Units) (r Reset, _ error) {
+	var sources []Source
+	ordinals := roster.WithoutFollowers(u.AskedNodes().And(slices.Sorted(maps.Keys(u.Pods()))))
+	for _, o := range ordinals {
+		sources = append(sources, Source{Title: "the node of " + u.Order.Title(o), Endpoint: t.endpoint(o)})
+	}
+	for _, w := range t.Witnesses {
+		if w.Err == nil {
+			sources = append(sources, Source{Title: w.Title(), Endpoint: w.Endpoint})
+		}
+	}
+	answers, errs := askEach(indexes(sources), func(i int) (testimony, error) { return t.testimonyOf(ctx, sources[i].Endpoint) })
+	var silent []string
+	for i, s := range sources {
+		switch a := answers[i]; {
+		case errs[i] != nil:
+			silent = append(silent, fmt.Sprintf("%s: %v", s.Title, errs[i]))
+		case a.evidence == "":
+			return r, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d", s.Title, a.ChainID, a.Height).
+				Hint("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
+		case r.ChainID != "" && r.ChainID != a.ChainID:
+			return r, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", s.Title, a.ChainID, r.ChainID).
+				Hint("give all nodes the same genesis, then %s", remedy.CommandAgain)
+		default:
+			r.ChainID, r.Evidence = a.ChainID, cmp.Or(r.Evidence, "the nodes' chain "+a.evidence)
+			if i < len(ordinals) && !roster.IsFurther(ordinals[i]) && a.VotingPower > 0 {
+				r.Voting++
+			}
+		}
+	}
+	if len(answers) <= 2*len(silent) {
+		return r, fault.New(fault.Transient, "only %d of %d nodes show a new chain", len(answers), len(sources)).Because("%s", fault.Several(silent)).
+			Hint("wait until the nodes produce blocks, or stop them and delete their claims; then %s", remedy.CommandAgain)
+	}
+	return r, nil
+}
+
+func (t *Taker) testimonyOf(ctx context.Context, e chain.Endpoint) (testimony, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*nodeTimeout)
+	defer cancel()
+	node, err := t.Adapter.Node(ctx, e)
+	var other *chain.IDError
+	switch {
+	case errors.As(err, &other):
+		node.ChainID = other.Found
+		return testimony{node, fmt.Sprintf("has the ID %q", other.Found)}, nil
+	case err != nil:
+		return testimony{}, err
+	}
+	evidence := t.otherBlock(ctx, e, node, nil)
+	if evidence == "" && (node.CatchingUp || node.Height == 0) {
+		return testimony{}, errors.New("it is catching up")
+	}
+	if node.Height+RecordedLead < RecordedHeight(t.Network) {
+		evidence = belowRecord(t.Network, node.Height)
+	}
+	if upgrader, ok := t.Adapter.(chain.Upgrader); ok && evidence == "" {
+		planned, _ := upgrader.PlannedUpgradeAt(ctx, e) // a failed query is no evidence
+		evidence = replanned(t.Network, planned, node.Height)
+		for _, u := range t.Network.Status.Upgrades {
+			evidence = cmp.Or(evidence, t.lacksUpgrade(ctx, e, node, u))
+		}
+	}
+	return testimony{node, evidence}, nil
+}

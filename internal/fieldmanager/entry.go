@@ -1,0 +1,17 @@
+package fieldmanager
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+)
+
+// UserHasEntry reports whether a writer other than Rollcall has added the entry with a name to a list.
+func UserHasEntry(fields []metav1.ManagedFieldsEntry, name string, list ...string) bool {
+	entry := append(fieldPath(list), fieldpath.PathElement{Key: fieldpath.KeyByFields("name", name)})
+	return slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
+		s, ok := fieldSet(e)
+		return ok && Of(e).Kind != Run && s.Has(entry)
+	})
+}
