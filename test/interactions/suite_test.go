@@ -31,6 +31,12 @@ func TestMembers(t *testing.T) {
 	)
 }
 
+func TestDevnetManifest(t *testing.T) {
+	runGroup(t, options{name: "manifest"},
+		scenario{"added-reconcile", addedReconcile},
+	)
+}
+
 func TestOnDelete(t *testing.T) {
 	runGroup(t, options{name: "on-delete", onDelete: true, jailAfter: 60},
 		scenario{"owners-on-delete", ownersOnDelete},

@@ -135,6 +135,7 @@ func (x *examination) run(ctx context.Context, name string) {
 	x.pods(ctx)
 	if found {
 		x.nodes(ctx)
+		x.reconcile(ctx)
 		x.lock(ctx)
 		x.conditions()
 	}
