@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/restorejob"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
 	"github.com/rollcall-dev/rollcall/internal/version"
 	"github.com/rollcall-dev/rollcall/steps"
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
@@ -43,6 +44,8 @@ func realMain(args []string) int {
 	switch name {
 	case restorejob.Command:
 		return restoreVolume(rest)
+	case spool.Command:
+		return printLog(rest)
 	case "--list-steps":
 		for _, s := range steps.All {
 			fmt.Println(s.Name())

@@ -1,10 +1,13 @@
 package runs
 
 import (
+	"slices"
+
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
 )
 
 // OneContainer is the template that runs all steps in one container, in a WorkflowTemplate whose
@@ -16,7 +19,7 @@ const OneContainer = "one-container"
 // memory limit, a node selector or an additional step, and a run must not bypass such a patch.
 func entrypoint(t *wfv1.WorkflowTemplate) string {
 	perStep, single := t.GetTemplateByName(t.Spec.Entrypoint), t.GetTemplateByName(OneContainer)
-	if perStep == nil || single == nil || perStep.ContainerSet == nil || single.ContainerSet == nil || len(single.ContainerSet.Containers) != 1 {
+	if perStep == nil || single == nil || perStep.ContainerSet == nil || single.ContainerSet == nil || len(single.ContainerSet.Containers) == 0 {
 		return ""
 	}
 	// Expand the single container into the steps that the table lists, and compare the results.
@@ -25,6 +28,12 @@ func entrypoint(t *wfv1.WorkflowTemplate) string {
 	for _, step := range operation.Of(t.Name).StepNames() {
 		c := single.ContainerSet.Containers[0]
 		c.Name, c.Command = step, []string{step}
+		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, c)
+	}
+	for _, c := range single.ContainerSet.Containers[1:] {
+		if slices.Contains(c.Command, spool.Command) {
+			c.Args = operation.Of(t.Name).StepNames()
+		}
 		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, c)
 	}
 	if !equality.Semantic.DeepEqual(expanded, perStep) {

@@ -56,7 +56,7 @@ func (f Failure) Explain(headline string) error {
 	return r.Err(cmp.Or(f.Code, fault.Unexpected))
 }
 
-// TryImage is the template, and the container, by which an upgrade's workflow has a node
+// TryImage is the template by which an upgrade's workflow has a node
 // fetch the new image. It runs no step of Rollcall's.
 const TryImage = "try-image"
 

@@ -29,6 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
@@ -43,6 +44,8 @@ type Result struct {
 	Outputs map[string]string
 	// Commands are the commands in Message.
 	Commands []remedy.Command
+	// Proof is the sentence that argo get shows, if that is not Message.
+	Proof string
 }
 
 // Advising returns the result of a step that has succeeded, and whose message names a next step.
@@ -81,11 +84,27 @@ func Main(s Step, args []string) int {
 	if err := proxy.Spare(); err != nil {
 		log.Warn("requests within the cluster may be sent to the HTTP proxy", "error", err)
 	}
-	res, err := inTurn(ctx, s, log)
-	log = log.With("step", s.Name())
+	shared := spool.FromEnvironment()
+	leave, err := shared.Join(s.Name())
+	if err != nil {
+		err = fault.New(fault.Config, "%w", err).Hint("set %s to a directory that the pod's containers share", spool.Variable)
+		return finish(s, Result{}, err, "")
+	}
+	defer leave()
+	var copyTo spool.Dir // a step that is skipped adds nothing to the readable log
+	res, err := inTurn(ctx, s.Name(), func() (Result, error) {
+		copyTo = shared
+		return runRecovering(ctx, s, NewLogger(io.MultiWriter(os.Stderr, copyTo)))
+	})
 	if stopped(ctx, err) {
 		err = fault.New(fault.Transient, "stopped by a signal").Wrap(err).Hint("%s", remedy.Resume)
 	}
+	return finish(s, res, err, copyTo)
+}
+
+// finish reports how a step has ended, and returns its exit code.
+func finish(s Step, res Result, err error, copyTo spool.Dir) int {
+	log := NewLogger(io.MultiWriter(os.Stderr, copyTo)).With("step", s.Name())
 	message := termination.Message{Step: s.Name(), Text: res.Message, Commands: res.Commands}
 	if err != nil {
 		message = termination.Failure(s.Name(), err)
@@ -99,22 +118,26 @@ func Main(s Step, args []string) int {
 		code := fault.CodeOf(err)
 		// The log has the error in one line. The plugin prints a complete termination message itself.
 		if text := err.Error(); strings.Contains(text, "\n") && !complete {
-			fmt.Fprintln(tableOutput(), text)
+			fmt.Fprintln(textStream(), text)
 		}
 		log.Error(Line(err), "exitCode", int(code), "reason", code.String(), Remedies(message.Commands))
+		fmt.Fprint(copyTo, fault.Describe(err))
 		return int(code)
 	}
 	for _, k := range slices.Sorted(maps.Keys(res.Outputs)) {
 		log = log.With(k, res.Outputs[k])
 	}
 	log.Info(res.Message, Remedies(res.Commands))
+	if err := copyTo.Succeed(s.Name(), termination.OneLine(cmp.Or(res.Proof, res.Message))); err != nil {
+		log.Warn("cannot write the step's proof", "error", err)
+	}
 	return int(fault.OK)
 }
 
-// inTurn runs s when it is its turn. A step that is left out has done nothing, and
+// inTurn calls work when it is the step's turn. A step that is left out has done nothing, and
 // hasn't failed.
-func inTurn(ctx context.Context, s Step, log *slog.Logger) (res Result, err error) {
-	t, err := takeTurn(s.Name())
+func inTurn(ctx context.Context, name string, work func() (Result, error)) (res Result, err error) {
+	t, err := takeTurn(name)
 	if err != nil {
 		return Result{}, fault.New(fault.Config, "%w", err).Hint("set ROLLCALL_OUT to a directory that the steps share")
 	}
@@ -126,7 +149,7 @@ func inTurn(ctx context.Context, s Step, log *slog.Logger) (res Result, err erro
 		t.end(errors.New(left))
 		return Result{Message: "skipped: " + left}, nil
 	}
-	res, err = runRecovering(ctx, s, log)
+	res, err = work()
 	t.end(err)
 	return res, err
 }
@@ -171,9 +194,12 @@ func Line(err error) string {
 	return termination.OneLine(fault.Message(err).String())
 }
 
-// tableOutput is where text for users goes. In a pod that is the log's stream: the container runtime
+// tableOutput is where a step prints text for users.
+func tableOutput() io.Writer { return io.MultiWriter(textStream(), spool.FromEnvironment()) }
+
+// textStream is the standard stream for such text. In a pod that is the log's stream: the container runtime
 // reads the two streams independently, and a log line could split a table. PrintPlan also relies on that order.
-func tableOutput() io.Writer {
+func textStream() io.Writer {
 	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getenv(Prefix+"_POD") != "" {
 		return os.Stderr
 	}

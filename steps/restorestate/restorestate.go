@@ -41,7 +41,7 @@ type Config struct {
 var Step = step.New("restore-state", "restore the network's state from a backup", restore, step.OnCluster)
 
 func restore(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	return Restore(ctx, s, c, os.Stdout, func() (bool, error) { return true, nil })
+	return Restore(ctx, s, c, s.Out, func() (bool, error) { return true, nil })
 }
 
 // operation is how a restore is called in the lock and in the history.

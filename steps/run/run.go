@@ -24,6 +24,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/roll"
+	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
 // Config of the step: the steps of the chain read their own variables, too.
@@ -117,6 +118,9 @@ func inOrder(ctx context.Context, run *step.Session, steps []step.Step) (total s
 		}
 		run.LogOf(s.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.Remedies(res.Commands))
 		maps.Copy(total.Outputs, res.Outputs)
+		if s.Name() == verifyconsensus.Step.Name() {
+			total.Proof = res.Message
+		}
 		if s.Name() != releaselock.Step.Name() {
 			total.Message, total.Commands = res.Message, res.Commands
 		}

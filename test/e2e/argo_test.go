@@ -191,3 +191,19 @@ func (d *demo) fullMessage(t *testing.T, r report) string {
 	require.Fail(t, "the log has no failure", "%s %s", r.pod, r.container)
 	return ""
 }
+
+// requireLog checks that the output of argo submit --log, and that of argo logs, is text that matches a pattern.
+func (w workflow) requireLog(t *testing.T, followed, pattern string) {
+	t.Helper()
+	for _, log := range []string{followed, w.d.ok(t, "argo", "logs", "-n", namespace, w.name)} {
+		require.Regexp(t, "(?s)"+pattern, log)
+		require.NotRegexp(t, `is not valid for pod|"step":|did not succeed`, log)
+	}
+}
+
+// requireOutputs checks the beginnings of the output parameters that argo get prints.
+func (w workflow) requireOutputs(t *testing.T, result, proof string) {
+	t.Helper()
+	out := w.d.ok(t, "argo", "get", "-n", namespace, w.name)
+	require.Regexp(t, `Output Parameters: *\n  result: +`+result+`.*\n  proof: +`+proof, out)
+}

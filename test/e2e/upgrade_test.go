@@ -37,13 +37,16 @@ func TestUpgrade(t *testing.T) {
 		require.Contains(t, plan, "5 pods are replaced concurrently")
 		// Somebody slips first: no machine has that image, and the validators never hear of it.
 		before := d.facts(t)
-		d.untilItSays(t, `waiting: pod upgrade-.*, container try-image: Err`, "upgrade", "local.test/nowhere:1")
+		d.untilItSays(t, `waiting: pod upgrade-.*, container main: Err`, "upgrade", "local.test/nowhere:1")
 		d.ok(t, "argo", "terminate", "-n", namespace, "@latest")
 		d.requireUnchanged(t, before)
 
 		out := d.upgradeDuringDrains(t, image)
 		t.Log(out)
 		require.Regexp(t, `try-image +`+image+` runs on Kubernetes node `, out)
+		w := d.named(t, d.network(t, networkName).Status.LastOperation.Run.Name)
+		w.requireLog(t, d.ok(t, "argo", "logs", "-n", namespace, "--follow", w.name), `find-machines .*try-image.*done at height`)
+		w.requireOutputs(t, "succeeded", "upgrade.* done at height")
 		require.Contains(t, out, "5 validators sign with the new binary")
 
 		pods, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
@@ -96,10 +99,12 @@ func (d *demo) upgradeDuringDrains(t *testing.T, image string) string {
 		ended <- err
 	}()
 
-	node := next("main", func(p corev1.Pod) bool { return p.Spec.NodeName != "" }).Spec.NodeName // find-machines
+	node := next("find-machines", func(p corev1.Pod) bool { return p.Spec.NodeName != "" }).Spec.NodeName
 	d.kubectl(t, "cordon", node)
 	t.Cleanup(func() { d.kubectl(t, "uncordon", node) })
-	next("try-image", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodSucceeded })
+	next("main", func(p corev1.Pod) bool {
+		return p.Spec.ServiceAccountName == "rollcall-try" && p.Status.Phase == corev1.PodSucceeded
+	})
 	d.kubectl(t, "uncordon", node)
 	for range 3 {
 		waiting := next("run", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })

@@ -15,6 +15,8 @@ func writeOperations(p *page, _ fs.FS) error {
 		"Set a value with the plugin's flag, with `argo submit -p`, or with the Job's variable. " +
 		"In a workflow parameter, write `$$` for a dollar sign, because Kubernetes expands `$(NAME)`.")
 	p.paragraph("A Workflow that has ended has the output parameter `result`, which `argo get` prints: `succeeded`, or the cause of the failure. " +
+		"After a success, the parameter `proof` states in one sentence what the run has verified. " +
+		"`argo logs` and `argo submit --log` print the plan, the progress, and the proof or the cause. " +
 		"Without the parameter `user`, the run's user is the creator that Argo has recorded, or else `Argo`.")
 	var index [][]string
 	for _, o := range operation.All {

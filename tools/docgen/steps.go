@@ -18,6 +18,7 @@ import (
 var processVariables = [][]string{
 	{"`ROLLCALL_OUT`", "string", "", "directory for the step's outputs, one file each; if empty, none are written"},
 	{"`ROLLCALL_ORDER`", "names", "", "steps whose containers share `ROLLCALL_OUT`; each waits for the previous step, and is skipped if that failed"},
+	{"`ROLLCALL_SPOOL`", "string", "", "directory for a copy of the log, which the container `main` of a workflow's pod prints as text"},
 	{"`ROLLCALL_LOG_LEVEL`", "string", "`info`", "debug, info, warn or error"},
 	{"`ROLLCALL_TERMINATION_LOG`", "string", "`/dev/termination-log`", "file for the termination message, if it exists"},
 	{"`KUBECONFIG`", "string", "", "the cluster to use outside a pod"},

@@ -73,7 +73,8 @@ func TestEveryOperationHasAnInstalledWorkflowTemplateWithItsParameters(t *testin
 			require.NotNil(t, declared, "%s: %s", o.Name, p.Name)
 			require.Equal(t, p.Required, declared.Value == nil, "%s: %s", o.Name, p.Name)
 			require.Equal(t, p.Default, declared.GetValue(), "%s: %s", o.Name, p.Name)
-			for _, c := range template.Spec.Templates[0].ContainerSet.Containers {
+			containers := template.Spec.Templates[0].ContainerSet.Containers
+			for _, c := range containers[:len(containers)-1] { // the last one prints the log
 				require.Contains(t, c.Env, corev1.EnvVar{Name: p.Variable(), Value: "{{workflow.parameters." + p.Name + "}}"}, o.Name)
 			}
 		}

@@ -108,11 +108,15 @@ spec:
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
+        # Passes the steps' logs to the container main.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
       containerSet:
         volumeMounts:
           - {name: identity, mountPath: /identity, readOnly: true}
           - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
           - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          - {name: spool, mountPath: /spool}
         containers:
           - &restore
             name: restore-state
@@ -135,6 +139,7 @@ spec:
                 valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
               - name: ROLLCALL_CLUSTER
                 valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+              - {name: ROLLCALL_SPOOL, value: /spool}
             envFrom: &settings
               # Settings for all of Rollcall's pods, such as an HTTP proxy.
               - configMapRef: {name: rollcall-settings, optional: true}
@@ -146,6 +151,24 @@ spec:
             resources: &resources
               requests: {cpu: 10m, memory: 24Mi}
               limits: {memory: 128Mi}
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [restore-state]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+      # argo get prints these parameters.
+      outputs:
+        parameters:
+          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
+          - {name: result, globalName: result, value: ""}
+          - name: proof
+            globalName: proof
+            valueFrom: {path: /spool/proof, default: none}
     - name: from-volume
       annotations:
         workflows.argoproj.io/description: Restores the document on the claim's volume.
@@ -158,6 +181,9 @@ spec:
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
+        # Passes the steps' logs to the container main.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: backup
           persistentVolumeClaim: {claimName: "{{workflow.parameters.claim}}", readOnly: true}
       containerSet:
@@ -165,9 +191,28 @@ spec:
           - {name: identity, mountPath: /identity, readOnly: true}
           - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
           - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          - {name: spool, mountPath: /spool}
           - {name: backup, mountPath: /backup, readOnly: true}
         containers:
           - *restore
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [restore-state]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+      # argo get prints these parameters.
+      outputs:
+        parameters:
+          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
+          - {name: result, globalName: result, value: ""}
+          - name: proof
+            globalName: proof
+            valueFrom: {path: /spool/proof, default: none}
     - name: end
       annotations:
         workflows.argoproj.io/description: Reports the result.

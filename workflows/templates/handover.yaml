@@ -131,11 +131,14 @@ spec:
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-      # Kustomize finds the image in a containerSet, but not in a single container.
+        # Passes the steps' logs to the container main.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
       containerSet:
         volumeMounts: &mounts
           - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
           - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          - {name: spool, mountPath: /spool}
         containers:
           - name: run
             image: rollcall
@@ -164,6 +167,7 @@ spec:
                 valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
               - name: ROLLCALL_CLUSTER
                 valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+              - {name: ROLLCALL_SPOOL, value: /spool}
             envFrom: &settings
               # Settings for all of Rollcall's pods, such as an HTTP proxy.
               - configMapRef: {name: rollcall-settings, optional: true}
@@ -175,6 +179,24 @@ spec:
             resources: &resources
               requests: {cpu: 10m, memory: 24Mi}
               limits: {memory: 128Mi}
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [run]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+      # argo get prints these parameters.
+      outputs:
+        parameters:
+          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
+          - {name: result, globalName: result, value: ""}
+          - name: proof
+            globalName: proof
+            valueFrom: {path: /spool/proof, default: none}
     - name: end
       annotations:
         workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -211,7 +233,6 @@ spec:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
       retryStrategy: *retry
       volumes: *volumes
-      # Kustomize finds the image in a containerSet, but not in a single container.
       containerSet:
         volumeMounts: *mounts
         containers:
@@ -233,6 +254,17 @@ spec:
                 valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
               - name: ROLLCALL_CLUSTER
                 valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+              - {name: ROLLCALL_SPOOL, value: /spool}
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [release-lock]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
             envFrom: *settings
             securityContext: *restricted
             resources: *resources

@@ -132,12 +132,15 @@ spec:
         # Private certificate authorities, for HTTPS endpoints.
         - name: ca
           configMap: {name: rollcall-ca, optional: true}
-      # Kustomize finds the image in a containerSet, but not in a single container.
+        # Passes the steps' logs to the container main.
+        - name: spool
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
       containerSet:
         volumeMounts: &mounts
           - {name: out, mountPath: /out}
           - {name: clusters, mountPath: /etc/rollcall/clusters, readOnly: true}
           - {name: ca, mountPath: /etc/rollcall/ca, readOnly: true}
+          - {name: spool, mountPath: /spool}
         containers:
           - name: run
             image: rollcall
@@ -166,6 +169,7 @@ spec:
                 valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
               - name: ROLLCALL_CLUSTER
                 valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+              - {name: ROLLCALL_SPOOL, value: /spool}
             envFrom: &settings
               # Settings for all of Rollcall's pods, such as an HTTP proxy.
               - configMapRef: {name: rollcall-settings, optional: true}
@@ -177,6 +181,24 @@ spec:
             resources: &resources
               requests: {cpu: 10m, memory: 24Mi}
               limits: {memory: 128Mi}
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [run]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+      # argo get prints these parameters.
+      outputs:
+        parameters:
+          # The exit handler sets the value. This entry keeps result first in the list, for scripts that read it by index.
+          - {name: result, globalName: result, value: ""}
+          - name: proof
+            globalName: proof
+            valueFrom: {path: /spool/proof, default: none}
     - name: upgrade
       annotations:
         workflows.argoproj.io/description: Pulls and tests the image on each Kubernetes node, and then runs the upgrade.
@@ -214,11 +236,20 @@ spec:
       containerSet:
         volumeMounts: *mounts
         containers:
-          # Argo takes outputs from a container of this name only.
-          - name: main
+          - name: find-machines
             image: rollcall
             command: [find-machines]
             env: *env
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [find-machines]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
@@ -254,9 +285,10 @@ spec:
       retryStrategy: *retry
       containerSet:
         containers:
-          - name: try-image
+          # argo logs reports an error for a pod without a container of this name.
+          - name: main
             image: "{{inputs.parameters.image}}"
-            command: [/var/run/argo/argoexec, version]
+            command: [/var/run/argo/argoexec, version, --short]
             securityContext: *restricted
             resources: *resources
     - name: end
@@ -295,7 +327,6 @@ spec:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
       retryStrategy: *retry
       volumes: *volumes
-      # Kustomize finds the image in a containerSet, but not in a single container.
       containerSet:
         volumeMounts: *mounts
         containers:
@@ -317,6 +348,17 @@ spec:
                 valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
               - name: ROLLCALL_CLUSTER
                 valueFrom: {configMapKeyRef: {name: rollcall-cluster, key: name, optional: true}}
+              - {name: ROLLCALL_SPOOL, value: /spool}
+            envFrom: *settings
+            securityContext: *restricted
+            resources: *resources
+          # Prints the steps' logs as text. Argo reads logs and outputs from the container of this name.
+          - name: main
+            image: rollcall
+            command: [rollcall, print-log]
+            args: [release-lock]
+            env:
+              - {name: ROLLCALL_SPOOL, value: /spool}
             envFrom: *settings
             securityContext: *restricted
             resources: *resources

@@ -25,7 +25,7 @@ func (t *target) await(ctx context.Context, by runs.Runner, watch runs.Watch, lo
 	var status sync.WaitGroup
 	if !dryRun { // a dry run is not recorded
 		status.Go(func() {
-			early = t.awaitSuccess(following, run, logs.released)
+			early = t.awaitSuccess(following, run, logs.Released())
 			stop()
 		})
 	}

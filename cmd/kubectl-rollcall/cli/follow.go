@@ -22,6 +22,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
+	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
 // drainTimeout bounds the wait for the rest of the logs after a run has ended. A log stream hangs
@@ -33,7 +35,7 @@ const startPoll = 200 * time.Millisecond
 
 // follower prints the logs of a run's pods in the background.
 type follower struct {
-	logPrinter
+	*steplog.Printer
 	cancel      context.CancelFunc
 	end         func() // closes ended
 	ended, done chan struct{}
@@ -43,8 +45,8 @@ type follower struct {
 func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector string, out, errOut io.Writer) *follower {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &follower{
-		logPrinter: logPrinter{progress: newProgress(out, errOut), caller: to, released: make(chan struct{}, 1)},
-		cancel:     cancel, ended: make(chan struct{}), done: make(chan struct{}),
+		Printer: steplog.NewPrinter(newProgress(out, errOut), to),
+		cancel:  cancel, ended: make(chan struct{}), done: make(chan struct{}),
 	}
 	f.end = sync.OnceFunc(func() { close(f.ended) })
 	go func() {
@@ -59,9 +61,9 @@ func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector str
 func (f *follower) awaitRelease() {
 	f.end()
 	timeout := time.After(drainTimeout)
-	for !f.afterRelease.Load() {
+	for !f.AfterRelease() {
 		select {
-		case <-f.released:
+		case <-f.Released():
 		case <-f.done:
 			return
 		case <-timeout:
@@ -72,7 +74,7 @@ func (f *follower) awaitRelease() {
 
 // stop ends the output, and returns the results that were found in the logs. With drain it first
 // prints the rest of the logs.
-func (f *follower) stop(drain bool) runResults {
+func (f *follower) stop(drain bool) steplog.Results {
 	defer f.cancel()
 	f.end()
 	if drain {
@@ -81,17 +83,15 @@ func (f *follower) stop(drain bool) runResults {
 		case <-time.After(drainTimeout):
 		}
 	}
-	f.close()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.results
+	f.Close()
+	return f.Results()
 }
 
 // waiting prints why a pod of the run does not start.
-func (l *logPrinter) waiting(reason string) { l.notice("waiting: " + reason) }
+func (f *follower) waiting(reason string) { f.Notice("waiting: " + reason) }
 
 // followPods prints the logs of the selected pods, oldest pod first, until the run has ended.
-func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
+func (f *follower) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
 	config := rest.CopyConfig(s.Config)
 	config.Timeout = 0 // it would cut off a followed log
 	client, err := kubernetes.NewForConfig(config)
@@ -109,7 +109,7 @@ func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector s
 		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if err != nil {
 			if ctx.Err() == nil {
-				l.notice(fmt.Sprint("warning: cannot show the run's progress: ", kube.Explain(err, "list", "pods", s.Clients.Namespace, "")))
+				f.Notice(fmt.Sprint("warning: cannot show the run's progress: ", kube.Explain(err, "list", "pods", s.Clients.Namespace, "")))
 			}
 			return
 		}
@@ -117,11 +117,11 @@ func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector s
 		for _, pod := range list.Items {
 			if problem := workload.Trouble(&pod); problem != "" && problem != lastProblem {
 				lastProblem = problem
-				l.waiting(problem)
+				f.waiting(problem)
 			}
 			if !printed[pod.Name] && pod.Status.Phase != corev1.PodPending {
 				printed[pod.Name] = true
-				l.followPod(ctx, pods, &pod)
+				f.followPod(ctx, pods, &pod)
 			}
 		}
 		// A short run can succeed before the kubelet reports that its pod is running.
@@ -144,12 +144,12 @@ func (l *logPrinter) followPods(ctx context.Context, s *step.Session, selector s
 const argoNodeName = "workflows.argoproj.io/node-name"
 
 // followPod prints the logs of a pod's containers in their order, which is that of the steps.
-func (l *logPrinter) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
+func (f *follower) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
 	if !strings.Contains(pod.Annotations[argoNodeName], ".onExit") {
-		l.beginAttempt()
+		f.BeginAttempt()
 	}
 	for _, c := range pod.Spec.Containers {
-		if c.Name == "wait" || c.Name == "supervisor" { // Argo's sidecars
+		if c.Name == "wait" || c.Name == "supervisor" || slices.Contains(c.Command, spool.Command) { // Argo's sidecars, and a copy of the logs
 			continue
 		}
 		log, err := openLog(ctx, pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: c.Name, Follow: true}))
@@ -157,10 +157,10 @@ func (l *logPrinter) followPod(ctx context.Context, pods typedcorev1.PodInterfac
 			continue
 		}
 		failed := false
-		if c.Name == runs.TryImage {
-			l.printTrial(c.Image, pod.Spec)
+		if strings.Contains(pod.Annotations[argoNodeName], "]."+runs.TryImage+"(") {
+			printTrial(f.Progress, c.Image, pod.Spec)
 		} else {
-			failed = l.print(log, c.Name)
+			failed = f.Print(log, c.Name)
 		}
 		_ = log.Close()
 		if failed {
@@ -170,16 +170,16 @@ func (l *logPrinter) followPod(ctx context.Context, pods typedcorev1.PodInterfac
 }
 
 // printTrial prints where an image was tried, with a warning if that was the fallback node.
-func (l *logPrinter) printTrial(image string, pod corev1.PodSpec) {
-	l.println(stepLine(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
+func printTrial(p *steplog.Progress, image string, pod corev1.PodSpec) {
+	p.Println(steplog.Line(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
 	if pod.Affinity == nil || pod.Affinity.NodeAffinity == nil {
 		return
 	}
 	for _, term := range pod.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
 		for _, name := range term.Preference.MatchFields {
 			if !slices.Contains(name.Values, pod.NodeName) {
-				l.println(stepLine(runs.TryImage, paint(l.out, yellow, fmt.Sprintf(
-					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(name.Values, ", "), image))))
+				p.Warn(runs.TryImage, fmt.Sprintf(
+					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(name.Values, ", "), image))
 			}
 		}
 	}

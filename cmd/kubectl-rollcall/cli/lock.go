@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 	"github.com/rollcall-dev/rollcall/steps/forceunlock"
 )
 
@@ -54,13 +55,13 @@ func (o *options) lock() *cobra.Command {
 func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, errOut io.Writer) (lock.Info, error) {
 	var last lock.Standing
 	p := newProgress(errOut, errOut)
-	defer p.close()
+	defer p.Close()
 	poll := func(ctx context.Context) (err error) {
 		last, err = l.Look(ctx)
 		if err != nil || limit == 0 || !last.Busy() {
 			return err
 		}
-		p.wait("lock", waitState{text: last.Line()}, "waiting: "+last.Line())
+		p.Wait("lock", steplog.WaitState{Text: last.Line()}, "waiting: "+last.Line())
 		return retry.RetryableError(lockHeld(fmt.Sprint("the lock is still held after ", limit), last))
 	}
 	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	planstep "github.com/rollcall-dev/rollcall/steps/plan"
 )
@@ -74,7 +75,7 @@ func (t *target) planLocally(ctx context.Context, to remedy.Caller, out io.Write
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, stepLine(next.Name(), to.Render(remedy.Attach(res.Message, res.Commands))))
+		fmt.Fprintln(out, steplog.Line(next.Name(), to.Render(remedy.Attach(res.Message, res.Commands))))
 		t.results.Plan = res.Outputs["plan"]
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
@@ -23,10 +24,10 @@ type target struct {
 	network *v1alpha1.ValidatorNetwork
 	// parameter is the name of the parameter that the command's argument sets.
 	parameter, value string
-	planned          plan.Config // the configuration of a plan that is made in this process
-	what             string      // such as "scale-up to 5"
-	run              runs.Run    // once it is submitted
-	results          runResults  // of the run, or of the plan that was made in this process
+	planned          plan.Config     // the configuration of a plan that is made in this process
+	what             string          // such as "scale-up to 5"
+	run              runs.Run        // once it is submitted
+	results          steplog.Results // of the run, or of the plan that was made in this process
 }
 
 // targetOf returns the target that a command's positional arguments specify.

@@ -2,10 +2,13 @@ package cli
 
 import (
 	"io"
+	"log/slog"
 	"os"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
 // terminalWidth returns the number of columns of w, or 0 unless w is a terminal that can redraw lines.
@@ -42,4 +45,22 @@ func paint(w io.Writer, colour, text string) string {
 		return text
 	}
 	return "\x1b[" + colour + "m" + text + "\x1b[0m"
+}
+
+// screen is the steplog.Terminal of a writer.
+type screen struct{ w io.Writer }
+
+// Width implements steplog.Terminal.
+func (s screen) Width() int { return terminalWidth(s.w) }
+
+// Highlight implements steplog.Terminal.
+func (s screen) Highlight(level slog.Level, text string) string {
+	if level >= slog.LevelError {
+		return paint(s.w, red, text)
+	}
+	return paint(s.w, yellow, text)
+}
+
+func newProgress(out, errOut io.Writer) *steplog.Progress {
+	return steplog.NewProgress(out, errOut, screen{out})
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"time"
 
@@ -69,6 +70,12 @@ func verify(ctx context.Context, s *step.Session, to remedy.Caller, network stri
 		return nil, err
 	case !end.Succeeded:
 		return nil, end.Explain("verification failed")
+	case results.Verification == nil:
+		return nil, nil
 	}
-	return results.Verification, nil
+	report := &verifyconsensus.Report{}
+	if err := json.Unmarshal(*results.Verification, report); err != nil {
+		return nil, fault.Wrap(err, "cannot decode the verification report")
+	}
+	return report, nil
 }

@@ -14,14 +14,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
 // followed returns what a user with connection flags sees of a step's log.
 func followed(run func(*step.Session)) string {
 	var log, out strings.Builder
 	run(&step.Session{Log: step.NewLogger(&log), Out: &log, Now: time.Now})
-	l := &logPrinter{progress: newProgress(&out, &out), caller: userWithFlags}
-	l.print(strings.NewReader(log.String()), "main")
+	l := steplog.NewPrinter(newProgress(&out, &out), userWithFlags)
+	l.Print(strings.NewReader(log.String()), "main")
 	return out.String()
 }
 
@@ -60,7 +61,7 @@ func TestALoggedWarningHasItsCauseAndTheUsersFlags(t *testing.T) {
 		"not pulled: timed out":                    func(s *step.Session) { s.Log.Warn("not pulled", "error", timeout) },
 		"rolling back":                             func(s *step.Session) { s.Log.Warn("rolling back", "error", refusal, step.Returned) },
 	} {
-		require.Equal(t, stepLine("main", want)+"\n", followed(run))
+		require.Equal(t, steplog.Line("main", want)+"\n", followed(run))
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 // maxSize is the longest message, in bytes. The kubelet truncates longer ones, which breaks the
 // JSON. Its limit is 4 KiB, but the containers of a pod share 12 KiB in equal parts, and a
-// workflow's pod has up to 9 steps and Argo's 2 containers.
+// workflow's pod has up to 9 steps, the container main and Argo's 2 containers.
 const maxSize = 1024
 
 // Message is how a step ended.

@@ -51,9 +51,11 @@ spec:
 [[include "workflowRetry" . 8]]
       volumes:
 [[include "volumes" . 8]]
+[[include "spoolVolume" . 8]]
       containerSet:
         volumeMounts:
 [[include "mounts" . 10]]
+[[include "spoolMount" . 10]]
         containers:
           - &backup
             name: backup-state
@@ -65,19 +67,26 @@ spec:
               - {name: ROLLCALL_BACKUP_RECIPIENTS, value: "{{workflow.parameters.recipients}}"}
 [[include "identity" "Workflow" 14]]
 [[include "location" . 14]]
+[[include "spoolVariable" . 14]]
 [[include "workflowContainer" . 12]]
+[[include "logContainer" "backup-state" 10]]
+[[include "proof" . 6]]
     - name: to-volume
       annotations:
         workflows.argoproj.io/description: Writes the document to a file on the claim's volume.
       retryStrategy: *retry
       volumes:
 [[include "volumes" . 8]]
+[[include "spoolVolume" . 8]]
         - name: backup
           persistentVolumeClaim: {claimName: "{{workflow.parameters.claim}}"}
       containerSet:
         volumeMounts:
 [[include "mounts" . 10]]
+[[include "spoolMount" . 10]]
           - {name: backup, mountPath: /backup}
         containers:
           - *backup
+[[include "logContainer" "backup-state" 10]]
+[[include "proof" . 6]]
 [[include "resultOnly" . 4]]

@@ -63,10 +63,12 @@ spec:
           name: identity
           secret: {secretName: rollcall-restore-identity, optional: true}
 [[include "volumes" . 8]]
+[[include "spoolVolume" . 8]]
       containerSet:
         volumeMounts:
           - {name: identity, mountPath: /identity, readOnly: true}
 [[include "mounts" . 10]]
+[[include "spoolMount" . 10]]
         containers:
           - &restore
             name: restore-state
@@ -82,7 +84,10 @@ spec:
 [[include "identity" "Workflow" 14]]
               - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
 [[include "location" . 14]]
+[[include "spoolVariable" . 14]]
 [[include "workflowContainer" . 12]]
+[[include "logContainer" "restore-state" 10]]
+[[include "proof" . 6]]
     - name: from-volume
       annotations:
         workflows.argoproj.io/description: Restores the document on the claim's volume.
@@ -90,13 +95,17 @@ spec:
       volumes:
         - *identity
 [[include "volumes" . 8]]
+[[include "spoolVolume" . 8]]
         - name: backup
           persistentVolumeClaim: {claimName: "{{workflow.parameters.claim}}", readOnly: true}
       containerSet:
         volumeMounts:
           - {name: identity, mountPath: /identity, readOnly: true}
 [[include "mounts" . 10]]
+[[include "spoolMount" . 10]]
           - {name: backup, mountPath: /backup, readOnly: true}
         containers:
           - *restore
+[[include "logContainer" "restore-state" 10]]
+[[include "proof" . 6]]
 [[include "resultOnly" . 4]]

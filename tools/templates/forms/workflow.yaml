@@ -64,11 +64,12 @@ spec:
         - name: out
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
 [[end]][[include "volumes" . 8]]
-[[if not .ContainerPerStep]]      # Kustomize finds the image in a containerSet, but not in a single container.
-[[end]]      containerSet:
+[[include "spoolVolume" . 8]]
+      containerSet:
         volumeMounts: &mounts
 [[if .SharesOutput]]          - {name: out, mountPath: /out}
 [[end]][[include "mounts" . 10]]
+[[include "spoolMount" . 10]]
         containers:
 [[range $i, $step := .Containers]][[if eq $i 0]]          - name: [[$step]]
             image: rollcall
@@ -85,6 +86,7 @@ spec:
               - name: ROLLCALL_ORDER
                 value: [[join $.StepNames " "]]
 [[end]][[include "location" . 14]]
+[[include "spoolVariable" . 14]]
 [[include "workflowContainer" . 12]]
 [[else]]          - name: [[$step]]
             image: rollcall
@@ -93,7 +95,9 @@ spec:
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
-[[end]][[end]][[if .WaitsForHeight]]    - name: [[.Name]]
+[[end]][[end]][[include "logContainer" (join .Containers ", ") 10]]
+[[include "proof" . 6]]
+[[if .WaitsForHeight]]    - name: [[.Name]]
       annotations:
         workflows.argoproj.io/description: Pulls and tests the image on each Kubernetes node, and then runs the upgrade.
       steps:
@@ -127,14 +131,14 @@ spec:
       containerSet:
         volumeMounts: *mounts
         containers:
-          # Argo takes outputs from a container of this name only.
-          - name: main
+          - name: find-machines
             image: rollcall
             command: [find-machines]
             env: *env
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
+[[include "logContainer" "find-machines" 10]]
     - name: try-image
       annotations:
         workflows.argoproj.io/description: |
@@ -167,9 +171,10 @@ spec:
       retryStrategy: *retry
       containerSet:
         containers:
-          - name: try-image
+          # argo logs reports an error for a pod without a container of this name.
+          - name: main
             image: "{{inputs.parameters.image}}"
-            command: [/var/run/argo/argoexec, version]
+            command: [/var/run/argo/argoexec, version, --short]
             securityContext: *restricted
             resources: *resources
 [[end]]    - name: end
@@ -190,7 +195,6 @@ spec:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.
       retryStrategy: *retry
       volumes: *volumes
-      # Kustomize finds the image in a containerSet, but not in a single container.
       containerSet:
         volumeMounts: *mounts
         containers:
@@ -205,9 +209,11 @@ spec:
 [[include "identity" "Workflow" 14]]
               - {name: ROLLCALL_RUN_LABELS, value: "{{workflow.labels.json}}"}
 [[include "location" . 14]]
+[[include "spoolVariable" . 14]]
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
+[[include "logContainer" "release-lock" 10]]
 [[- if .ContainerPerStep]]
     # kubectl rollcall selects this entrypoint, unless it differs from the template [[.Name]] in
     # more than its containers' names and commands.
@@ -226,4 +232,6 @@ spec:
             envFrom: *settings
             securityContext: *restricted
             resources: *resources
+[[include "logContainer" "run" 10]]
+[[include "proof" . 6]]
 [[- end]]

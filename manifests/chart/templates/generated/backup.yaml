@@ -221,6 +221,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -235,6 +237,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - backup-state
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -242,7 +266,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: to-configmap
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 5s
@@ -259,6 +295,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Writes the document to a file on the claim's volume.
@@ -293,6 +333,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -307,6 +349,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - backup-state
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -314,9 +378,21 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
       - mountPath: /backup
         name: backup
     name: to-volume
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 5s
@@ -333,6 +409,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     - name: backup
       persistentVolumeClaim:
         claimName: '{{"{{"}}workflow.parameters.claim}}'
@@ -483,6 +563,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -492,6 +574,28 @@ spec:
             optional: true
         image: {{ include "rollcall.image" . | toJson }}
         name: restore-state
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      - args:
+        - restore-state
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
         resources: {{ .Values.resources | toJson }}
         securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
@@ -507,7 +611,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: from-configmap
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 5s
@@ -528,6 +644,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Restores the document on the claim's volume.
@@ -568,6 +688,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -577,6 +699,28 @@ spec:
             optional: true
         image: {{ include "rollcall.image" . | toJson }}
         name: restore-state
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      - args:
+        - restore-state
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
         resources: {{ .Values.resources | toJson }}
         securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
         {{- with .Values.image.pullPolicy }}
@@ -592,10 +736,22 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
       - mountPath: /backup
         name: backup
         readOnly: true
     name: from-volume
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 5s
@@ -616,6 +772,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     - name: backup
       persistentVolumeClaim:
         claimName: '{{"{{"}}workflow.parameters.claim}}'

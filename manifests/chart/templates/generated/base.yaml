@@ -172,7 +172,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -290,7 +290,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -408,7 +408,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -526,7 +526,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -644,7 +644,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -765,7 +765,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -883,7 +883,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1001,7 +1001,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1119,7 +1119,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1237,7 +1237,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1356,7 +1356,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1474,7 +1474,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   annotations:
-    rollcall.dev/crd-revision: "5"
+    rollcall.dev/crd-revision: "6"
     rollcall.dev/description: A template for kubectl create job --from. It is never scheduled.
   labels:
     app.kubernetes.io/name: rollcall
@@ -1721,6 +1721,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -1784,6 +1786,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -1847,6 +1851,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -1910,6 +1916,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -1973,6 +1981,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2036,6 +2046,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2099,6 +2111,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2162,6 +2176,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2225,6 +2241,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2239,6 +2257,36 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - acquire-lock
+        - load-keys
+        - plan
+        - scale
+        - wait-ready
+        - stake
+        - verify-consensus
+        - save-state
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -2248,7 +2296,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: scale-up
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -2269,6 +2329,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -2329,6 +2393,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2343,6 +2409,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -2352,6 +2440,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -2373,6 +2463,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
@@ -2427,6 +2521,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2441,6 +2537,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -2450,7 +2568,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: one-container
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -2471,6 +2601,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -2637,6 +2771,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2702,6 +2838,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2767,6 +2905,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2832,6 +2972,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2897,6 +3039,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -2962,6 +3106,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3027,6 +3173,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3092,6 +3240,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3157,6 +3307,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3171,6 +3323,36 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - acquire-lock
+        - load-keys
+        - plan
+        - unstake
+        - verify-consensus
+        - scale
+        - wait-ready
+        - save-state
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -3180,7 +3362,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: scale-down
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -3201,6 +3395,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -3261,6 +3459,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3275,6 +3475,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -3284,6 +3506,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -3305,6 +3529,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Runs the same steps in one container, which starts sooner.
@@ -3361,6 +3589,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3375,6 +3605,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -3384,7 +3636,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: one-container
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -3405,6 +3669,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -3568,6 +3836,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3582,6 +3852,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -3589,7 +3881,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: remove
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -3606,6 +3910,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -3666,6 +3974,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3680,6 +3990,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -3687,6 +4019,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -3704,6 +4038,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -3866,6 +4204,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3880,6 +4220,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -3887,7 +4249,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: replace
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -3904,6 +4278,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -3964,6 +4342,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -3978,6 +4358,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -3985,6 +4387,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -4002,6 +4406,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -4175,6 +4583,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -4189,6 +4599,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -4196,7 +4628,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: roll
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -4213,6 +4657,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -4273,6 +4721,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -4287,6 +4737,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -4294,6 +4766,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -4311,6 +4785,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -4483,6 +4961,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -4497,6 +4977,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -4506,7 +5008,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: run
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -4526,6 +5040,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Pulls and tests the image on each Kubernetes node, and then runs the upgrade.
@@ -4603,6 +5121,30 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: find-machines
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
+      - args:
+        - find-machines
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -4626,6 +5168,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: find-machines
     outputs:
       parameters:
@@ -4655,6 +5199,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - activeDeadlineSeconds: 900
     affinity:
@@ -4688,8 +5236,9 @@ spec:
       - command:
         - /var/run/argo/argoexec
         - version
+        - --short
         image: '{{"{{"}}inputs.parameters.image}}'
-        name: try-image
+        name: main
         resources: {{ .Values.resources | toJson }}
         securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
     inputs:
@@ -4767,6 +5316,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -4781,6 +5332,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /out
         name: out
@@ -4790,6 +5363,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -4811,6 +5386,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -4989,6 +5568,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5003,6 +5584,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5010,7 +5613,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: handover
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -5027,6 +5642,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -5087,6 +5706,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5101,6 +5722,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5108,6 +5751,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -5125,6 +5770,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -5281,6 +5930,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5295,6 +5946,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5302,7 +5975,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: rotate
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -5319,6 +6004,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -5379,6 +6068,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5393,6 +6084,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5400,6 +6113,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -5417,6 +6132,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -5572,6 +6291,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5586,6 +6307,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5593,7 +6336,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: unjail
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -5610,6 +6365,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -5670,6 +6429,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5684,6 +6445,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5691,6 +6474,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -5708,6 +6493,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -5918,6 +6707,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -5932,6 +6723,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -5939,7 +6752,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: resync
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -5956,6 +6781,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -6016,6 +6845,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -6030,6 +6861,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -6037,6 +6890,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -6054,6 +6909,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -6206,6 +7065,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -6220,6 +7081,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -6227,7 +7110,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: recover
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -6244,6 +7139,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -6304,6 +7203,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -6318,6 +7219,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -6325,6 +7248,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -6342,6 +7267,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400
@@ -6506,6 +7435,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -6520,6 +7451,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - run
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -6527,7 +7480,19 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: repair
+    outputs:
+      parameters:
+      - globalName: result
+        name: result
+        value: ""
+      - globalName: proof
+        name: proof
+        valueFrom:
+          default: none
+          path: /spool/proof
     retryStrategy:
       backoff:
         duration: 2s
@@ -6544,6 +7509,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   - annotations:
       workflows.argoproj.io/description: Reports the result, and releases the lock of a run that was killed. Other runs release the lock themselves.
@@ -6604,6 +7573,8 @@ spec:
               key: name
               name: rollcall-cluster
               optional: true
+        - name: ROLLCALL_SPOOL
+          value: /spool
         envFrom:
         - configMapRef:
             name: rollcall-settings
@@ -6618,6 +7589,28 @@ spec:
         {{- with .Values.image.pullPolicy }}
         imagePullPolicy: {{ toJson . }}
         {{- end }}
+      - args:
+        - release-lock
+        command:
+        - rollcall
+        - print-log
+        env:
+        - name: ROLLCALL_SPOOL
+          value: /spool
+        envFrom:
+        - configMapRef:
+            name: rollcall-settings
+            optional: true
+        - secretRef:
+            name: rollcall-settings
+            optional: true
+        image: {{ include "rollcall.image" . | toJson }}
+        name: main
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+        {{- with .Values.image.pullPolicy }}
+        imagePullPolicy: {{ toJson . }}
+        {{- end }}
       volumeMounts:
       - mountPath: /etc/rollcall/clusters
         name: clusters
@@ -6625,6 +7618,8 @@ spec:
       - mountPath: /etc/rollcall/ca
         name: ca
         readOnly: true
+      - mountPath: /spool
+        name: spool
     name: release-lock
     retryStrategy:
       backoff:
@@ -6642,6 +7637,10 @@ spec:
         name: rollcall-ca
         optional: true
       name: ca
+    - emptyDir:
+        medium: Memory
+        sizeLimit: 1Mi
+      name: spool
     {{- with include "rollcall.scheduling" . }}{{ trim . | nindent 4 }}{{ end }}
   ttlStrategy:
     secondsAfterCompletion: 86400

@@ -1,4 +1,5 @@
-package cli
+// Package steplog turns the JSON logs of steps into readable text, for the plugin and for argo logs.
+package steplog
 
 import (
 	"bufio"
@@ -6,14 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/steps/releaselock"
-	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
 // logEntry is a line of a step's JSON log.
@@ -31,7 +31,7 @@ type logEntry struct {
 	ErrorCommands []remedy.Command `json:"errorRemedies"`
 	Returned      bool             `json:"returned"`     // see step.Returned
 	PlanCommands  []remedy.Command `json:"planRemedies"` // in the plan that follows the entry
-	runResults
+	Results
 }
 
 // text returns the message, with the cause of a warning.
@@ -46,23 +46,26 @@ func (e logEntry) text() remedy.Advice {
 	return remedy.Join(": ", message, cause)
 }
 
-// runResults are the structured results that steps write to their log.
-type runResults struct {
-	Plan         string                  `json:"plan"` // a plan.Plan as JSON
-	Verification *verifyconsensus.Report `json:"verification"`
+// Results are the structured results that steps write to their log.
+type Results struct {
+	Plan         string           `json:"plan"`         // a plan.Plan as JSON
+	Verification *json.RawMessage `json:"verification"` // the report of verify-consensus
 }
 
 // runStep is the step that runs all steps of an operation in one container.
 const runStep = "run"
 
+// lastStep ends every operation.
+const lastStep = "release-lock"
+
 // executorLine matches the text that Argo's executor adds to a step's log.
 var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 
-// logPrinter turns the logs of a run's steps into progress lines.
-type logPrinter struct {
-	*progress
+// Printer turns the logs of a run's steps into progress lines.
+type Printer struct {
+	*Progress
 	caller  remedy.Caller
-	results runResults // guarded by mu
+	results Results // guarded by mu
 	// failure is the line of the step that failed in the current attempt. It is held back, because
 	// the command returns the same error unless the run is retried.
 	failure string
@@ -72,16 +75,34 @@ type logPrinter struct {
 	released     chan struct{}
 }
 
-// print prints a container's log, and reports whether its step failed. Lines that are not log
+// NewPrinter returns a Printer that adds the caller's flags to the commands in a log.
+func NewPrinter(p *Progress, to remedy.Caller) *Printer {
+	return &Printer{Progress: p, caller: to, released: make(chan struct{}, 1)}
+}
+
+// Results returns the results that were found in the logs so far.
+func (l *Printer) Results() Results {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.results
+}
+
+// AfterRelease reports whether the last step that has logged is release-lock.
+func (l *Printer) AfterRelease() bool { return l.afterRelease.Load() }
+
+// Released receives a value when AfterRelease becomes true.
+func (l *Printer) Released() <-chan struct{} { return l.released }
+
+// Print prints a container's log, and reports whether its step failed. Lines that are not log
 // entries, such as tables, are printed unchanged but for the user's flags.
-func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
+func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 1<<20)
 	var planned []remedy.Command
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
 			if !executorLine.MatchString(text) {
-				l.println(l.caller.Render(remedy.Attach(text, planned)))
+				l.Println(l.caller.Render(remedy.Attach(text, planned)))
 			}
 			continue
 		}
@@ -107,11 +128,11 @@ func (l *logPrinter) print(log io.Reader, container string) (failed bool) {
 	return failed
 }
 
-func (l *logPrinter) noteStep(step string) {
+func (l *Printer) noteStep(step string) {
 	if step == runStep { // it logs on behalf of the other steps
 		return
 	}
-	last := step == releaselock.Step.Name()
+	last := step == lastStep
 	if l.afterRelease.Store(last); last {
 		select {
 		case l.released <- struct{}{}:
@@ -120,39 +141,39 @@ func (l *logPrinter) noteStep(step string) {
 	}
 }
 
-func (l *logPrinter) printEntry(e logEntry) {
+func (l *Printer) printEntry(e logEntry) {
 	l.mu.Lock()
-	l.results = runResults{cmp.Or(e.Plan, l.results.Plan), cmp.Or(e.Verification, l.results.Verification)}
+	l.results = Results{cmp.Or(e.Plan, l.results.Plan), cmp.Or(e.Verification, l.results.Verification)}
 	l.mu.Unlock()
 	switch {
 	case e.Message == "", e.Verification != nil: // the step prints its verification as a table too
 	case e.Step == runStep && e.Level == "INFO" && l.afterRelease.Load(): // it repeats the result of save-state
 	case e.For != "":
 		elapsed, _ := time.ParseDuration(e.Elapsed) // 0 if the entry has none
-		l.wait(e.Step+e.Message, waitState{e.For, elapsed}, stepLine(e.Step, e.Message+" ("+e.For+")"))
+		l.Wait(e.Step+e.Message, WaitState{e.For, elapsed}, Line(e.Step, e.Message+" ("+e.For+")"))
 	case e.Level == "ERROR":
-		l.println(stepLine(e.Step, paint(l.out, red, e.Message)))
+		l.Println(Line(e.Step, l.terminal.Highlight(slog.LevelError, e.Message)))
 	case e.Level == "WARN":
-		l.println(stepLine(e.Step, paint(l.out, yellow, e.Message)))
+		l.Warn(e.Step, e.Message)
 	default:
-		l.println(stepLine(e.Step, e.Message))
+		l.Println(Line(e.Step, e.Message))
 	}
 }
 
 // hold keeps back the first failure of an attempt. A second failure is that of the exit handler,
 // which the command's error does not include.
-func (l *logPrinter) hold(e logEntry) {
+func (l *Printer) hold(e logEntry) {
 	if l.failure != "" {
-		l.println(stepLine(e.Step, paint(l.out, red, e.Message)))
+		l.Println(Line(e.Step, l.terminal.Highlight(slog.LevelError, e.Message)))
 		return
 	}
-	l.failure = stepLine(e.Step, paint(l.out, yellow, "attempt failed, retrying: "+e.Message))
+	l.failure = Line(e.Step, l.terminal.Highlight(slog.LevelWarn, "attempt failed, retrying: "+e.Message))
 }
 
-// beginAttempt prints why the previous attempt failed, if there was one.
-func (l *logPrinter) beginAttempt() {
+// BeginAttempt prints why the previous attempt failed, if there was one.
+func (l *Printer) BeginAttempt() {
 	if l.failure != "" {
-		l.println(l.failure)
+		l.Println(l.failure)
 		l.failure = ""
 	}
 }

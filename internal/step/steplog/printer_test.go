@@ -1,4 +1,4 @@
-package cli
+package steplog
 
 import (
 	"bytes"
@@ -8,11 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// printerTo returns a logPrinter for a terminal of the given width, or for a pipe if that is 0.
-func printerTo(out *bytes.Buffer, width int) *logPrinter {
-	p := newProgress(out, out)
-	p.width = func() int { return width }
-	return &logPrinter{progress: p}
+// printerTo returns a Printer for a terminal of the given width, or for a pipe if that is 0.
+func printerTo(out *bytes.Buffer, width int) *Printer {
+	return &Printer{Progress: NewProgress(out, out, Plain(width))}
 }
 
 func waitEntry(state, elapsed string) string {
@@ -41,7 +39,7 @@ func TestALogInAPipe(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var out bytes.Buffer
-			printerTo(&out, 0).print(strings.NewReader(c.log), "main")
+			printerTo(&out, 0).Print(strings.NewReader(c.log), "main")
 			require.Equal(t, c.want, out.String())
 		})
 	}
@@ -51,9 +49,9 @@ func TestAWaitOnATerminalIsRedrawnAndErased(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	l := printerTo(&out, 40)
-	l.print(strings.NewReader(waitEntry("a block", "0s")+waitEntry("a longer state", "10.1s")+`{"msg":"staked"}`+"\n"+waitEntry("a vote", "0s")), "main")
-	l.close()
-	l.println("too late")
+	l.Print(strings.NewReader(waitEntry("a block", "0s")+waitEntry("a longer state", "10.1s")+`{"msg":"staked"}`+"\n"+waitEntry("a vote", "0s")), "main")
+	l.Close()
+	l.Println("too late")
 	const oneRow, twoRows = "\r\x1b[J", "\r\x1b[A\x1b[J"
 	require.Equal(t, "  stake            waiting (a block)"+oneRow+"  stake            waiting (a longer state) 10s"+twoRows+
 		"  main             staked\n  stake            waiting (a vote)"+oneRow, out.String())
@@ -64,11 +62,11 @@ func TestFailuresThatTheCommandDoesNotReturnArePrinted(t *testing.T) {
 	var out bytes.Buffer
 	l := printerTo(&out, 0)
 	fail := func(step, message string) {
-		require.True(t, l.print(strings.NewReader(`{"level":"ERROR","msg":"`+message+`","exitCode":75}`), step))
+		require.True(t, l.Print(strings.NewReader(`{"level":"ERROR","msg":"`+message+`","exitCode":75}`), step))
 	}
-	l.beginAttempt()
+	l.BeginAttempt()
 	fail("plan", "no node responds")
-	l.beginAttempt()
+	l.BeginAttempt()
 	fail("stake", "the run's own error")
 	fail("release-lock", "the exit handler's error")
 	require.Equal(t, "  plan             attempt failed, retrying: no node responds\n  release-lock     the exit handler's error\n", out.String())

@@ -1,0 +1,97 @@
+// Package spool passes the logs of a pod's steps to the pod's container "main", through a shared directory.
+//
+// argo logs and argo submit --log read only the container of that name, and Argo takes a pod's outputs only from
+// there. The steps keep their own JSON logs, and never wait for the reader.
+package spool
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// Command is the subcommand of the rollcall binary that prints a spool.
+const Command = "print-log"
+
+// Variable names the shared directory.
+const Variable = "ROLLCALL_SPOOL"
+
+// Dir is the directory that the containers share. With an empty Dir, the methods for steps do nothing.
+type Dir string
+
+// FromEnvironment returns the directory of this process.
+func FromEnvironment() Dir { return Dir(os.Getenv(Variable)) }
+
+// The files in a Dir.
+const (
+	logFile     = "log"     // the text that has not been printed yet
+	runningFile = "running" // every step holds a shared lock on it until its process ends
+	proofFile   = "proof"   // the workflow's output parameter
+	stepPrefix  = "step-"   // exists once a step has started, and has the step's proof once it has succeeded
+)
+
+// maxUnread bounds the log in bytes, because the kubelet evicts a pod whose volume exceeds its size limit.
+const maxUnread = 512 << 10
+
+func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
+
+// lock opens a file and locks it until it is closed. how is an operation of flock(2).
+func (d Dir) lock(name string, how int) (*os.File, error) {
+	f, err := os.OpenFile(d.path(name), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), how); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Join announces a step. The reader waits until leave is called or the process ends.
+func (d Dir) Join(step string) (leave func(), err error) {
+	if d == "" {
+		return func() {}, nil
+	}
+	f, err := d.lock(runningFile, syscall.LOCK_SH)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(d.path(stepPrefix+step), nil, 0o644); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() { _ = f.Close() }, nil
+}
+
+// Succeed records that a step has succeeded, with the sentence that shows it.
+func (d Dir) Succeed(step, proof string) error {
+	if d == "" {
+		return nil
+	}
+	return os.WriteFile(d.path(stepPrefix+step), []byte(proof+"\n"), 0o644)
+}
+
+// Write appends to the log. It drops what it cannot store, because a copy of the log must not fail a step.
+func (d Dir) Write(p []byte) (int, error) {
+	if d == "" {
+		return len(p), nil
+	}
+	if f, err := d.lock(logFile, syscall.LOCK_EX); err == nil {
+		if info, err := f.Stat(); err == nil && info.Size()+int64(len(p)) <= maxUnread {
+			_, _ = f.Write(p)
+		}
+		_ = f.Close()
+	}
+	return len(p), nil
+}
+
+// take returns the log and empties it, so that a run can wait and log for months.
+func (d Dir) take() ([]byte, error) {
+	f, err := d.lock(logFile, syscall.LOCK_EX)
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(f)
+	return text, errors.Join(err, f.Truncate(0), f.Close())
+}

@@ -1,0 +1,130 @@
+package steplog
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+)
+
+// Progress prints the progress of a run. On a terminal a wait occupies one line, which is redrawn
+// and finally erased. In a pipe a wait is printed when its state changes. It is safe for
+// concurrent use, and prints nothing after Close.
+type Progress struct {
+	out, errOut io.Writer
+	terminal    Terminal // of out
+
+	mu     sync.Mutex
+	rows   int                  // that the current wait occupies on the terminal
+	waits  map[string]WaitState // in a pipe, the last printed state of each wait
+	closed bool
+}
+
+// Terminal describes the device that shows the output.
+type Terminal interface {
+	// Width returns the number of columns, or 0 if lines cannot be redrawn.
+	Width() int
+	// Highlight marks the text of a warning or an error.
+	Highlight(level slog.Level, text string) string
+}
+
+// Plain is a Terminal of that width without colours. Plain(0) is a pipe.
+type Plain int
+
+// Width implements Terminal.
+func (p Plain) Width() int { return int(p) }
+
+// Highlight implements Terminal.
+func (Plain) Highlight(_ slog.Level, text string) string { return text }
+
+// NewProgress returns a Progress that prints to out, and its notices to errOut.
+func NewProgress(out, errOut io.Writer, terminal Terminal) *Progress {
+	return &Progress{out: out, errOut: errOut, terminal: terminal, waits: map[string]WaitState{}}
+}
+
+// Line formats a message of a step.
+func Line(step, text string) string { return fmt.Sprintf("  %-16s %s", step, text) }
+
+// Println prints a line that stays.
+func (p *Progress) Println(line string) { p.write(p.out, line) }
+
+// Warn prints a warning of a step.
+func (p *Progress) Warn(step, text string) {
+	p.Println(Line(step, p.terminal.Highlight(slog.LevelWarn, text)))
+}
+
+// Notice prints a line about the run's own pods to standard error.
+func (p *Progress) Notice(line string) { p.write(p.errOut, line) }
+
+func (p *Progress) write(w io.Writer, line string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.erase()
+		fmt.Fprintln(w, line)
+	}
+}
+
+// counters matches the parts of a wait's state that change with every block.
+var counters = regexp.MustCompile(`^at height \d+|(at height \d+ of|after height) \d+|\d+ (so far|blocks? remain)|(; )?\d+ blocks?, about [\d.]+ \w+`)
+
+// countersEvery is how often a pipe gets a wait of which only the counters change.
+const countersEvery = 30 * time.Second
+
+// WaitState is the state of a wait at a time since its start.
+type WaitState struct {
+	Text    string
+	Elapsed time.Duration
+}
+
+// repeats reports whether the state adds too little to the last printed state.
+func (s WaitState) repeats(last WaitState) bool {
+	return s.Text == last.Text ||
+		s.Elapsed-last.Elapsed < countersEvery && counters.ReplaceAllString(s.Text, "") == counters.ReplaceAllString(last.Text, "")
+}
+
+// Wait shows the state of the wait with the given subject. line is the text to print, and a terminal
+// also gets the elapsed time.
+func (p *Progress) Wait(subject string, state WaitState, line string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return
+	}
+	width := p.terminal.Width()
+	if width == 0 {
+		if last, printed := p.waits[subject]; !printed || !state.repeats(last) {
+			p.waits[subject] = state
+			fmt.Fprintln(p.out, line)
+		}
+		return
+	}
+	if state.Elapsed >= time.Second {
+		line += " " + state.Elapsed.Round(time.Second).String()
+	}
+	// A long line wraps and is not cut, because its end may be an instruction for the user.
+	line = strings.ReplaceAll(line, "\n", " ")
+	p.erase()
+	fmt.Fprint(p.out, line)
+	p.rows = (utf8.RuneCountInString(line) + width - 1) / width
+}
+
+// erase removes the current wait from the terminal.
+func (p *Progress) erase() {
+	if p.rows > 0 {
+		fmt.Fprint(p.out, "\r"+strings.Repeat("\x1b[A", p.rows-1)+"\x1b[J")
+		p.rows = 0
+	}
+}
+
+// Close erases the current wait, and ends the output.
+func (p *Progress) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.erase()
+	p.closed = true
+}
