@@ -91,7 +91,9 @@ for kind in ['cronjob', 'workflowtemplate']:
         k8s_resource(kind + '-' + flow, resource_deps = ['chain'], pod_readiness = 'ignore', labels = ['rollcall'])
 genesis = ['job-' + o['metadata']['name'] for o in applied if o['kind'] == 'Job'][0]
 k8s_resource(genesis, resource_deps = ['chain'], labels = ['chain'])
-k8s_resource('cronjob-verify', resource_deps = ['chain'], pod_readiness = 'ignore', labels = ['rollcall'])
+for name in ['cronjob-verify', 'cronjob-reconcile']:
+    k8s_resource(name, resource_deps = ['chain'], pod_readiness = 'ignore', labels = ['rollcall'])
+k8s_resource('deployment-rollcall-watch', resource_deps = ['chain'], labels = ['rollcall'])
 
 # Forwards the chain's RPC and REST ports to localhost: curl localhost:26657/status
 local_resource(

@@ -82,7 +82,7 @@ chain() {
 	for member in $(members); do
 		sed "s/rollcall-demo/$NS/" manifests/overlays/demo/namespace.yaml | apply "$member" -f -
 		overlay=runs
-		[[ $member != [ab] ]] || overlay=watcher
+		[[ $member != [ab] || ${RECONCILE:-} = false ]] || overlay=watcher
 		apply "$member" -k "test/demo/clusters/$overlay"
 		apply "$member" -f "$DIR/chain-genesis.json"
 	done

@@ -12,6 +12,7 @@ CHAIN=${CHAIN:-cosmos}                # the kind of chain: cosmos, cometbft or e
 WORKLOADS=${WORKLOADS:-one}           # one StatefulSet for all validators, or each its own
 CLUSTERS=${CLUSTERS:-1}               # number of embedded clusters
 IMAGES=${IMAGES:-}                    # a folder with the images, which aren't built then
+RECONCILE=${RECONCILE:-true}          # false omits the watcher and the reconcile CronJob
 NS=rollcall-demo
 VERSION=$(git describe --tags --always --dirty 2>/dev/null || echo dev)
 
@@ -59,6 +60,8 @@ Variables:
   CLUSTERS          3 to 8: that many connected clusters share the validators; runs are
                     Jobs, and Argo is not installed
   WORKLOADS         each: one StatefulSet per validator, as with Helm charts
+  RECONCILE         false: omit the watcher and the reconcile CronJob, so that nothing
+                    repairs drift
   IMAGES            directory with the archives from build, made on this or another host;
                     with KUBE_CONTEXT, only the plugin is then compiled, unless it is in bin/
   VERBOSE           1: print downloads and applied objects instead of writing out/demo.log
@@ -292,6 +295,23 @@ kind_of_chain() {
 		;;
 	*) die "WORKLOADS must be one or each, not $WORKLOADS" ;;
 	esac
+	[[ $RECONCILE =~ ^(true|false)$ ]] || die "RECONCILE must be true or false, not $RECONCILE"
+}
+
+# manifest prints the demo's objects.
+manifest() {
+	local dir=$OVERLAY
+	if [ "$RECONCILE" = false ]; then
+		dir=out/without-reconcile
+		mkdir -p $dir
+		cat >$dir/kustomization.yaml <<EOF
+resources: [../../$OVERLAY]
+patches:
+  - target: {name: "reconcile|rollcall-(reconcile|watch)(-base)?"}
+    patch: '{\$patch: delete, kind: any, metadata: {name: any}}'
+EOF
+	fi
+	kubectl kustomize "$dir"
 }
 
 up() {
@@ -331,6 +351,7 @@ up() {
 	runs=$(kubectl -n $NS get vnet demo -o 'jsonpath={.spec.chain.adapter}' 2>/dev/null || echo "$CHAIN")
 	[ "$runs" = "$CHAIN" ] || die "the demo already runs a $runs chain; run make down first"
 	if [ "$WORKLOADS" = each ]; then each; else shared; fi
+	await_first_repair
 	stop_log
 }
 
@@ -379,11 +400,11 @@ shared() {
 	local replicas
 	replicas=$(number statefulset/validator .spec.replicas)
 	if keep_replicas "$replicas"; then
-		kubectl kustomize "$OVERLAY" | apply_nodes validator
+		manifest | apply_nodes validator
 	else
 		# Nothing keeps the number here: the manifest's 4 would stop validators that are
 		# still in consensus.
-		kubectl kustomize "$OVERLAY" | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
+		manifest | sed "s/^  replicas: 4\$/  replicas: $replicas/" | apply_nodes validator
 	fi
 	await_genesis
 	await_pods validator
@@ -396,7 +417,7 @@ each() {
 	for node in 0 1 2 3; do
 		kubectl kustomize "$OVERLAY/node" | sed "s/validator-0/validator-$node/g" | apply_nodes "validator-$node-node" >/dev/null
 	done
-	kubectl kustomize "$OVERLAY" | kubectl apply --server-side --force-conflicts -f -
+	manifest | kubectl apply --server-side --force-conflicts -f -
 	await_genesis
 	for node in 0 1 2 3; do
 		await_pods "validator-$node-node"
@@ -445,6 +466,13 @@ await_signatures() {
 		note "some validators are not signing; to list them, run: kubectl rollcall verify"
 }
 
+# await_first_repair: the watcher records the validators of a new network in a run, which holds the lock.
+await_first_repair() {
+	[ -n "$NEW" ] && [ "$RECONCILE" = true ] || return 0
+	kubectl -n $NS wait vnet/demo --timeout=1m --for='jsonpath={.status.lastOperation.phase}=Succeeded' >/dev/null ||
+		note "the watcher has not recorded the validators yet; to find the cause, run: kubectl rollcall doctor"
+}
+
 # keep_replicas REPLICAS: lets the API server keep the number of pods, whatever is
 # applied, and waits until it does. API servers before 1.36 can't.
 keep_replicas() {
@@ -473,13 +501,13 @@ plugin() {
 	bin/kubectl-rollcall -n $NS "${@:2}"
 }
 
-# submit VALIDATORS starts the scale-up with Argo's CLI, and prints each step up to the proof.
+# submit VALIDATORS starts the scale-up with Argo's CLI, and prints each step up to the proof. Only --wait
+# makes the CLI fail with the workflow.
 submit() {
-	local workflow command=(argo submit workflows/scale-up.yaml -p "validators=$1")
-	phase "${command[*]}"
+	local command=(argo submit --log --wait workflows/scale-up.yaml -p "validators=$1")
+	phase "${command[*]}" "about 25 s"
 	# With ARGO_SERVER, the CLI would ignore the kubeconfig and submit to another cluster.
-	workflow=$(env -u ARGO_SERVER "${command[@]}" -n $NS -o name)
-	plugin "about 25 s" follow "$workflow"
+	env -u ARGO_SERVER "${command[@]}" -n $NS
 }
 
 run() {

@@ -107,7 +107,7 @@ func TestBenchNames(t *testing.T) {
 	}
 	again := func(workloads, first string) {
 		d.ok(t, "kubectl", "delete", "namespace", namespace)
-		d.ok(t, "env", "WORKLOADS="+workloads, "IMAGES=out", "test/demo/demo.sh", "up")
+		d.ok(t, "env", "WORKLOADS="+workloads, "IMAGES=out", "RECONCILE=false", "test/demo/demo.sh", "up")
 		d.first = first
 	}
 	d.benchOwnCluster(t)
@@ -291,6 +291,9 @@ func podPerStep(t *testing.T, spec map[string]any) {
 	var order []any
 	for _, c := range set["containers"].([]any) {
 		c := c.(map[string]any)
+		if c["name"] == "main" { // it only prints the log of the others
+			continue
+		}
 		name := c["name"].(string) + "-pod"
 		delete(c, "name")
 		c["volumeMounts"] = set["volumeMounts"]

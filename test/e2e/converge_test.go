@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,10 +31,19 @@ func (d *demo) watched(t *testing.T) {
 func (d *demo) watchedBy(t *testing.T, kustomization string) {
 	t.Helper()
 	d.ok(t, "kubectl", "apply", "--server-side", "--force-conflicts", "-k", kustomization)
-	t.Cleanup(func() {
-		d.kubectl(t, "delete", "cronjob/reconcile", "deployment/rollcall-watch", "--wait=true")
-	})
+	t.Cleanup(func() { d.unwatched(t) })
 	d.kubectl(t, "rollout", "status", "deployment/rollcall-watch", "--timeout=2m")
+}
+
+// unwatched removes the schedule and the watcher with their pods, and waits for a repair that they have submitted.
+func (d *demo) unwatched(t *testing.T) {
+	t.Helper()
+	d.kubectl(t, "delete", "cronjob/reconcile", "deployment/rollcall-watch", "--ignore-not-found", "--cascade=foreground")
+	for repair := range strings.FieldsSeq(d.kubectl(t, "get", "workflows", "-o", "name", "-l", "workflows.argoproj.io/completed!=true")) {
+		if strings.Contains(repair, "/repair-") {
+			d.kubectl(t, "wait", repair, "--for=condition=Completed", "--timeout="+convergeLimit.String())
+		}
+	}
 }
 
 // settled waits until nothing runs and nothing has drifted.

@@ -74,6 +74,7 @@ func connect(t *testing.T) *demo {
 		require.NoError(t, err, `eval "$(make -s env)" sets the PATH`)
 	}
 	d.network(t, networkName) // the demo is up
+	d.unwatched(t)            // most scenes cause drift that must stay; the others call watched
 	d.logs = keepLogs(t, d)
 	d.results = newTable(t, "RESULT", "CASE", "SEEN", "TIME")
 	return d

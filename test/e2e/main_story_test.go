@@ -15,17 +15,22 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// mainStory takes the network from the demo's 5 to 7, to 4, to 5 and to 7 again,
+// mainStory takes the network from the demo's 5 to 7, to 4, to 5, to 6 and to 7 again,
 // by the commands of README's quick start as far as they go.
 func mainStory(t *testing.T, d *demo) {
+	d.watched(t) // as after make demo
 	readme := quickStart(t, d)
 	addresses := map[int]string{} // consensus addresses by ordinal, the first time
 
-	d.scene(t, "argo submit --wait takes 5 validators to 7", func(t *testing.T) string {
+	d.scene(t, "argo submit --log takes 5 validators to 7", func(t *testing.T) string {
 		d.at(t, 5)
 		before := d.chain().heightNow(t)
 		start := time.Now()
-		readme.submit(t, d, "argo submit --wait workflows/scale-up.yaml -p validators=7").wait(t).succeeded(t)
+		w := readme.submit(t, d, "argo submit --log workflows/scale-up.yaml -p validators=7")
+		w.wait(t).succeeded(t)
+		const proof = `verified at height \d+: 7 validators signed 5 blocks in a row`
+		w.requireLog(t, readme.last, `Plan: scale-up from 5 to 7.*validator-6 staked.*`+proof+`.*lock released`)
+		w.requireOutputs(t, "succeeded", proof)
 		for _, e := range d.network(t, networkName).Status.Roster {
 			addresses[int(e.Ordinal)] = e.Address
 		}
@@ -35,7 +40,7 @@ func mainStory(t *testing.T, d *demo) {
 	d.scene(t, "7 again succeeds, sends nothing, changes nothing", func(t *testing.T) string {
 		d.at(t, 7)
 		before, height := d.facts(t), d.chain().heightNow(t)
-		readme.submit(t, d, "argo submit --wait workflows/scale-up.yaml -p validators=7").wait(t).succeeded(t)
+		readme.submit(t, d, "argo submit --log workflows/scale-up.yaml -p validators=7").wait(t).succeeded(t)
 		d.requireUnchanged(t, before)
 		d.requireFree(t, networkName)
 		return fmt.Sprintf("%s; StatefulSet, spec, roster, pods and account sequences as before", d.sent(t, height, 0))
@@ -66,13 +71,15 @@ func mainStory(t *testing.T, d *demo) {
 	d.scene(t, "3 is refused", func(t *testing.T) string {
 		d.at(t, 4)
 		before := d.facts(t)
-		o := readme.submit(t, d, "argo submit --wait workflows/scale-down.yaml -p validators=3").wait(t)
+		w := readme.submit(t, d, "argo submit --log --wait workflows/scale-down.yaml -p validators=3")
+		o := w.wait(t)
+		w.requireLog(t, readme.last, `error: [^\n]*minimum.*next: `)
 		require.Equal(t, "Failed", o.phase)
 		d.requireUnchanged(t, before)
 		return clip(o.message)
 	})
 
-	d.scene(t, "kubectl rollcall scale takes 4 validators to 5; the rest of README's quick start", func(t *testing.T) string {
+	d.scene(t, "kubectl rollcall scale takes 4 validators to 5", func(t *testing.T) string {
 		for _, command := range []string{"kubectl get vnet,dlock", "kubectl describe vnet demo", "kubectl rollcall status"} {
 			out, code := readme.run(t, d, command)
 			require.Zero(t, code, out)
@@ -84,12 +91,25 @@ func mainStory(t *testing.T, d *demo) {
 		for _, step := range []string{"acquire-lock", "wait-ready", "stake", "verify-consensus", "release-lock"} {
 			require.Regexp(t, `(?m)^  `+step+` `, out, "what each step says")
 		}
-		readme.finish(t, d)
 		return d.requireSigning(t, 5) + "; " + d.sent(t, before, 1)
 	})
 
-	d.scene(t, "argo submit --from workflowtemplate, up to 7 again: the same keys sign again", func(t *testing.T) string {
+	d.scene(t, "the watcher stakes a node that kubectl has started", func(t *testing.T) string {
 		d.at(t, 5)
+		before := d.chain().heightNow(t)
+		for _, command := range []string{
+			"kubectl scale statefulset validator --replicas=6", "kubectl wait vnet demo --for=jsonpath={.status.signing}=6 --timeout=3m",
+		} {
+			out, code := readme.run(t, d, command)
+			require.Zero(t, code, out)
+		}
+		d.settled(t)
+		readme.finish(t, d)
+		return d.requireSigning(t, 6) + "; " + d.sent(t, before, 1)
+	})
+
+	d.scene(t, "argo submit --from workflowtemplate, up to 7 again: the same keys sign again", func(t *testing.T) string {
+		d.at(t, 6)
 		before := d.chain().heightNow(t)
 		w := d.named(t, d.ok(t, "argo", "submit", "-n", namespace, "--wait", "-o", "name",
 			"--from", "workflowtemplate/scale-up", "-p", "validators=7"))
@@ -100,7 +120,7 @@ func mainStory(t *testing.T, d *demo) {
 				require.Equal(t, a, e.Address, "consensus address of validator %d", e.Ordinal)
 			}
 		}
-		return seen + " with the addresses of before; " + d.sent(t, before, 2)
+		return seen + " with the addresses of before; " + d.sent(t, before, 1)
 	})
 }
 
@@ -166,7 +186,7 @@ func scaleDownSafely(t *testing.T, d *demo, readme *session) string {
 	require.Len(t, leaving, 3)
 	heights := d.watchHeights(t)
 	begin := time.Now()
-	o := readme.submit(t, d, "argo submit --wait workflows/scale-down.yaml -p validators=4").wait(t)
+	o := readme.submit(t, d, "argo submit --log workflows/scale-down.yaml -p validators=4").wait(t)
 	heights.stop()
 	require.Equal(t, "Succeeded", o.phase, o.message)
 

@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestManifests applies the demo's own manifests again while five validators run and the
-// watcher works: they say 4, as they did on the first day.
+// TestManifests applies the demo's own manifests again while five validators run. The manifests
+// specify 4 validators, and add the watcher to a network that has none.
 func TestManifests(t *testing.T) {
 	d := connect(t)
 	d.at(t, 5)
-	d.watched(t)
+	t.Cleanup(func() { d.unwatched(t) })
 	d.settled(t)
 	stands := time.Minute
 	if *whole {
@@ -26,9 +26,15 @@ func TestManifests(t *testing.T) {
 
 	d.scene(t, "an old manifest that is applied again stops and unstakes nobody", func(t *testing.T) string {
 		pods, height := d.facts(t).Pods, d.chain().heightNow(t)
+		doctor, _ := d.rollcall(t, "doctor")
+		require.Regexp(t, `drift repair +warning +nothing reconciles network demo`, doctor)
 		for range 2 { // as a tool does at every sync
 			d.ok(t, "bash", "-o", "pipefail", "-c", again)
 		}
+		d.kubectl(t, "get", "cronjob/reconcile")
+		d.kubectl(t, "rollout", "status", "deployment/rollcall-watch", "--timeout=2m")
+		doctor, _ = d.rollcall(t, "doctor")
+		require.NotContains(t, doctor, "drift repair")
 		d.kubectl(t, "wait", "--for=condition=Ready", "vnet/"+networkName, "--timeout=2m")
 		until := time.Now().Add(stands)
 		eventuallyEvery(t, 5*time.Second, stands+time.Minute, "the end of the time to stand", func(context.Context) (bool, string) {

@@ -24,7 +24,11 @@ const sessionFile = "test/e2e/testdata/session.txt"
 type session struct {
 	left []string // commands
 	text strings.Builder
+	last string // the output of the last command
 }
+
+// colours matches the escape sequences that argo also writes to a pipe.
+var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 // quickStart reads the commands that follow `eval "$(make -s env)"` in README.
 func quickStart(t *testing.T, d *demo) *session {
@@ -53,6 +57,8 @@ func (s *session) run(t *testing.T, d *demo, command string) (output string, cod
 	require.Equal(t, s.left[0], command, "the next command of README's quick start")
 	s.left = s.left[1:]
 	output, code = d.command(t, "bash", "-c", command)
+	output = colours.ReplaceAllString(output, "")
+	s.last = output
 	s.text.WriteString("$ " + command + "\n" + strings.TrimRight(output, "\n ") + "\n")
 	if code != 0 {
 		fmt.Fprintf(&s.text, "(exit code %d)\n", code)

@@ -62,7 +62,7 @@ func TestSurvival(t *testing.T) {
 		d.kubectl(t, "apply", "--server-side", "-f", genesis) // the chain's data is not Rollcall's
 		diff := d.ok(t, "kubectl", "rollcall", "-n", namespace, "restore", file, "--identity", identity, "--yes")
 		require.Contains(t, diff, fmt.Sprintf("+  validators: %d", n))
-		d.ok(t, "test/demo/demo.sh", "up")
+		d.ok(t, "env", "RECONCILE=false", "test/demo/demo.sh", "up")
 
 		d = connect(t) // what it watched is gone
 		d.run(t, "scale-up", n, "network="+networkName).succeeded(t)

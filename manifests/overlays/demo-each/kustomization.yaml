@@ -8,8 +8,10 @@ resources:
   - ../../base
 components:
   - ../../components/backup
+  - ../../components/cronjob
   - ../../components/demo-genesis
   - ../../components/own-workloads
+  - ../../components/watcher
 images:
   - name: rollcall
     newName: local.test/rollcall

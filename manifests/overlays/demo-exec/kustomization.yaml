@@ -47,3 +47,6 @@ patches:
   - target: {kind: CronJob}
     patch: |
       - {op: replace, path: /spec/jobTemplate/spec/template/spec/containers/0/resources/limits/memory, value: 512Mi}
+  - target: {kind: Deployment, name: rollcall-watch}
+    patch: |
+      - {op: replace, path: /spec/template/spec/containers/0/resources/limits/memory, value: 512Mi}

@@ -9,8 +9,10 @@ resources:
   - ../../base
 components:
   - ../../components/backup
+  - ../../components/cronjob
   - ../../components/demo
   - ../../components/demo-genesis
+  - ../../components/watcher
 images:
   - name: rollcall
     newName: local.test/rollcall
