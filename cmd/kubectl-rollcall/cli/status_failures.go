@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// podFailure is why a node's container has exited or cannot work.
+// podFailure is why a node's pod was not created, or why its container has exited or cannot work.
 type podFailure struct {
 	Pod     string               `json:"pod"`
 	Reason  workload.FailureKind `json:"reason"`
@@ -29,9 +29,14 @@ func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failu
 	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
 	defer cancel()
 	var suspects []*corev1.Pod
+	var units *workload.Units
 	if p.census != nil {
-		suspects = live.Suspects(p.census)
-	} else if units, err := workload.NewPartial(x.Clients, p.Network).List(ctx); err == nil { // notLive has the error
+		suspects, units = live.Suspects(p.census), p.census.Units
+	} else {
+		var err error
+		if units, err = workload.NewPartial(x.Clients, p.Network).List(ctx); err != nil {
+			return nil // notLive has the error
+		}
 		for _, o := range slices.Sorted(maps.Keys(units.Each)) {
 			if pod := units.Each[o].Pod; pod != nil && !workload.Ready(pod) {
 				suspects = append(suspects, pod)
@@ -43,6 +48,10 @@ func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failu
 		if f, ok := found[pod.Name]; ok {
 			failures = append(failures, podFailure{f.Pod, f.Kind, f.Text})
 		}
+	}
+	refused := workload.Refusals(ctx, x.Clients, units, units.AskedNodes())
+	for _, o := range slices.Sorted(maps.Keys(refused)) {
+		failures = append(failures, podFailure{refused[o].Pod, refused[o].Kind, refused[o].Text})
 	}
 	return failures
 }

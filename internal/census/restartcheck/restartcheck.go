@@ -31,6 +31,7 @@ const (
 	Unguarded   Name = "unguarded restarts"
 	References  Name = "references"
 	Scheduling  Name = "scheduling"
+	Admission   Name = "pod creation"
 	Rollback    Name = "rollback"
 	Liveness    Name = "liveness probe"
 	Digests     Name = "image digests"
@@ -49,6 +50,7 @@ var checks = []struct {
 	{Owner, (*subject).owner, "no operator controls the StatefulSets", true},
 	{References, (*subject).references, "the objects that new pods need exist", true},
 	{Scheduling, (*subject).scheduling, "a Kubernetes node would accept each new pod", true},
+	{Admission, (*subject).admission, "", true},
 	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},
 	{Liveness, (*subject).liveness, "no probe would interrupt a migration", false},
 	{Unguarded, (*subject).unguarded, "", false},
@@ -101,6 +103,8 @@ type Restart struct {
 	Revision string
 	// Fallback is the revision to which a failed trial returns; empty if there is no rollback.
 	Fallback string
+	// Image replaces the node's image in that revision; empty if it stays.
+	Image string
 	// Edits is true if the operation changes the pod template or the replicas.
 	Edits bool
 	// Skip lists the checks whose answers do not matter to the operation.
@@ -204,12 +208,12 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 	return all
 }
 
-// Warnings returns the lines that a plan prints about its restarts. It omits Scheduling, which only
-// refuses, and whose permission most installations lack, and Unguarded, which concerns other restarts.
+// Warnings returns the lines that a plan prints about its restarts. It omits Scheduling and Admission, which
+// only refuse and need optional permissions, and Unguarded, which concerns other restarts.
 func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
-		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Unguarded})
+		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Admission, Unguarded})
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {

@@ -29,13 +29,15 @@ const (
 	FailureMemory FailureKind = "OOMKilled"
 	FailureProbe  FailureKind = "ProbeFailed"
 	FailureDisk   FailureKind = "DiskFull"
+	// FailureCreate is the API server's refusal of the pod or its claim.
+	FailureCreate FailureKind = "FailedCreate"
 )
 
 // Failure is why a container has exited or cannot work. The zero value means that no cause is known.
 type Failure struct {
 	Kind           FailureKind
 	Pod, Container string
-	// Text is one bounded and redacted line that begins with "container NAME".
+	// Text is one bounded and redacted line that begins with "container NAME", or with FailureCreate.
 	Text string
 	// incomplete is true if another attempt may find the log line.
 	incomplete bool

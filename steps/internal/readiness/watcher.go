@@ -23,7 +23,9 @@ type StuckError struct {
 	Ordinal int
 	// NeedsPod is true if the remedy is an operation on this pod, which must therefore stay.
 	NeedsPod bool
-	err      error
+	// Refused is true if Kubernetes has not created the pod.
+	Refused bool
+	err     error
 }
 
 func (e *StuckError) Error() string { return e.err.Error() }
@@ -50,8 +52,9 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 	default:
 		needsPod = false
 	}
-	return &StuckError{ordinal, needsPod, fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
-		Hint("%s; for details: %s", advice, details)}
+	err := fault.New(fault.TimedOut, "%s failed to start", t.order.Title(ordinal)).Because("%s", cause).
+		Hint("%s; for details: %s", advice, details)
+	return &StuckError{Ordinal: ordinal, NeedsPod: needsPod, err: err}
 }
 
 // preparationTime is how long a pod's volumes and sandbox may take before the delay is reported, and how
@@ -123,6 +126,7 @@ func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, n
 type Watcher struct {
 	troubles  *troubles
 	explainer *workload.Explainer
+	absent    absences
 }
 
 // ordinaryStart is how long a node may run before its log is searched for a failure.
@@ -132,13 +136,14 @@ const ordinaryStart = 30 * time.Second
 func NewWatcher(s *step.Session, p Patience) *Watcher {
 	return &Watcher{newTroubles(p.TroubleAfter, s.Order, func(ctx context.Context, p *corev1.Pod) workload.Diagnosis {
 		return workload.Preparing(ctx, s.Clients, p)
-	}), &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart}}
+	}), &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart}, absences{clients: s.Clients, order: s.Order}}
 }
 
 // Observe updates what is known about the validators' pods.
 func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) {
 	w.troubles.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !u.Each[o].Old })
 	w.troubles.see(ctx, u.Pods(), ordinals, time.Now())
+	w.absent.see(ctx, u, ordinals, time.Now())
 	var unready, ready []*corev1.Pod
 	for _, o := range ordinals {
 		if p := u.Each[o].Pod; !workload.Ready(p) {
@@ -157,11 +162,15 @@ func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roste
 }
 
 // Failed returns the error of an observed pod that cannot start without a user; nil if there is none.
-func (w *Watcher) Failed() *StuckError { return w.troubles.failed(time.Now()) }
+func (w *Watcher) Failed() *StuckError {
+	return cmp.Or(w.troubles.failed(time.Now()), w.absent.refused(time.Now().Add(-w.troubles.after)))
+}
 
 // Overdue returns the error of an observed pod that still fails after a wait of limit; nil if the
 // pods are only slow.
-func (w *Watcher) Overdue(limit time.Duration) *StuckError { return w.troubles.overdue(limit) }
+func (w *Watcher) Overdue(limit time.Duration) *StuckError {
+	return cmp.Or(w.troubles.overdue(limit), w.absent.refused(time.Now()))
+}
 
 // Check observes the validators' pods, and returns the error of a pod that cannot start without a user.
 func (w *Watcher) Check(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
@@ -173,7 +182,9 @@ func (w *Watcher) Check(ctx context.Context, u *workload.Units, ordinals roster.
 }
 
 // Text returns why a validator's pod does not start; empty if no cause is known.
-func (w *Watcher) Text(ordinal int) string { return w.troubles.text(ordinal) }
+func (w *Watcher) Text(ordinal int) string {
+	return cmp.Or(w.troubles.text(ordinal), w.absent.pods[ordinal].refusal.String())
+}
 
 // Report is Text for a progress message. It also covers a first crash and the full disk of a running node,
 // which are no evidence that the pod cannot start.

@@ -56,7 +56,7 @@ func (x *examination) nodes(ctx context.Context) {
 	}
 	t.CompareAppHashes(ctx, c)
 	var problems []string
-	synced := 0
+	synced, fix := 0, remedy.New("start the missing pods; their workloads show the cause: %s", x.kubectl("describe statefulsets,deployments"))
 	for _, v := range c.Nodes() {
 		switch ok, why := c.Synced(&v); {
 		case !slices.Contains(x.ordinals(), x.order.ValidatorOf(v.Ordinal)), v.Elsewhere():
@@ -65,12 +65,14 @@ func (x *examination) nodes(ctx context.Context) {
 		case ok:
 			synced++
 		case v.NodeErr != nil:
-			problems = append(problems, x.unanswered(t, v.Ordinal, v.NodeErr))
-		default:
+			problems, fix = append(problems, x.unanswered(t, v.Ordinal, v.NodeErr)), x.fixNodes()
+		case v.Pod == nil:
 			problems = append(problems, x.order.Pod(v.Ordinal)+" "+why)
+		default:
+			problems, fix = append(problems, x.order.Pod(v.Ordinal)+" "+why), x.fixNodes()
 		}
 	}
-	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), x.fixNodes(), problems)
+	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), fix, problems)
 	x.followers(c)
 	x.witnesses(c)
 	x.consensus(c)

@@ -48,6 +48,17 @@ func (x *examination) containerFailures(ctx context.Context) {
 	x.fullDisks(ctx, unready)
 }
 
+// refusedPods reports the pods that Kubernetes refuses to create, and returns their nodes.
+func (x *examination) refusedPods(ctx context.Context, check string) []int {
+	refused := workload.Refusals(ctx, x.d.Clients, x.units, x.units.AskedNodes())
+	nodes := slices.Sorted(maps.Keys(refused))
+	for _, o := range nodes {
+		details := x.kubectlFor(o, "describe %s", x.order.Workload(o).Path())
+		x.add(check, Failed, remedy.New("%s; for details: %s", workload.RefusalRemedy(refused[o].Text), details), "%s", refused[o])
+	}
+	return nodes
+}
+
 // readyButFailing reports the full disks of ready pods, whose failure only a census shows.
 func (x *examination) readyButFailing(ctx context.Context, c *census.Census) {
 	x.fullDisks(ctx, slices.DeleteFunc(live.Suspects(c), func(p *corev1.Pod) bool { return !workload.Ready(p) }))

@@ -79,7 +79,8 @@ func (x *examination) workload(ctx context.Context) {
 	}
 	var lostNode remedy.Advice // the advice on the first one
 	known, inspect := roster.Ordinals(x.readable(check)).Without(plan.StoppedSources(x.n, units)), remedy.None
-	for _, o := range known {
+	refused := x.refusedPods(ctx, check)
+	for _, o := range known.Without(refused) {
 		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()))
 		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
 		case "":
@@ -91,8 +92,10 @@ func (x *examination) workload(ctx context.Context) {
 		}
 		inspect = cmp.Or(inspect, x.kubectlFor(o, "describe pod"))
 	}
-	x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind),
-		cmp.Or(lostNode, remedy.New("%s; to change the count, run %s", cmp.Or(inspect, x.kubectl("describe pod")), x.plugin(remedy.ScaleN()))), problems)
+	if len(problems) > 0 || len(refused) == 0 {
+		x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind),
+			cmp.Or(lostNode, remedy.New("%s; to change the count, run %s", cmp.Or(inspect, x.kubectl("describe pod")), x.plugin(remedy.ScaleN()))), problems)
+	}
 	x.containerFailures(ctx)
 }
 

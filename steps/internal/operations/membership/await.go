@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,7 +115,7 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 		}
 		known.Observe(ctx, units, localMembers(s))
 		missing = podsMissing(units, localMembers(s), known)
-		if !enough(missing, joining) {
+		if !enough(missing, joining) || hasGap(units, localMembers(s)) {
 			stuck = known.Failed()
 			return stuck != nil, several(missing), nil // its code, TimedOut, would be waited out
 		}
@@ -183,6 +184,12 @@ func enough(missing map[int]string, joining []int) bool {
 	return len(missing) == 0 || len(missing) < len(joining)
 }
 
+// hasGap reports whether a pod is absent below an existing pod. If Kubernetes refuses it, a stake above it would prevent the rollback.
+func hasGap(u *workload.Units, members roster.Ordinals) bool {
+	absent := u.Absent(members)
+	return len(absent) > 0 && slices.ContainsFunc(members, func(o int) bool { return o > absent[0] && u.Each[o].Pod != nil })
+}
+
 // several puts what is missing into one line, by ordinal.
 func several(missing map[int]string) string {
 	var all []string
@@ -229,7 +236,7 @@ func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Wat
 		case unit.Pod == nil && unit.Lacks != "":
 			missing[o] = unit.Lacks
 		case unit.Pod == nil:
-			missing[o] = fmt.Sprintf("pod %s to be created", u.Order.Pod(o))
+			missing[o] = cmp.Or(known.Text(o), fmt.Sprintf("pod %s to be created", u.Order.Pod(o)))
 		case !workload.Ready(unit.Pod):
 			missing[o] = fmt.Sprintf("pod %s to be ready", unit.Pod.Name)
 			if t := known.Report(o); t != "" {
@@ -336,6 +343,13 @@ func address(s *step.Session, ordinal int) string {
 	return ""
 }
 
+// mustStay reports whether a validator keeps its pod after a failed scale-up. Under a quota, a higher pod may have taken
+// the room of the refused pod, so its readiness does not count.
+func mustStay(s *step.Session, v census.Validator, stuck *readiness.StuckError) bool {
+	staked := v.Member != nil || v.Record.Status != chain.Unstaked || network.InFlight(s.Network, v.Ordinal) != nil
+	return staked || workload.Ready(v.Pod) && !stuck.Refused
+}
+
 // rollBack takes away the stuck new pod and those above it, if none of them
 // ever had a stake, and lowers the desired count accordingly.
 func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError) error {
@@ -348,7 +362,7 @@ func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError)
 	}
 	ordinal := stuck.Ordinal
 	for _, v := range c.Validators {
-		if v.Ordinal >= ordinal && (v.Member != nil || v.Record.Status != chain.Unstaked || workload.Ready(v.Pod) || network.InFlight(s.Network, v.Ordinal) != nil) {
+		if v.Ordinal >= ordinal && mustStay(s, v, stuck) {
 			return nil // part of the network: leave it to its operator
 		}
 	}

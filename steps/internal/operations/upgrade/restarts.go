@@ -21,7 +21,7 @@ func Restarts(s *step.Session, u *workload.Units, ordinals roster.Ordinals, imag
 	for _, o := range ordinals {
 		unit := u.Each[o]
 		r := restartcheck.Restart{
-			Ordinal: o, Revision: cmp.Or(bases[unit.Template], unit.Template), Edits: image != "" && unit.Image != image,
+			Ordinal: o, Revision: cmp.Or(bases[unit.Template], unit.Template), Image: image, Edits: image != "" && unit.Image != image,
 			Skip: []restartcheck.Name{restartcheck.Scheduling, restartcheck.Rollback, restartcheck.Digests},
 		}
 		if !wanted.Has(o) && !roster.IsFollower(o) { // the keys of a retired validator may have been destroyed
@@ -43,7 +43,7 @@ func cannotStart(ctx context.Context, s *step.Session, u *workload.Units, ordina
 // would revert the image. Any other obstacle can still be removed after the deletion.
 func refuseHalted(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, image string) error {
 	r := Restarts(s, u, roster.Ordinals{ordinal}, image, nil)[0]
-	r.Skip = append(r.Skip, restartcheck.References)
+	r.Skip = append(r.Skip, restartcheck.References, restartcheck.Admission)
 	err := s.Checks(u).Refuse(ctx, r)
 	if err == nil {
 		return nil

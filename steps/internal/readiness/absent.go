@@ -1,0 +1,62 @@
+package readiness
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// absences remembers the pods that their controllers have not created.
+type absences struct {
+	clients *kube.Clients
+	order   roster.Order
+	pods    map[int]absence
+}
+
+type absence struct {
+	revision     string // that the controller tries to create
+	since, asked time.Time
+	refusal      workload.Failure
+}
+
+// see updates the absences. Every restart has a short one, which an event of an earlier refusal must not explain.
+func (a *absences) see(ctx context.Context, u *workload.Units, nodes roster.Ordinals, now time.Time) {
+	var due roster.Ordinals
+	pods := map[int]absence{}
+	for _, o := range u.Absent(nodes) {
+		p, known := a.pods[o]
+		if !known || p.revision != u.Each[o].Next {
+			p = absence{revision: u.Each[o].Next, since: now, asked: now}
+		}
+		if now.Sub(p.asked) >= preparationTime {
+			p.asked, due = now, append(due, o)
+		}
+		pods[o] = p
+	}
+	for o, refusal := range workload.Refusals(ctx, a.clients, u, due) {
+		p := pods[o]
+		p.refusal = refusal
+		pods[o] = p
+	}
+	a.pods = pods
+}
+
+// refused returns the error of the lowest refused pod that was already absent at a time; nil if there is none.
+func (a *absences) refused(at time.Time) *StuckError {
+	for _, o := range slices.Sorted(maps.Keys(a.pods)) {
+		if p := a.pods[o]; p.refusal.Text != "" && !p.since.After(at) {
+			details := remedy.Kubectl("describe %s", a.order.Workload(o).Path()).In(a.clients.Namespace).InCluster(a.order.Cluster(o))
+			err := fault.New(fault.TimedOut, "Kubernetes refuses to create the pod of %s", a.order.Title(o)).Because("%s", p.refusal.Text).
+				Hint("%s, and %s; for details: %s", workload.RefusalRemedy(p.refusal.Text), remedy.CommandAgain, details)
+			return &StuckError{Ordinal: o, Refused: true, err: err}
+		}
+	}
+	return nil
+}
