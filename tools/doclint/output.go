@@ -8,9 +8,12 @@ import (
 	"strings"
 )
 
-// consoleBlock has the groups file, command, indentation and content. The first two come from the comment
-// <!-- transcript: FILE --> or <!-- transcript: FILE $ COMMAND -->.
-var consoleBlock = regexp.MustCompile("(?m)^(?: *<!-- transcript: (\\S+)(?: (\\$ .*))? -->\n)?( *)```console\n((?:.*\n)*?) *```")
+// consoleBlock has the groups kind, file, command, indentation and content. The first three come from the comment
+// <!-- transcript: FILE --> or <!-- transcript: FILE $ COMMAND -->, whose kind can also be "excerpt".
+var consoleBlock = regexp.MustCompile("(?m)^(?: *<!-- (transcript|excerpt): (\\S+)(?: (\\$ .*))? -->\n)?( *)```console\n((?:.*\n)*?) *```")
+
+// omittedFromExcerpts matches the lines of waiting steps, and what argo adds to a log: a header, its executor's lines and the pod's name.
+var omittedFromExcerpts = regexp.MustCompile(`(?m)^(.*( waiting: | argo=true).*\n|Name: .*\n(.*\n)*?Parameters:.*\n( .*\n)*|[a-z0-9-]+-\d+: )`)
 
 // fillOutput returns a page whose console blocks have the content of their transcripts. It reports the blocks
 // that it has changed as stale, and those that it cannot fill as broken.
@@ -18,17 +21,20 @@ func fillOutput(repo fs.FS, page []byte) (filled []byte, stale, broken []finding
 	copied := 0
 	for _, at := range consoleBlock.FindAllSubmatchIndex(page, -1) {
 		groups := consoleBlock.FindStringSubmatch(string(page[at[0]:at[1]]))
-		file, command, indent, content := groups[1], groups[2], groups[3], groups[4]
+		kind, file, command, indent, content := groups[1], groups[2], groups[3], groups[4], groups[5]
 		if file == "" {
 			broken = append(broken, finding{at[0], "a console block needs the comment <!-- transcript: FILE --> with a file that a test records"})
 			continue
 		}
 		text, err := transcript(repo, file, command)
+		if kind == "excerpt" {
+			text = omittedFromExcerpts.ReplaceAllString(text+"\n", "")
+		}
 		if err != nil {
 			broken = append(broken, finding{at[0], err.Error()})
 		} else if want := indented(text, indent); content != want {
 			stale = append(stale, finding{at[0], "the block differs from " + file + "; run: go run ./tools/doclint -write"})
-			filled, copied = slices.Concat(filled, page[copied:at[8]], []byte(want)), at[9]
+			filled, copied = slices.Concat(filled, page[copied:at[10]], []byte(want)), at[11]
 		}
 	}
 	return append(filled, page[copied:]...), stale, broken

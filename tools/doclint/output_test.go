@@ -11,6 +11,7 @@ import (
 func TestConsoleBlocksAreFilledFromTranscripts(t *testing.T) {
 	t.Parallel()
 	const recorded = "\n$ run fast\none  \n\n$ wait\n$ run\ntwo\n\n$ run\nthree\n"
+	const fromArgo = "$ argo\nName: up\nParameters:\n  n: 5\nup-12: Plan: one\nup-12:   stake waiting: a\nup-12:   stake done\nup-12: msg=exited argo=true"
 	block := func(source, content string) string {
 		return "<!-- transcript: " + source + " -->\n```console\n" + content + "```\n"
 	}
@@ -24,6 +25,9 @@ func TestConsoleBlocksAreFilledFromTranscripts(t *testing.T) {
 			"1. Step\n   <!-- transcript: a.txt $ run -->\n   ```console\n   ```\n",
 			"1. Step\n   <!-- transcript: a.txt $ run -->\n   ```console\n   $ run\n   two\n   ```\n", "",
 		},
+		"an excerpt omits waiting steps and what argo adds": {
+			"<!-- excerpt: argo.txt -->\n```console\n```\n", "<!-- excerpt: argo.txt -->\n```console\n$ argo\nPlan: one\n  stake done\n```\n", "",
+		},
 		"a block needs a source":       {page: "```console\none\n```\n", problem: "needs the comment"},
 		"the file must exist":          {page: block("gone.txt", "one\n"), problem: "gone.txt"},
 		"the command must be recorded": {page: block("a.txt $ walk", "one\n"), problem: `does not have the line "$ walk"`},
@@ -32,6 +36,7 @@ func TestConsoleBlocksAreFilledFromTranscripts(t *testing.T) {
 			t.Parallel()
 			root := t.TempDir()
 			require.NoError(t, os.WriteFile(filepath.Join(root, "a.txt"), []byte(recorded), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(root, "argo.txt"), []byte(fromArgo), 0o600))
 			require.NoError(t, os.WriteFile(filepath.Join(root, "a.md"), []byte(c.page), 0o600))
 			before, err := lint(os.DirFS(root), nil)
 			require.NoError(t, err)
