@@ -8,9 +8,11 @@ const (
 	EventStaked             = "Staked"             // A stake transaction is in a block.
 	EventUnstaked           = "Unstaked"           // An unstake transaction is in a block.
 	EventUnjailed           = "Unjailed"           // An unjail transaction is in a block.
+	EventFunded             = "Funded"             // The payment to a candidate's operator is in a block.
 	EventTransactionSettled = "TransactionSettled" // The outcome of an earlier run's transaction is known.
 	EventVerified           = "Verified"           // The blocks show that the expected validators sign.
 	EventRestarted          = "Restarted"          // A restarted validator signs again.
+	EventUpgradeProposed    = "UpgradeProposed"    // An upgrade proposal is in a block.
 	EventUpgradeMoved       = "UpgradeMoved"       // The chain has changed the height of a planned upgrade.
 	EventUpgraded           = "Upgraded"           // The validators sign above the upgrade height.
 	EventKeyReleased        = "KeyReleased"        // A handover has stopped the previous signer.

@@ -560,6 +560,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Upgrades []UpgradeStatus `json:"upgrades,omitempty"`
+	// Transactions are the payments, proposals and votes whose outcome is not known yet.
+	// +kubebuilder:validation:MaxItems=2000
+	// +listType=atomic
+	// +optional
+	Transactions []InFlightTx `json:"transactions,omitempty"`
 	// Manifests lists the counts that manifest tools have applied, newest first. A count that a
 	// manifest only repeats does not change the desired count. The list includes the counts that
 	// Rollcall wrote, because a manifest may since have been updated to match.

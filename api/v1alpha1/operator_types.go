@@ -59,7 +59,7 @@ func (s StakeSpec) Profile(name string) ValidatorProfile {
 }
 
 // TxKind is the purpose of a transaction.
-// +kubebuilder:validation:Enum=stake;unstake;unjail;rotate
+// +kubebuilder:validation:Enum=stake;unstake;unjail;rotate;fund;propose;vote
 type TxKind string
 
 // Transaction kinds.
@@ -68,6 +68,9 @@ const (
 	TxUnstake TxKind = "unstake"
 	TxUnjail  TxKind = "unjail"
 	TxRotate  TxKind = "rotate"
+	TxFund    TxKind = "fund"
+	TxPropose TxKind = "propose"
+	TxVote    TxKind = "vote"
 )
 
 // PreparedTx is an unsigned transaction for an operator key outside the cluster.

@@ -870,6 +870,11 @@ func (in *ValidatorNetworkStatus) DeepCopyInto(out *ValidatorNetworkStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.Transactions != nil {
+		in, out := &in.Transactions, &out.Transactions
+		*out = make([]InFlightTx, len(*in))
+		copy(*out, *in)
+	}
 	if in.Manifests != nil {
 		in, out := &in.Manifests, &out.Manifests
 		*out = make([]ManifestNumbers, len(*in))

@@ -71,8 +71,12 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 			needed.Operator = ""
 		}
 		next := remedy.RestoreKey.As("create the Secret with the entries %s", needed).Advice()
-		if entries := t.Network.Status.Roster; len(entries) > 0 && !slices.ContainsFunc(entries, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal }) {
-			next = remedy.New("%s, or %s", next, remedy.ChooseCount.As("request fewer validators"))
+		enrolled := t.Network.Status.Roster
+		if !slices.ContainsFunc(enrolled, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal }) {
+			if len(enrolled) > 0 {
+				next = remedy.New("%s, or %s", next, remedy.ChooseCount.As("request fewer validators"))
+			}
+			next = order.OrAddCandidate(next, ordinal)
 		}
 		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
 			Hint("%s", next)

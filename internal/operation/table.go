@@ -29,6 +29,7 @@ const (
 	ParamFloor        = "floor"
 	ParamTo           = "to"
 	ParamHaltHeight   = "haltHeight"
+	ParamPropose      = "propose"
 	ParamSnapshot     = "snapshot"
 	ParamKeepOld      = "keepOld"
 	ParamYes          = "yes"

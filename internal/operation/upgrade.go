@@ -10,7 +10,7 @@ height without holding the lock. Each node that halts there gets the image and m
 above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
 reconcile CronJob carries out the upgrade.`,
 	Activity: "deploys the chain upgrade",
-	// The lock is acquired only when the height is near, and no key is needed.
+	// The lock is held only when the height is near. Only a proposal needs the lock before that, and keys.
 	Steps: slices.Concat([]Step{
 		{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
 		acquireLock, makePlan,
@@ -18,7 +18,11 @@ reconcile CronJob carries out the upgrade.`,
 	}, end),
 	Own: []Parameter{
 		{Name: ParamImage, Description: "Image with the new binary; optional if the pod template already has it."},
-		{Name: "height", Kind: Integer, Description: "Expected upgrade height; the run fails if the chain plans another height."},
+		{Name: "height", Kind: Integer, Description: "Expected upgrade height, or the height to propose; the run fails if the chain plans another height."},
+		{
+			Name:        ParamPropose,
+			Description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the validators' operator keys.",
+		},
 		{
 			Name: ParamHaltHeight, Kind: Integer,
 			Description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.",
@@ -30,6 +34,7 @@ reconcile CronJob carries out the upgrade.`,
 		Name: Upgrade, Argument: ParamImage, Args: "[IMAGE]", Exclusive: []string{"height", "halt-height"},
 		Notes: "The pods keep their running revision apart from the image. They get the pod template if it has that image, or if no image is given.",
 		Example: `  kubectl rollcall upgrade registry.example.com/chain:v2
+  kubectl rollcall upgrade registry.example.com/chain:v2 --propose v2   # on your own testnet
   kubectl rollcall upgrade registry.example.com/chain:v2.0.1 --halt-height 48000
   kubectl rollcall upgrade --dry-run`,
 	},

@@ -35,6 +35,8 @@ type Upgrading struct {
 	Total  int64 `json:"total"` // power of the whole set; 0 while nobody tells
 	// LockSeconds shortens the lock's TTL for this run; 0 keeps it.
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
+	// Vote describes the proposal and the votes that the run sends first; empty if the chain plans the upgrade.
+	Vote string `json:"vote,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
 	// cosmovisor is the result of CosmovisorWarnings.
@@ -65,7 +67,8 @@ func (a Asked) Next() (chain.Upgrade, error) {
 		return chain.Upgrade{Height: a.Height}, nil
 	}
 	return chain.Upgrade{}, fault.New(fault.Config, "the chain has no upgrade planned; it is at height %d", a.Head).
-		Hint("wait until the proposal has passed, or add --halt-height for an upgrade without a vote; to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
+		Hint("wait until the proposal has passed, add --propose NAME to vote with your own validators, or add --halt-height for an upgrade without a vote; "+
+			"to deploy a pod template that needs no upgrade height, run: %s", remedy.Roll())
 }
 
 // MakeUpgrade plans an upgrade of the pods in scope that lack the image or, without an image, the
@@ -132,6 +135,9 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 		when = ", which has passed"
 	}
 	fmt.Fprintf(w, "Plan: upgrade %s at height %d%s\n", strconv.Quote(u.Name), u.Height, when)
+	if u.Vote != "" {
+		fmt.Fprintf(w, "Vote:  %s\n", u.Vote)
+	}
 	if p.Empty() {
 		return
 	}

@@ -80,6 +80,12 @@ func Status() Command { return plugin("status") }
 // Reinstate brings back retired validators.
 func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
 
+// AddCandidate generates and funds the keys of a new validator.
+func AddCandidate(name string) Command { return plugin("add-candidate", name, "--from", "ACCOUNT") }
+
+// PrintRBAC prints the permissions of the runs.
+func PrintRBAC() Command { return plugin("rbac") }
+
 // ApplyRBAC updates the permissions of the runs.
 func ApplyRBAC() Command { return plugin("rbac", "--apply") }
 

@@ -120,11 +120,30 @@ func (o Order) First(count int) (Ordinals, error) {
 	for ordinal := o.first; len(w) < count; ordinal++ {
 		if o.Unlisted(ordinal) {
 			return w, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired", count, len(w), o.listed).
-				Hint("add a name to spec.workload.names, or %s", remedy.ChooseCount.As("lower the count"))
+				Hint("%s", o.OrAddCandidate(remedy.New("add a name to spec.workload.names, or %s", remedy.ChooseCount.As("lower the count")), ordinal))
 		}
 		add(ordinal)
 	}
 	return w, nil
+}
+
+// OrAddCandidate adds to some advice the command that prepares a future validator, if the chain supports it.
+func (o Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
+	name := o.Name(ordinal)
+	switch {
+	case !o.generatesKeys:
+		return advice
+	case o.Unlisted(ordinal):
+		name = "NAME"
+	}
+	return remedy.New("%s; for a new validator without keys, run: %s", advice, remedy.AddCandidate(name))
+}
+
+// Next returns the validator that joins when the count rises above count. It is Unlisted if there is no such name.
+func (o Order) Next(count int) int {
+	before, _ := o.First(count) // with too few names, both results are the same
+	after, _ := o.First(count + 1)
+	return append(after.Without(before), o.end())[0]
 }
 
 // Skipped returns the validators that are neither members nor retired, and precede a member in

@@ -38,13 +38,15 @@ type Order struct {
 	first      int            // lowest ordinal of the shared StatefulSet
 	cosmovisor *bool
 	placement  *placement // nil unless the network is Spread
+	// generatesKeys is true if the plugin can generate a validator's keys for the chain.
+	generatesKeys bool
 }
 
 // OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
 	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, object: &n.ObjectMeta, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
 	o.cosmovisor, o.further, o.placement = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes), placementOf(n)
-	o.followers = n.Spec.Workload.Followers
+	o.followers, o.generatesKeys = n.Spec.Workload.Followers, n.Spec.Chain.Adapter == "cosmos" && n.Spec.Stake.Amount != ""
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder
 	}

@@ -1850,6 +1850,9 @@ spec:
                           - unstake
                           - unjail
                           - rotate
+                          - fund
+                          - propose
+                          - vote
                           type: string
                         sequence:
                           description: Sequence that the signature covers, in decimal
@@ -1930,6 +1933,9 @@ spec:
                           - unstake
                           - unjail
                           - rotate
+                          - fund
+                          - propose
+                          - vote
                           type: string
                         names:
                           description: Names are the validators that this operation
@@ -2283,6 +2289,61 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              transactions:
+                description: Transactions are the payments, proposals and votes whose
+                  outcome is not known yet.
+                items:
+                  description: |-
+                    InFlightTx is a transaction that a run has recorded before its broadcast, and that may still be
+                    included in a block.
+                  properties:
+                    account:
+                      description: Account that has signed. It is empty if the adapter
+                        knows no account sequence.
+                      maxLength: 128
+                      type: string
+                    expires:
+                      description: |-
+                        Expires is true if until is the transaction's timeout height. Otherwise the transaction stays
+                        valid until its sequence is used.
+                      type: boolean
+                    hash:
+                      description: Hash of the signed transaction.
+                      maxLength: 128
+                      type: string
+                    height:
+                      description: Height up to which no block holds the transaction.
+                      format: int64
+                      type: integer
+                    kind:
+                      description: Kind of the transaction.
+                      enum:
+                      - stake
+                      - unstake
+                      - unjail
+                      - rotate
+                      - fund
+                      - propose
+                      - vote
+                      type: string
+                    sequence:
+                      description: Sequence that the signature covers, in decimal
+                        digits.
+                      maxLength: 20
+                      type: string
+                    until:
+                      description: Until is the last height up to which runs wait
+                        for the transaction.
+                      format: int64
+                      type: integer
+                  required:
+                  - hash
+                  - kind
+                  - until
+                  type: object
+                maxItems: 2000
+                type: array
+                x-kubernetes-list-type: atomic
               upgrades:
                 description: Upgrades are the chain upgrades that Rollcall has started
                   to deploy, newest first.

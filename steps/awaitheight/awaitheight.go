@@ -6,12 +6,17 @@
 // succeeds, the upgrade is near or has started. It follows a plan whose height changes, and fails
 // when the chain cancels or renames the plan.
 //
+// With a name to propose, the step first submits the proposal and its deposit, and votes yes with
+// the validators' operator keys. It holds the lock only for those transactions. It refuses unless
+// these validators can pass the vote alone, and continues a proposal that an earlier run has left.
+//
 // For an upgrade at a halt height, the run first restarts the validators with that setting, as a
 // roll does. The step does not check that external validators halt there too.
 package awaitheight
 
 import (
 	"context"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -22,12 +27,16 @@ import (
 type Config struct {
 	step.Common
 	Target
+	LockWait time.Duration `split_words:"true" default:"0s" desc:"for a proposal: how long to wait if another run holds the lock; 0s tries once"`
 }
 
 // Step is await-height.
 var Step = step.New("await-height", "add the upgrade to spec.upgrades, and wait until its height is near", run, step.Looking, step.IdleInDryRun("not waiting for the upgrade height"))
 
 func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+	if err := upgrade.Propose(ctx, s, c.Target, c.LockWait); err != nil {
+		return step.Result{}, err
+	}
 	return upgrade.AwaitHeight(ctx, s, c.Target)
 }
 

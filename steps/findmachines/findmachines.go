@@ -38,7 +38,7 @@ type Config struct {
 var Step = step.New("find-machines", "list the Kubernetes nodes that must run an upgrade's image", find, step.Looking)
 
 func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	p, err := upgrade.AdmittedDraft(ctx, s, c.Target)
+	p, voting, err := upgrade.Preview(ctx, s, c.Target)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -46,6 +46,8 @@ func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	switch {
 	case s.Common.DryRun:
 		msg = "dry run: the image trial is skipped"
+	case voting:
+		msg = "the proposal is in its voting period, so the image trial is skipped"
 	case p.Takes != "": // there are blocks left until the height
 		pods, err := specifications(ctx, s)
 		if err != nil {

@@ -48,6 +48,8 @@ type Config struct {
 	Fee      string `envconfig:"GENESIS_FEE" desc:"fee of each genesis transaction, on chains that require a fee"`
 	Stage    string `envconfig:"GENESIS_STAGE" desc:"draft writes the genesis to draft.json for the chain binary to validate; store stores it only if it equals validated.json; if unset, the genesis is stored without validation"`
 	KeysOnly bool   `split_words:"true" desc:"generate keys but no genesis, to join an existing chain"`
+
+	VotingPeriod time.Duration `envconfig:"GENESIS_VOTING_PERIOD" desc:"voting period of the standard x/gov, unless genesis.yaml sets it; if unset, the chain's default stays"`
 }
 
 // Step is make-genesis.

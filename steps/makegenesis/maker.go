@@ -77,7 +77,9 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := genesis.Network{Chain: adapter, Denom: adapter.Denom(), Staked: int(n.Spec.Validators), Stake: m.c.Stake, Fee: m.c.Fee}
+	of := genesis.Network{
+		Chain: adapter, Denom: adapter.Denom(), Staked: int(n.Spec.Validators), Stake: m.c.Stake, Fee: m.c.Fee, VotingPeriod: m.c.VotingPeriod,
+	}
 	if of.Stake == "" {
 		of.Stake = n.Spec.Stake.Amount
 	}

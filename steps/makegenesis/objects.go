@@ -31,6 +31,11 @@ func Secret(name, network string, v genesis.Node, content map[string][]byte) *co
 	return s
 }
 
+// OperatorSecret returns a Secret that holds only an operator key.
+func OperatorSecret(name, network, entry string, key []byte) *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: objectMeta(name, network, "operator-key"), Data: map[string][]byte{entry: key}}
+}
+
 // ConfigMap returns the one with a network's genesis. Host is the name by which other nodes
 // find one, which a headless Service gives it.
 func ConfigMap(network string, host func(genesis.Node) string, made *genesis.Summary, text []byte) (*corev1.ConfigMap, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -47,9 +46,7 @@ func (m maker) withOperator(ctx context.Context, k keys.Validator) (keys.Validat
 			return k, err
 		}
 		verb = "create"
-		secret, err = all.Create(ctx, &corev1.Secret{
-			ObjectMeta: objectMeta(name, n.Name, "operator-key"), Data: map[string][]byte{genesis.OperatorEntry: content[genesis.OperatorEntry]},
-		}, metav1.CreateOptions{})
+		secret, err = all.Create(ctx, OperatorSecret(name, n.Name, genesis.OperatorEntry, content[genesis.OperatorEntry]), metav1.CreateOptions{})
 	}
 	if apierrors.IsAlreadyExists(err) {
 		secret, err = all.Get(ctx, name, metav1.GetOptions{})

@@ -40,7 +40,10 @@ spec:
         description: "Image with the new binary; optional if the pod template already has it."
       - name: height
         value: ""
-        description: "Expected upgrade height; the run fails if the chain plans another height."
+        description: "Expected upgrade height, or the height to propose; the run fails if the chain plans another height."
+      - name: propose
+        value: ""
+        description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the validators' operator keys."
       - name: haltHeight
         value: ""
         description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height."
@@ -149,6 +152,7 @@ spec:
               - {name: ROLLCALL_OPERATION, value: upgrade}
               - {name: ROLLCALL_IMAGE, value: "{{workflow.parameters.image}}"}
               - {name: ROLLCALL_HEIGHT, value: "{{workflow.parameters.height}}"}
+              - {name: ROLLCALL_PROPOSE, value: "{{workflow.parameters.propose}}"}
               - {name: ROLLCALL_HALT_HEIGHT, value: "{{workflow.parameters.haltHeight}}"}
               - {name: ROLLCALL_ALLOW_PAUSE, value: "{{workflow.parameters.allowPause}}"}
               - {name: ROLLCALL_NETWORK, value: "{{workflow.parameters.network}}"}

@@ -45,7 +45,7 @@ func Command() *cobra.Command {
 	operations := append(o.operationCommands(), o.reinstate())
 	o.completeValidatorArgs(operations)
 	addGroup(root, "inspect", "Inspect a network:", o.status(), o.history(), o.followCommand(), o.plan(), o.verify(), o.board())
-	addGroup(root, "operate", "Change a network:", append(operations, o.tx())...)
+	addGroup(root, "operate", "Change a network:", append(operations, o.addCandidate(), o.tx())...)
 	for _, cmd := range operations {
 		if slices.Contains([]string{operation.Recover, operation.Resync, operation.Unjail}, cmd.Name()) {
 			cmd.GroupID = "recover"

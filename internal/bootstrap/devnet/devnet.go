@@ -55,6 +55,9 @@ const (
 	pair = 2
 	// sturdy is the fewest validators that go on with one missing.
 	sturdy = 4
+	// A vote is short, but leaves time to retry a run that was interrupted after its proposal.
+	minVotingPeriod = 30 * time.Second
+	votingBlocks    = 20
 )
 
 var (
@@ -247,7 +250,7 @@ func (o *Options) values() (map[string]any, error) {
 		"validate":    []string{o.starter(), "validate", "--", p.Binary},
 		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeouts,
 		"appTOML":     gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
-		"genesisYAML": settings, "storage": "2Gi",
+		"genesisYAML": settings, "storage": "2Gi", "votingPeriod": seconds(max(minVotingPeriod, votingBlocks*o.BlockTime)),
 	}
 	if o.Join != nil {
 		maps.Copy(values, o.Join.values(p))

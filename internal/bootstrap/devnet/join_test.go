@@ -63,7 +63,7 @@ func TestNodesThatJoin(t *testing.T) {
 	_, all = file(t, options(t))
 	job = theJob(t, all)
 	require.Len(t, job.Spec.Template.Spec.InitContainers, 4)
-	require.Len(t, job.Spec.Template.Spec.Containers[0].Env, 4)
+	require.Len(t, job.Spec.Template.Spec.Containers[0].Env, 5)
 	require.Len(t, job.Spec.Template.Spec.Volumes, 5)
 }
 

@@ -348,6 +348,7 @@ spec:
             - {name: ROLLCALL_GENESIS_STAKE, value: <genesisStake>}
             - {name: ROLLCALL_GENESIS_FUNDS, value: <funds>}
             - {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}
+            - {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: <votingPeriod>}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts:
@@ -376,6 +377,7 @@ spec:
             - !new {name: ROLLCALL_GENESIS_STAKE, value: <genesisStake>}
             - !new {name: ROLLCALL_GENESIS_FUNDS, value: <funds>}
             - !new {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}
+            - !new {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: <votingPeriod>}
             - !existing {name: ROLLCALL_KEYS_ONLY, value: "true"}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}

@@ -2,6 +2,7 @@ package genesis
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -44,6 +45,8 @@ type Network struct {
 	Fee string
 	// KeyType is that of cosmos.GenesisStake.
 	KeyType string
+	// VotingPeriod replaces the chain's default, unless it is 0.
+	VotingPeriod time.Duration
 	// Settings go over the application's state. The text {account} in them becomes the first
 	// validator's account.
 	Settings map[string]any
@@ -62,6 +65,7 @@ func Make(defaults []byte, n Network) (text []byte, without []string, err error)
 	if err := g.Denominate(n.Denom); err != nil {
 		return nil, nil, err
 	}
+	g.SetVotingPeriod(n.VotingPeriod)
 	for i, v := range n.Validators {
 		if i == 0 {
 			settings, _ := replace(n.Settings, "{account}", v.Account).(map[string]any)

@@ -21,6 +21,12 @@ type Node struct {
 	Account          string `json:"account"`
 }
 
+// Peer returns the node's entry in a list of peers.
+func (v Node) Peer(host string) string {
+	const port = 26656
+	return fmt.Sprintf("%s@%s:%d", v.NodeID, host, port)
+}
+
 // Summary of the network.
 func (n Network) Summary() *Summary {
 	s := &Summary{ChainID: n.Chain.ChainID(), Validators: n.Staked}
@@ -34,9 +40,8 @@ func (n Network) Summary() *Summary {
 // Peers are the nodes that the network starts with, and those that may join, as CometBFT
 // wants them. Host is where other nodes find one.
 func (s *Summary) Peers(host func(Node) string) (first, later []string) {
-	const port = 26656
 	for _, v := range s.Nodes {
-		at := fmt.Sprintf("%s@%s:%d", v.NodeID, host(v), port)
+		at := v.Peer(host(v))
 		if v.Genesis {
 			first = append(first, at)
 		} else {

@@ -103,7 +103,7 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	if err != nil {
 		return 0, err
 	}
-	peers := slices.Concat(chain.peers, joined(ctx, chain.later))
+	peers := slices.Concat(chain.peers, joined(ctx, append(addedPeers(c.Settings, own.nodeID, log), chain.later...)))
 	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(peers), initialHeight: chain.initialHeight}
 	if chain.witnesses != nil {
 		s.hosts = chain.witnesses

@@ -22,6 +22,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -85,6 +86,20 @@ func laterInSummary(dir string, first []string, ownID string) []string {
 	all.Nodes = slices.DeleteFunc(all.Nodes, func(n genesis.Node) bool { return n.NodeID == ownID })
 	_, later := all.Peers(func(n genesis.Node) string { return n.Name + "." + service })
 	return later
+}
+
+// addedPeers returns the validators whose keys were generated after the genesis. An invalid entry must not keep
+// the node from starting.
+func addedPeers(settings, ownID string, log *slog.Logger) (all []string) {
+	entries, _ := fs.Glob(os.DirFS(settings), nodeapi.PeerEntry("*")) // the pattern is valid
+	for _, entry := range entries {
+		peers, _, err := readPeers(filepath.Join(settings, entry), ownID)
+		if err != nil {
+			log.Warn("ignoring an entry of ConfigMap chain-settings", "entry", entry, "error", err)
+		}
+		all = append(all, peers...)
+	}
+	return all
 }
 
 // readGenesis reads a genesis that may be packed, since a ConfigMap holds a megabyte.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -21,4 +22,12 @@ func TestANetworkOfAnEarlierReleaseHasLaterPeersToo(t *testing.T) {
 	var c chain
 	require.NoError(t, c.readNodes(dir, "b"))
 	require.Equal(t, []string{"c@validator-2.validator:26656"}, c.later)
+}
+
+func TestPeersThatWereAddedAfterTheGenesis(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir+"/peer.validator-5", "e@validator-5.validator:26656")
+	write(t, dir+"/peer.validator-6", "own@validator-6.validator:26656")
+	write(t, dir+"/peer.validator-7", "no address")
+	require.Equal(t, []string{"e@validator-5.validator:26656"}, addedPeers(dir, "own", slog.New(slog.DiscardHandler)))
 }

@@ -46,7 +46,18 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 	if len(k.Consensus) != ed25519.PublicKeySize {
 		return operator{}, fault.New(fault.Config, "%s: no consensus key", k.Source)
 	}
-	op := operator{ethereum: s.ethereum, consensus: k.Consensus, address: keys.Address(k.Consensus), from: k}
+	op, err := s.signer(k)
+	if err != nil {
+		return operator{}, err
+	}
+	op.consensus, op.address = k.Consensus, keys.Address(k.Consensus)
+	op.valcons, err = s.valcons(op.address)
+	return op, err
+}
+
+// signer is operator for an account that need not own a validator.
+func (s settings) signer(k keys.Validator) (operator, error) {
+	op := operator{ethereum: s.ethereum, from: k}
 	var err error
 	if op.raw, err = s.operatorBytes(k.OperatorAddress); err != nil {
 		return operator{}, err
@@ -66,21 +77,14 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 				Hint("store that operator's key, or correct the chain options coinType, operatorKey and operatorIndex")
 		}
 	}
-	consensus, err := hex.DecodeString(op.address)
-	if err != nil {
-		return operator{}, fmt.Errorf("decode consensus address: %w", err)
+	if op.raw == nil {
+		return op, nil
 	}
-	for _, a := range []struct {
-		into   *string
-		prefix string
-		raw    []byte
-	}{{&op.account, s.prefix, op.raw}, {&op.valoper, s.valPrefix, op.raw}, {&op.valcons, s.consPrefix, consensus}} {
-		if a.raw == nil {
-			continue
-		}
-		if *a.into, err = bech32.EncodeFromBase256(a.prefix, a.raw); err != nil {
-			return operator{}, fault.New(fault.Config, "encode address with prefix %q", a.prefix).Wrap(err)
-		}
+	if op.valoper, err = bech32.EncodeFromBase256(s.valPrefix, op.raw); err != nil {
+		return operator{}, fault.New(fault.Config, "encode address with prefix %q", s.valPrefix).Wrap(err)
+	}
+	if op.account, err = bech32.EncodeFromBase256(s.prefix, op.raw); err != nil {
+		return operator{}, fault.New(fault.Config, "encode address with prefix %q", s.prefix).Wrap(err)
 	}
 	return op, nil
 }
@@ -162,7 +166,7 @@ func (s settings) variants(o operator, ethereum bool) (all []variant) {
 	for _, t := range append([]uint32{s.coinType}, coinTypes...) {
 		other := s
 		other.ethereum, other.coinType = ethereum, t
-		op, err := other.operator(o.from)
+		op, err := other.signer(o.from)
 		if err != nil || seen[op.valoper] { // a key that isn't in words has one account
 			continue
 		}

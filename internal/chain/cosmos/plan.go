@@ -17,6 +17,11 @@ type plan struct {
 	detail string
 	msgs   []message
 	spends *big.Int // what the messages take from the account, without the fee
+	// transfers is spends for messages that may move any denomination.
+	transfers coins
+	// sequence, if set, is the account's in the state that was read. The chain would execute these messages twice,
+	// so they are signed with no other sequence.
+	sequence *uint64
 }
 
 func already(format string, args ...any) plan {

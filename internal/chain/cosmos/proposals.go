@@ -8,16 +8,20 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 // proposalPaths are the forms of one query. They agree in all field numbers that are read here.
-var proposalPaths = []string{"/cosmos.gov.v1.Query/Proposals", "/atomone.gov.v1.Query/Proposals", "/cosmos.gov.v1beta1.Query/Proposals"}
+var proposalPaths = []string{pathProposals, "/atomone.gov.v1.Query/Proposals", "/cosmos.gov.v1beta1.Query/Proposals"}
 
 const (
+	pathProposals = "/cosmos.gov.v1.Query/Proposals"
+
 	urlSoftwareUpgrade = "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade"
 	urlUpgradeProposal = "/cosmos.upgrade.v1beta1.SoftwareUpgradeProposal"
 
-	statusVotingPeriod = 2
+	// runMetadata precedes the UID of the run in the metadata of its proposal.
+	runMetadata = "rollcall run="
 	// recentProposals bounds the search. x/gov decodes every proposal to filter by status, and the
 	// node's consensus waits for that query.
 	recentProposals = 100
@@ -27,9 +31,8 @@ var _ chain.Governed = (*Adapter)(nil)
 
 // ProposedUpgradesAt implements chain.Governed for the newest proposals of x/gov.
 func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]chain.Proposal, error) {
-	newest := message(nil).sub(4, message(nil).uint(3, 1).uint(5, 1))
 	for _, path := range proposalPaths {
-		page, height, err := ask(ctx, a, e, path, newest, 0, parseProposals)
+		page, height, err := ask(ctx, a, e, path, newestProposals(1), 0, parseProposals)
 		if isUnknownPath(err) {
 			continue
 		}
@@ -37,39 +40,70 @@ func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]c
 			return nil, err
 		}
 		from := binary.BigEndian.AppendUint64(nil, page.next-min(page.next, recentProposals))
-		voting := message(nil).uint(1, statusVotingPeriod).sub(4, message(nil).bytes(1, from).uint(3, recentProposals))
+		voting := message(nil).uint(1, uint64(chain.InVotingPeriod)).sub(4, message(nil).bytes(1, from).uint(3, recentProposals))
 		page, _, err = ask(ctx, a, e, path, voting, height, parseProposals)
-		return page.upgrades, err
+		var all []chain.Proposal
+		for _, p := range page.upgrades {
+			all = append(all, p.Proposal)
+		}
+		return all, err
 	}
 	return nil, nil
 }
 
+// newestProposals requests so many proposals in reverse order.
+func newestProposals(limit uint64) message {
+	return message(nil).sub(4, message(nil).uint(3, limit).uint(5, 1))
+}
+
 type proposalPage struct {
 	next     uint64 // above every ID of the page
-	upgrades []chain.Proposal
+	upgrades []chain.ProposalRecord
 }
 
 func parseProposals(raw []byte) (page proposalPage, err error) {
-	err = fields(raw, func(proposal field) error {
-		if !proposal.is(1, protowire.BytesType) {
+	err = fields(raw, func(f field) error {
+		if !f.is(1, protowire.BytesType) {
 			return nil
 		}
-		var id uint64
-		return fields(proposal.bytes, func(f field) error {
-			switch {
-			case f.is(1, protowire.VarintType):
-				id, page.next = f.varint, max(page.next, f.varint+1)
-			case f.is(2, protowire.BytesType):
-				u, err := proposedPlan(f.bytes)
-				if u.Height > 0 {
-					page.upgrades = append(page.upgrades, chain.Proposal{ID: id, Upgrade: u})
-				}
-				return err
-			}
-			return nil
-		})
+		p, plans, err := parseProposal(f.bytes)
+		page.next = max(page.next, p.ID+1)
+		for _, p.Upgrade = range plans {
+			page.upgrades = append(page.upgrades, p)
+		}
+		return err
 	})
 	return page, err
+}
+
+// parseProposal reads a cosmos.gov.v1.Proposal, and the plans among its messages.
+func parseProposal(raw []byte) (p chain.ProposalRecord, plans []chain.Upgrade, err error) {
+	err = fields(raw, func(f field) (err error) {
+		switch {
+		case f.is(1, protowire.VarintType):
+			p.ID = f.varint
+		case f.is(2, protowire.BytesType):
+			var u chain.Upgrade
+			if u, err = proposedPlan(f.bytes); u.Height > 0 {
+				plans = append(plans, u)
+			}
+			p.Messages++
+		case f.is(3, protowire.VarintType):
+			p.Status = chain.ProposalStatus(f.varint)
+		case f.is(9, protowire.BytesType):
+			p.VotingEnd, err = timestamp(f.bytes)
+		case f.is(10, protowire.BytesType):
+			if run, marked := strings.CutPrefix(string(f.bytes), runMetadata); marked {
+				p.Run = run
+			}
+		case f.is(13, protowire.BytesType):
+			p.Proposer = string(f.bytes)
+		case f.is(15, protowire.BytesType):
+			p.Reason = fault.Clip(string(f.bytes), 500)
+		}
+		return err
+	})
+	return p, plans, err
 }
 
 // proposedPlan returns the plan in a proposal's message or legacy content; zero if there is none.

@@ -34,6 +34,9 @@ func (a *Adapter) draft(ctx context.Context, op operator, p plan, origin chain.O
 		if err != nil {
 			return err
 		}
+		if p.sequence != nil { // if it is outdated, the simulation fails and effect decides again
+			acc.sequence = *p.sequence
+		}
 		tx.account, tx.sequence, tx.timeout = acc.number, acc.sequence, node.Height+a.timeoutBlocks
 		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), cost.denom
 		// A rehearsal checks the sequence but not the signature.
@@ -49,6 +52,11 @@ func (a *Adapter) draft(ctx context.Context, op operator, p plan, origin chain.O
 		return nil
 	})
 	return tx, err
+}
+
+// gasPrice is the price that a drafted transaction pays.
+func (u unsigned) gasPrice() price {
+	return price{amount: new(big.Rat).SetFrac(u.fee, new(big.Int).SetUint64(u.gas)), denom: u.feeDenom}
 }
 
 func scale(gas uint64, by *big.Rat) uint64 {
@@ -83,9 +91,7 @@ func (a *Adapter) send(ctx context.Context, op operator, p plan, origin chain.Or
 		return chain.Receipt{}, err
 	}
 	if moreGas {
-		perGas := new(big.Rat).SetFrac(tx.fee, new(big.Int).SetUint64(tx.gas))
-		tx.gas *= 2
-		tx.fee = feeFor(tx.gas, price{amount: perGas})
+		tx.gas, tx.fee = 2*tx.gas, feeFor(2*tx.gas, tx.gasPrice())
 	}
 	return a.include(ctx, tx.sign(op), p, origin)
 }

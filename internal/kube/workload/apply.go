@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -28,7 +29,9 @@ type SetPlan struct {
 	HaltHeight *int64
 	// HaltVariable is the chain binary's own variable for a positive HaltHeight; empty for rollcall-node.
 	HaltVariable string
-	Strategy     Strategy
+	// Volume is merged into the volume with its name. It cannot be combined with Base.
+	Volume   *corev1.Volume
+	Strategy Strategy
 }
 
 // Strategy decides which revision a lost pod gets. An OnDelete that the StatefulSet's owner chose stays under each.

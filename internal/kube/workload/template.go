@@ -14,7 +14,7 @@ import (
 
 // This file builds the patches of a pod template. They are untyped, so that they keep the fields of a newer API server.
 
-// templatePatch returns the patch that gives the current template a plan's image and halt height; nil if it has both.
+// templatePatch returns the patch that gives the current template a plan's image, halt height and volume; nil if that changes nothing.
 func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 	node, pod := templateNode(s), map[string]any{}
 	for field, all := range map[string][]corev1.Container{"initContainers": s.Spec.Template.Spec.InitContainers, "containers": s.Spec.Template.Spec.Containers} {
@@ -33,6 +33,9 @@ func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 				pod[field] = changed
 			}
 		}
+	}
+	if p.Volume != nil {
+		pod["volumes"] = []*corev1.Volume{p.Volume}
 	}
 	if len(pod) == 0 {
 		return nil

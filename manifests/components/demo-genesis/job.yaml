@@ -65,7 +65,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: genesis-9f719e34
+  name: genesis-b02f46d5
   labels: {app.kubernetes.io/part-of: rollcall, app.kubernetes.io/component: genesis}
 spec:
   # Retries for about ten minutes, which leaves time to fix a cause such as invalid chain-settings.
@@ -116,6 +116,7 @@ spec:
             - {name: ROLLCALL_GENESIS_STAKE, value: 100000000stake}
             - {name: ROLLCALL_GENESIS_FUNDS, value: 100000000000stake}
             - {name: ROLLCALL_GENESIS_FEE, value: ""}
+            - {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: 30s}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts:
@@ -144,6 +145,7 @@ spec:
             - {name: ROLLCALL_GENESIS_STAKE, value: 100000000stake}
             - {name: ROLLCALL_GENESIS_FUNDS, value: 100000000000stake}
             - {name: ROLLCALL_GENESIS_FEE, value: ""}
+            - {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: 30s}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: 10m, memory: 32Mi}, limits: {memory: 256Mi}}
           volumeMounts:

@@ -124,7 +124,7 @@ func TestAFirstCrashIsReportedButIsNoTrouble(t *testing.T) {
 	t.Parallel()
 	const want = "pod validator-4, container node exited 1: fake logs"
 	api, exit := fake.NewClientset(), &corev1.ContainerStateTerminated{ExitCode: 1, FinishedAt: metav1.Now()}
-	w := &Watcher{newTroubles(time.Minute, roster.Order{}, nil), &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
+	w := &Watcher{troubles: newTroubles(time.Minute, roster.Order{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
 	observe := func(s corev1.PodStatus) {
 		s.ContainerStatuses[0].LastTerminationState.Terminated = exit
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-4"}, Status: s}

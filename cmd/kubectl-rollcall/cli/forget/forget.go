@@ -6,7 +6,6 @@ package forget
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -109,18 +108,12 @@ func (p *Plan) advise(u *workload.Units, count int32) {
 }
 
 // Apply takes the lock, proves the reset again, and forgets the chain.
-func (p *Plan) Apply(ctx context.Context, s *step.Session, lockWait time.Duration) (err error) {
+func (p *Plan) Apply(ctx context.Context, s *step.Session, lockWait time.Duration) error {
 	s.Common.Operation = Operation
-	l, err := s.Lock(s.Network)
-	if err != nil {
-		return err
-	}
-	if s.Held, err = l.Acquire(ctx, lockWait); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Held.Release(context.WithoutCancel(ctx))) }()
-	ctx, stop := s.Held.Keep(ctx)
-	defer stop()
+	return s.WithLock(ctx, lockWait, func(ctx context.Context) error { return p.applyLocked(ctx, s) })
+}
+
+func (p *Plan) applyLocked(ctx context.Context, s *step.Session) error {
 	now, err := Prepare(ctx, s)
 	if err != nil {
 		return err

@@ -4824,8 +4824,11 @@ spec:
     - description: Image with the new binary; optional if the pod template already has it.
       name: image
       value: ""
-    - description: Expected upgrade height; the run fails if the chain plans another height.
+    - description: Expected upgrade height, or the height to propose; the run fails if the chain plans another height.
       name: height
+      value: ""
+    - description: Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the validators' operator keys.
+      name: propose
       value: ""
     - description: For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height.
       name: haltHeight
@@ -4919,6 +4922,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.image}}'
         - name: ROLLCALL_HEIGHT
           value: '{{"{{"}}workflow.parameters.height}}'
+        - name: ROLLCALL_PROPOSE
+          value: '{{"{{"}}workflow.parameters.propose}}'
         - name: ROLLCALL_HALT_HEIGHT
           value: '{{"{{"}}workflow.parameters.haltHeight}}'
         - name: ROLLCALL_ALLOW_PAUSE
@@ -5079,6 +5084,8 @@ spec:
           value: '{{"{{"}}workflow.parameters.image}}'
         - name: ROLLCALL_HEIGHT
           value: '{{"{{"}}workflow.parameters.height}}'
+        - name: ROLLCALL_PROPOSE
+          value: '{{"{{"}}workflow.parameters.propose}}'
         - name: ROLLCALL_HALT_HEIGHT
           value: '{{"{{"}}workflow.parameters.haltHeight}}'
         - name: ROLLCALL_ALLOW_PAUSE

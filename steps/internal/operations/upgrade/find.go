@@ -169,6 +169,10 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	return draftFrom(ctx, s, f, t)
+}
+
+func draftFrom(ctx context.Context, s *step.Session, f *Facts, t Target) (*plan.Plan, error) {
 	if f.Units.Unobserved() {
 		return nil, fault.New(fault.Transient, "the StatefulSet controller has not observed the last change yet")
 	}

@@ -43,6 +43,15 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target)
 
 // dryRun prints the plan, unless the run would refuse it before its first restart.
 func dryRun(ctx context.Context, s *step.Session, g *restart.Runner, t Target) (step.Result, error) {
+	if t.Propose != "" {
+		b, err := draftBallot(ctx, s, t, 0)
+		if err != nil {
+			return step.Result{}, err
+		}
+		if b.plan != nil {
+			return planning.Show(s, b.plan)
+		}
+	}
 	p, err := Draft(ctx, s, t)
 	if err == nil {
 		err = admitPlan(ctx, s, p)

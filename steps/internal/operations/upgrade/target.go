@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"regexp"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -22,6 +23,22 @@ type Target struct {
 	Image      string `desc:"upgrade and recover only: image of the new binary; if empty, the image in the pod template is used"`
 	Height     int    `desc:"upgrade only: height at which the upgrade must be planned when the run starts; if empty, any height is accepted"`
 	HaltHeight int    `split_words:"true" desc:"upgrade only: for an upgrade without a vote, the first block that the new binary executes"`
+	Propose    string `desc:"upgrade only: name of the upgrade that the run proposes and votes for, unless the chain already plans it"`
+}
+
+// proposedName fits into a proposal's title. The name must equal the handler's, so a stray space would halt the chain.
+var proposedName = regexp.MustCompile(`^[!-~]([ -~]{0,126}[!-~])?$`)
+
+func (t Target) checkProposal() error {
+	switch {
+	case t.Propose == "":
+	case !proposedName.MatchString(t.Propose):
+		return fault.New(fault.Config, "invalid upgrade name %+.140q: must be at most 128 printable ASCII characters, without a space at either end", t.Propose).
+			Hint("specify the name of the new binary's upgrade handler")
+	case t.HaltHeight != 0:
+		return fault.New(fault.Config, "an upgrade at a halt height has no proposal").Hint("omit either --propose or --halt-height")
+	}
+	return nil
 }
 
 // declare adds the entry of an upgrade at a halt height to the network in memory, so that it can be

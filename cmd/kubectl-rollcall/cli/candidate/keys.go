@@ -1,0 +1,177 @@
+package candidate
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/makegenesis"
+)
+
+// Annotation of a Secret names the candidate for which it was generated. A repeated command continues with those keys.
+const Annotation = "rollcall.dev/candidate"
+
+func (p *Plan) planKeys(ctx context.Context) error {
+	for _, ordinal := range p.ordinals() {
+		v, err := p.planKeysOf(ctx, ordinal)
+		if err == nil {
+			err = p.refuseUsedOperator(ctx, v)
+		}
+		if err != nil {
+			return err
+		}
+		p.Validators = append(p.Validators, v)
+	}
+	return p.refuseGap(ctx)
+}
+
+// planKeysOf returns a candidate with the keys that an earlier command has stored, or with new keys.
+func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator, _ error) {
+	stored, err := p.storedKeys(ctx, ordinal)
+	if err != nil {
+		return v, err
+	}
+	generated, err := genesis.NewKeys(rand.Reader)
+	if err != nil {
+		return v, err
+	}
+	name, secret, content := p.order.Name(ordinal), p.order.Secret(ordinal), stored
+	if stored == nil {
+		content = map[string][]byte{p.order.ConsensusEntry(ordinal): generated[genesis.ConsensusEntry], genesis.NodeEntry: generated[genesis.NodeEntry]}
+	}
+	entry, all := census.OperatorEntry(p.network, ordinal), maps.Clone(content)
+	if entry != "" && content[entry] == nil {
+		if all[entry], err = p.planOperatorSecret(ctx, ordinal, entry, generated[genesis.OperatorEntry]); err != nil {
+			return v, err
+		}
+		if all[entry] == nil && stored == nil {
+			content[entry], all[entry] = generated[genesis.OperatorEntry], generated[genesis.OperatorEntry]
+		}
+	}
+	k, err := census.LoadKeys(p.network, all, "Secret "+p.network.Namespace+"/"+secret, ordinal)
+	if err != nil {
+		return v, err
+	}
+	if v, err = genesis.Describe(p.adapter, name, k, content[genesis.NodeEntry]); err == nil && stored == nil {
+		p.create(ordinal, makegenesis.Secret(secret, p.network.Name, v.Node, content))
+	}
+	return v, err
+}
+
+// storedKeys returns the data of the Secret that an earlier command has created for a candidate; nil if there is none.
+// It refuses a validator that has other keys.
+func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]byte, _ error) {
+	name, title := p.order.Name(ordinal), p.order.Title(ordinal)
+	secret, found, err := p.readSecret(ctx, ordinal, p.order.Secret(ordinal))
+	e := network.Entry(p.network, ordinal)
+	switch ownSecret := name + "-keys"; {
+	case err != nil:
+		return nil, err
+	case e != nil && (chain.Status(e.State).Staked() || chain.Status(e.State) == chain.Moved):
+		return nil, fault.New(fault.Config, "%s already exists, and is staked", title).Hint("choose another name")
+	case found && secret.Annotations[Annotation] == name:
+		return secret.Data, nil
+	case found && p.holdsKey(secret, ordinal):
+		return nil, fault.New(fault.Config, "%s already has keys, in Secret %s", title, secret.Name).
+			Hint("choose another name; a scale-up can stake that validator without this command")
+	case p.order.PublicKey(ordinal) != nil, workload.Ready(p.units.Each[ordinal].Pod):
+		return nil, fault.New(fault.Config, "%s already has a key, which is in no Secret", title).Hint("choose another name")
+	case !found:
+		return nil, nil
+	case secret.Name == ownSecret || p.network.Spec.Workload.Template != "": // the CRD allows no nodes beside a template
+		return nil, fault.New(fault.Config, "Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, title).
+			Hint("add the entry %s yourself, or delete the Secret if nothing uses it", p.order.ConsensusEntry(ordinal))
+	default: // the other validators share that Secret
+		p.useSecret(name, ownSecret)
+		return p.storedKeys(ctx, ordinal)
+	}
+}
+
+func (p *Plan) holdsKey(secret *corev1.Secret, ordinal int) bool {
+	return secret.Data[p.order.ConsensusEntry(ordinal)] != nil || secret.Data[p.order.Expand(p.network.Spec.Keys.PublicEntry, ordinal)] != nil
+}
+
+// planOperatorSecret returns the key that the separate operator Secret has or gets; nil if that Secret cannot take the key.
+func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, entry string, generated keys.Secret) (keys.Secret, error) {
+	name := census.OperatorSecretName(p.network, ordinal)
+	if name == "" || name == p.order.Secret(ordinal) {
+		return nil, nil
+	}
+	switch secret, found, err := p.readSecret(ctx, ordinal, name); {
+	case err != nil:
+		return nil, err
+	case found:
+		return secret.Data[entry], nil
+	}
+	p.create(ordinal, makegenesis.OperatorSecret(name, p.network.Name, entry, generated))
+	return generated, nil
+}
+
+func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *corev1.Secret, found bool, _ error) {
+	c := p.s.Clients.In(p.order.Cluster(ordinal))
+	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, false, nil
+	}
+	return secret, err == nil, kube.Explain(err, "get", "secrets", c.Namespace, name)
+}
+
+func (p *Plan) create(ordinal int, secret *corev1.Secret) {
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, Annotation, p.order.Name(ordinal))
+	cluster := p.order.Cluster(ordinal)
+	p.add(func(ctx context.Context) error {
+		c := p.s.Clients.In(cluster)
+		_, err := c.Kube.CoreV1().Secrets(c.Namespace).Create(ctx, secret, metav1.CreateOptions{})
+		if apierrors.IsAlreadyExists(err) {
+			return fault.New(fault.Transient, "Secret %s was created meanwhile, and stays unchanged", secret.Name).Hint("%s", remedy.CommandAgain)
+		}
+		return kube.Explain(err, "create", "secrets", c.Namespace, secret.Name)
+	}, fmt.Sprintf("create Secret %s%s with %s", secret.Name, kube.InCluster(cluster), fault.Names(slices.Sorted(maps.Keys(secret.Data)))))
+}
+
+// refuseUsedOperator asks the chain, because the roster may be empty or outdated.
+func (p *Plan) refuseUsedOperator(ctx context.Context, v genesis.Validator) error {
+	r, err := p.adapter.Record(ctx, chain.Identity{Operator: v.Operator, Address: v.ConsensusAddress})
+	shared := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool { return v.Operator != "" && other.Operator == v.Operator })
+	switch title := p.order.Title(v.Ordinal); {
+	case err != nil:
+		return err
+	case r.Foreign || shared:
+		return fault.New(fault.Config, "the operator of %s already belongs to a validator with another consensus key", title).
+			Hint("restore that key in Secret %s, or give each validator its own operator key", p.order.Secret(v.Ordinal))
+	case r.Status != chain.Unstaked:
+		return fault.New(fault.Config, "%s already exists on the chain, with the status %s", title, r.Status).Hint("choose another name")
+	}
+	return nil
+}
+
+// refuseGap refuses a candidate that no count reaches, because a validator without keys joins before it.
+func (p *Plan) refuseGap(ctx context.Context) error {
+	for _, ordinal := range p.validatorsAtCount().Without(p.ordinals()) {
+		if network.Entry(p.network, ordinal) != nil || p.order.PublicKey(ordinal) != nil {
+			continue
+		}
+		switch secret, found, err := p.readSecret(ctx, ordinal, p.order.Secret(ordinal)); {
+		case err != nil:
+			return err
+		case !found || !p.holdsKey(secret, ordinal):
+			return fault.New(fault.Config, "%s joins earlier, and has no keys", p.order.Title(ordinal)).Hint("add its name to the command")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,108 @@
+package candidate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+func (p *Plan) planPayment(ctx context.Context) (err error) {
+	f := cosmos.Funding{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
+	if f.From, err = p.funder(ctx); err != nil {
+		return err
+	}
+	for _, v := range p.Validators {
+		if v.Account == "" { // the network signs offline
+			p.leave(remedy.New("create and fund an operator account, and add {name: %s, operator: ADDRESS} to spec.stake.validators", v.Name))
+			continue
+		}
+		f.To = append(f.To, v.Keys)
+	}
+	quote, err := p.adapter.Quote(ctx, f)
+	if err != nil {
+		return err
+	}
+	// A change of the gas price must not change the amount that the user has confirmed.
+	f.Amount, p.request.Amount, p.Fee = quote.Amount, quote.Amount, quote.Fee
+	f.To = slices.DeleteFunc(f.To, func(k keys.Validator) bool { return !slices.Contains(quote.Unfunded, k.Ordinal) })
+	var payments []string
+	for _, name := range p.order.Names(quote.Unfunded) {
+		if p.request.From == "" {
+			p.leave(remedy.New("send %s to the operator account of %s, or repeat this command with --from", quote.Amount, name))
+		} else {
+			payments = append(payments, fmt.Sprintf("send %s to the operator of %s, from account %s", quote.Amount, name, quote.Funder))
+		}
+	}
+	if len(payments) > 0 {
+		p.add(func(ctx context.Context) error { return p.pay(ctx, f, p.order.Names(quote.Unfunded)) }, payments...)
+	}
+	return nil
+}
+
+func (p *Plan) pay(ctx context.Context, f cosmos.Funding, names []string) error {
+	return p.s.Transact(ctx, v1alpha1.TxFund, func(origin chain.Origin) error {
+		f.Origin = origin
+		f.Origin.Sending = func(hash string) { p.s.Log.Info("sending transaction " + hash) }
+		r, err := p.adapter.Fund(ctx, f)
+		if r.Sent {
+			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.Names(names), f.Amount, r.Hash, r.Height)
+			p.s.Event(ctx, network.Normal, v1alpha1.EventFunded, note)
+		}
+		return err
+	})
+}
+
+// funder returns the key that Request.From names; none if that is empty.
+func (p *Plan) funder(ctx context.Context) (k keys.Validator, _ error) {
+	from := strings.TrimSpace(p.request.From)
+	kind, reference, _ := strings.Cut(from, "/")
+	ordinal, isValidator := p.s.Order.Ordinal(from)
+	switch {
+	case p.request.From == "":
+		return k, nil
+	case strings.EqualFold(kind, "secret") && reference != "":
+		name, entry, _ := strings.Cut(reference, "/")
+		return p.funderInSecret(ctx, name, entry)
+	case !isValidator || roster.IsFurther(ordinal) || p.ordinals().Has(ordinal) || p.network.Spec.Keys.Offline:
+		// The value is not quoted, because it could be a mnemonic.
+		return k, fault.New(fault.Config, "--from is neither a validator with an operator key in the cluster, nor secret/NAME").
+			Hint("specify another validator, or store the account's key with: %s",
+				remedy.Kubectl("create secret generic funder --from-file=%s=FILE", genesis.OperatorEntry).In(p.network.Namespace))
+	}
+	loaded, err := p.s.Keys(ctx, []int{ordinal})
+	if err != nil {
+		return k, fault.ReplaceHints(err, "specify another account with --from")
+	}
+	return p.s.WithOperatorKey(ctx, loaded[ordinal])
+}
+
+func (p *Plan) funderInSecret(ctx context.Context, name, entry string) (k keys.Validator, _ error) {
+	c := p.s.Clients
+	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return k, kube.Explain(err, "get", "secrets", c.Namespace, name)
+	}
+	if entries := slices.Sorted(maps.Keys(secret.Data)); entry == "" && len(entries) == 1 {
+		entry = entries[0]
+	} else if entry == "" {
+		return k, fault.New(fault.Config, "Secret %s has %d entries", name, len(entries)).Hint("select the key with --from secret/%s/ENTRY", name)
+	}
+	k.Source = "Secret " + c.Namespace + "/" + name
+	k.Operator, err = keys.LoadOperator(secret.Data, k.Source, entry)
+	return k, err
+}

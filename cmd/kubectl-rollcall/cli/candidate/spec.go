@@ -1,0 +1,175 @@
+package candidate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/rbac"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// This file makes room for the candidates in the ValidatorNetwork and in its Role.
+
+// maxValidators is the CRD's limit.
+const maxValidators = 1000
+
+// specEdit is a change of the spec. It is applied to a copy for the plan, and later to the stored object.
+type specEdit struct {
+	text  string
+	apply func(*v1alpha1.ValidatorNetworkSpec)
+}
+
+func (p *Plan) editSpec(text string, apply func(*v1alpha1.ValidatorNetworkSpec)) {
+	p.edits = append(p.edits, specEdit{text, apply})
+	apply(&p.network.Spec)
+	p.order = roster.OrderOf(p.network).StartingAt(p.order.Start())
+}
+
+// planNames lists the names, and raises the limit of the count.
+func (p *Plan) planNames(ctx context.Context) (err error) {
+	if p.order, err = p.s.Workload.Order(ctx); err != nil {
+		return err
+	}
+	// A new name would take the ordinal of such a validator.
+	if unlisted := len(p.order.Listed()); p.order.NameCount() > unlisted {
+		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.Title(unlisted)).
+			Hint("%s, and %s", remedy.Field("add its name to", "spec.workload.names"), remedy.CommandAgain)
+	}
+	for _, name := range p.request.Names {
+		if err := p.admitName(name); err != nil {
+			return err
+		}
+	}
+	// A count below the desired one would be advice to scale down.
+	for p.Count = int(network.Target(p.network, network.Facts{})); len(p.ordinals().Without(p.validatorsAtCount())) > 0; p.Count++ {
+		if p.Count >= maxValidators {
+			return fault.New(fault.Config, "a network has at most %d validators", maxValidators)
+		}
+	}
+	if count := int32(p.Count); count > p.network.Spec.Safety.MaxValidators {
+		p.editSpec(fmt.Sprint("raise spec.safety.maxValidators to ", count), func(spec *v1alpha1.ValidatorNetworkSpec) {
+			spec.Safety.MaxValidators = max(spec.Safety.MaxValidators, count)
+		})
+	}
+	p.units, err = workload.New(p.s.Clients, p.network).List(ctx)
+	return err
+}
+
+func (p *Plan) admitName(name string) error {
+	ordinal, known := p.order.Ordinal(name)
+	switch {
+	case known && roster.IsFurther(ordinal):
+		return fault.New(fault.Config, "%s already exists", p.order.Title(ordinal)).Hint("choose another name")
+	case slices.Contains(roster.Retired(p.network), name):
+		return fault.New(fault.Config, "%s already exists, and is retired", name).Hint("choose another name, or run: %s", remedy.Reinstate(name))
+	case known && ordinal >= p.order.Start():
+		return nil
+	case !p.order.Named():
+		return fault.New(fault.Config, "invalid name %.70q: the validators are the pods of StatefulSet %s", name, p.order.Pattern()).
+			Hint("use the name of a future pod, such as %s", p.order.Name(p.order.Start()+int(p.network.Spec.Safety.MaxValidators)))
+	case len(validation.IsDNS1123Label(name)) > 0:
+		return fault.New(fault.Config, `invalid name %.70q: must consist of lowercase letters, digits and "-", with at most 63 characters`, name)
+	}
+	p.editSpec("add "+name+" to spec.workload.names", func(spec *v1alpha1.ValidatorNetworkSpec) {
+		if !slices.Contains(spec.Workload.Names, name) {
+			spec.Workload.Names = append(spec.Workload.Names, name)
+		}
+	})
+	return nil
+}
+
+// ordinals returns those of the candidates.
+func (p *Plan) ordinals() (all roster.Ordinals) {
+	for _, name := range p.request.Names {
+		ordinal, _ := p.order.Ordinal(name) // admitName has checked it
+		all = all.And(roster.Ordinals{ordinal})
+	}
+	return all
+}
+
+func (p *Plan) validatorsAtCount() roster.Ordinals {
+	all, _ := p.order.First(p.Count) // with too few names, it returns all of them
+	return all
+}
+
+// useSecret gives a validator another Secret than spec.keys.secret does.
+func (p *Plan) useSecret(name, secret string) {
+	p.editSpec(fmt.Sprintf("set {name: %s, secret: %s} in spec.workload.nodes", name, secret), func(spec *v1alpha1.ValidatorNetworkSpec) {
+		w := &spec.Workload
+		if i := slices.IndexFunc(w.Nodes, func(n v1alpha1.NodeSpec) bool { return n.Name == name }); i >= 0 {
+			w.Nodes[i].Secret = secret
+			return
+		}
+		w.Nodes = append(w.Nodes, v1alpha1.NodeSpec{Name: name, Secret: secret})
+	})
+}
+
+func (p *Plan) planSpec(context.Context) error {
+	var changes []string
+	for _, e := range p.edits {
+		if tool := managerOf(p.network); tool != "" {
+			p.leave(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, e.text))
+		} else {
+			changes = append(changes, e.text)
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	p.noteManifest()
+	p.add(func(ctx context.Context) error {
+		return p.s.Store.EditSpec(ctx, p.s.Held.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
+			for _, e := range p.edits {
+				e.apply(spec)
+			}
+		})
+	}, changes...)
+	return nil
+}
+
+func (p *Plan) noteManifest() {
+	p.ManifestNote = "If you apply the network from a file, make the same edits there, because the next apply reverts them."
+	last := p.Validators[len(p.Validators)-1]
+	if p.generated && last.Name == fmt.Sprint("validator-", last.Ordinal) {
+		p.ManifestNote += fmt.Sprintf(" A manifest that you generate again with --accounts %d has them.", last.Ordinal+1)
+	}
+}
+
+// planRole gives the runs access to the candidates' Secrets and pods.
+func (p *Plan) planRole(ctx context.Context) error {
+	grant := rbac.ForNetwork(p.network, p.order)
+	for _, cluster := range rbac.Clusters(p.network) {
+		c, title := p.s.Clients.In(cluster), "Role "+grant.Role.Name+kube.InCluster(cluster)
+		// The dry run below reports why a Role is unreadable.
+		if role, err := c.Kube.RbacV1().Roles(c.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{}); err == nil {
+			if equality.Semantic.DeepEqual(role.Rules, grant.Role.Rules) {
+				continue
+			}
+			if tool := managerOf(role); tool != "" {
+				p.leave(remedy.New("once the ValidatorNetwork is edited, replace %s in the source from which %s applies it with the output of: %s",
+					title, tool, remedy.PrintRBAC()))
+				continue
+			}
+		}
+		switch err := grant.Apply(ctx, c, true); {
+		case fault.Is(err, fault.Config):
+			p.leave(remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC()))
+		case err != nil:
+			return err
+		default:
+			p.add(func(ctx context.Context) error { return grant.Apply(ctx, c, false) }, "update "+title)
+		}
+	}
+	return nil
+}

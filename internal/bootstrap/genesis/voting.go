@@ -1,0 +1,32 @@
+package genesis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// govParams are the fields of cosmos.gov.v1.Params.
+var govParams = []string{
+	"min_deposit", "max_deposit_period", "voting_period", "quorum", "threshold", "veto_threshold", "min_initial_deposit_ratio",
+	"proposal_cancel_ratio", "proposal_cancel_dest", "expedited_voting_period", "expedited_threshold", "expedited_min_deposit",
+	"burn_vote_quorum", "burn_proposal_deposit_prevote", "burn_vote_veto", "min_deposit_ratio",
+}
+
+// SetVotingPeriod changes the voting period of the standard x/gov. It leaves a module with other parameters
+// alone, because such a fork has its own limits: AtomOne refuses a genesis with a period below three weeks.
+func (g *Genesis) SetVotingPeriod(period time.Duration) {
+	gov, _ := g.state["gov"].(map[string]any)
+	params, _ := gov["params"].(map[string]any)
+	for field := range params {
+		if !slices.Contains(govParams, field) {
+			return
+		}
+	}
+	// x/gov requires that an expedited vote is shorter, also after the settings have shortened the other.
+	for field, value := range map[string]time.Duration{"voting_period": period, "expedited_voting_period": period / 4} {
+		if _, known := params[field]; known && period > 0 {
+			params[field] = fmt.Sprintf("%gs", value.Seconds())
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package chain
+
+import (
+	"context"
+	"math/big"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+// VoteRules are the parameters by which a chain decides a proposal.
+type VoteRules struct {
+	Period time.Duration
+	// Deposit starts the voting period, for example "10000000stake".
+	Deposit string
+	// Quorum is the share of the power that must vote. Of that power, more than Threshold must vote yes,
+	// and at most Veto may veto.
+	Quorum, Threshold, Veto *big.Rat
+}
+
+// PassesAlone reports whether the yes votes of some power decide a proposal, however the remaining power votes.
+func (r VoteRules) PassesAlone(power, total int64) bool {
+	if total <= 0 {
+		return false
+	}
+	share, others := big.NewRat(power, total), big.NewRat(total-power, total)
+	return share.Cmp(r.Quorum) >= 0 && share.Cmp(r.Threshold) > 0 && others.Cmp(r.Veto) <= 0
+}
+
+// ProposalStatus is the state of a proposal. The values are those of cosmos.gov.v1.ProposalStatus.
+type ProposalStatus uint64
+
+// The states of a proposal.
+const (
+	InDepositPeriod ProposalStatus = iota + 1
+	InVotingPeriod
+	ProposalPassed
+	ProposalRejected
+	ProposalFailed // it has passed, but the chain could not schedule its plan
+)
+
+// ProposalRecord is an upgrade proposal in any state.
+type ProposalRecord struct {
+	Proposal
+	Status   ProposalStatus
+	Proposer string // account address
+	// Run is Origin.Run of the request that submitted it; empty if Rollcall did not.
+	Run string
+	// Messages is the number of messages that it executes, including the plan.
+	Messages int
+	// VotingEnd is zero before the voting period.
+	VotingEnd time.Time
+	// Reason is why it was rejected or has failed, if the chain reports that.
+	Reason string
+}
+
+// Open reports whether the proposal may still pass.
+func (p ProposalRecord) Open() bool { return p.Status == InDepositPeriod || p.Status == InVotingPeriod }
+
+// ProposeRequest asks a validator's operator to propose an upgrade, and to pay the deposit.
+type ProposeRequest struct {
+	Keys    keys.Validator
+	Upgrade Upgrade
+	// MinHeight is the oldest state that may show that no such proposal exists.
+	MinHeight int64
+	Origin    Origin
+}
+
+// VoteRequest asks a validator's operator to vote yes.
+type VoteRequest struct {
+	Keys     keys.Validator
+	Proposal uint64
+	Origin   Origin
+}
+
+// Proposer is an Adapter that can submit an upgrade proposal, and vote for it.
+type Proposer interface {
+	VoteRules(ctx context.Context) (VoteRules, error)
+	// UpgradeProposals returns the upgrades among the recent proposals, newest first, from a state of at least minHeight.
+	UpgradeProposals(ctx context.Context, minHeight int64) ([]ProposalRecord, error)
+	// PreflightProposal finds everything that would make Propose, or the proposer's vote, fail. It sends nothing.
+	PreflightProposal(ctx context.Context, r ProposeRequest) error
+	// Propose sends nothing if the chain plans an upgrade with that name, or is voting on it.
+	Propose(ctx context.Context, r ProposeRequest) (Receipt, error)
+	// PreflightVote checks that an operator can pay for a vote.
+	PreflightVote(ctx context.Context, k keys.Validator) error
+	// Vote sends nothing if the operator has voted, with any option, or if the voting period is over.
+	Vote(ctx context.Context, r VoteRequest) (Receipt, error)
+}

@@ -1,0 +1,88 @@
+package step
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// This file keeps status.transactions, for the transactions that do not change the validator set. Unlike a
+// transaction in the roster, they delay only a command that would repeat them.
+
+// Transact calls send with an origin that records each transaction before its broadcast. send may use the origin
+// concurrently. The session must hold the lock. After a failure the records stay, for AwaitTransactions.
+func (s *Session) Transact(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
+	turn := make(chan struct{}, 1) // concurrent writes of the status would conflict
+	origin := chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check}
+	origin.Record = func(ctx context.Context, tx chain.InFlight) error {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		return s.recordTransaction(ctx, *network.StoredTx(kind, tx))
+	}
+	if err := send(origin); err != nil {
+		return err
+	}
+	s.forgetTransactions(ctx, kind)
+	return nil
+}
+
+// forgetTransactions only logs a failure: a record that stays costs one query, whereas a proposal must get its votes.
+func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) {
+	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		before := len(n.Status.Transactions)
+		n.Status.Transactions = slices.DeleteFunc(n.Status.Transactions, func(tx v1alpha1.InFlightTx) bool { return tx.Kind == kind })
+		return len(n.Status.Transactions) < before
+	}); err != nil {
+		s.Log.Warn("cannot remove the settled transactions from the status", "error", err)
+	}
+}
+
+func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx) error {
+	n, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+		obsolete := func(old v1alpha1.InFlightTx) bool {
+			return old.Until < tx.Height || old.Kind == tx.Kind && old.Account == tx.Account
+		}
+		n.Status.Transactions = append(slices.DeleteFunc(n.Status.Transactions, obsolete), tx)
+		return true
+	})
+	if err == nil && !slices.Contains(n.Status.Transactions, tx) { // the API server prunes unknown fields
+		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.transactions").Hint("update the CRDs: %s", remedy.UpdateCRDs())
+	}
+	return err
+}
+
+// AwaitTransactions waits until no recorded transaction of a kind can be included any more. Every state from
+// the returned height on has their effects. The session must hold the lock.
+func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (height int64, _ error) {
+	const lagBlocks = 10
+	for _, stored := range s.Network.Status.Transactions {
+		if stored.Kind != kind || control.Disabled("record-transactions") {
+			continue
+		}
+		tx, err := network.SentTx(&stored)
+		if err != nil {
+			return 0, err
+		}
+		limit := Limit{Blocks: tx.Until - tx.From + lagBlocks, Floor: time.Minute}
+		err = s.WaitBlocks(ctx, "the outcome of transaction "+tx.Hash, limit, time.Second, func(ctx context.Context, _ *Pulse) (bool, string, error) {
+			o, err := s.Adapter.Outcome(ctx, tx)
+			height = max(height, o.Height)
+			return o.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until), err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	if height > 0 {
+		s.forgetTransactions(ctx, kind)
+	}
+	return height, nil
+}

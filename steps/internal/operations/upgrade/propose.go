@@ -1,0 +1,203 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
+)
+
+// Propose makes the chain plan the upgrade that t.Propose names, unless that is empty. It holds the lock for the
+// transactions, but not for the voting period, which may take days.
+func Propose(ctx context.Context, s *step.Session, t Target, lockWait time.Duration) error {
+	if t.Propose == "" {
+		return nil
+	}
+	b, err := awaitBallot(ctx, s, t, 0)
+	if err != nil {
+		releaseLeftLock(ctx, s)
+		return err
+	}
+	if b.plan == nil {
+		return nil
+	}
+	if b.id == 0 { // only another vote could cancel the plan
+		if err := b.pullImage(ctx); err != nil {
+			return err
+		}
+	}
+	declared := network.UpgradeEntry(s.Network, t.Propose) != nil
+	err = s.WithLock(ctx, lockWait, func(ctx context.Context) error {
+		minHeight, err := s.AwaitTransactions(ctx, v1alpha1.TxPropose)
+		if err == nil {
+			err = s.Choose(ctx, network.Facts{})
+		}
+		if err != nil {
+			return err
+		}
+		if b, err = awaitBallot(ctx, s, t, minHeight); err != nil || b.plan == nil {
+			return err
+		}
+		return b.cast(ctx)
+	})
+	if err == nil && b.plan != nil {
+		err = b.awaitResult(ctx)
+	}
+	if errors.Is(err, errNotPassed) && !declared {
+		if err := s.Store.RemoveUpgradeEntry(ctx, t.Propose); err != nil {
+			s.Log.Warn("cannot remove the upgrade from spec.upgrades", "error", err)
+		}
+	}
+	return err
+}
+
+// releaseLeftLock frees the lock of an earlier attempt that was killed while it sent the transactions. After a
+// failure here, the next run takes the lock over.
+func releaseLeftLock(ctx context.Context, s *step.Session) {
+	l, err := s.Lock(s.Network)
+	if err != nil {
+		return
+	}
+	if held, err := l.Attach(ctx); err == nil {
+		_ = held.Release(ctx)
+	}
+}
+
+func (b *ballot) pullImage(ctx context.Context) error {
+	units, err := b.s.Workload.List(ctx)
+	if err != nil {
+		return err
+	}
+	return imagepull.BeforeHalt(ctx, b.s, units, b.plan.Rolling.Ordinals, b.plan.Rolling.Upgrade.Requested, Near/2)
+}
+
+// cast sends the proposal and the votes that are missing. The entry of spec.upgrades comes first, so that reconcile
+// deploys the image if the run is lost after the votes.
+func (b *ballot) cast(ctx context.Context) error {
+	if err := b.s.PrintPlan(b.plan); err != nil {
+		return err
+	}
+	if _, err := b.s.Store.SetUpgradeEntry(ctx, v1alpha1.UpgradeSpec{Name: b.upgrade.Name, Image: b.plan.Rolling.Upgrade.Requested}); err != nil {
+		return err
+	}
+	if b.id == 0 {
+		if err := b.s.Transact(ctx, v1alpha1.TxPropose, func(origin chain.Origin) error { return b.submit(ctx, origin) }); err != nil {
+			return err
+		}
+	}
+	return b.s.Transact(ctx, v1alpha1.TxVote, func(origin chain.Origin) error { return b.vote(ctx, origin) })
+}
+
+func (b *ballot) submit(ctx context.Context, origin chain.Origin) error {
+	r, err := b.adapter.Propose(ctx, chain.ProposeRequest{Keys: b.proposer, Upgrade: b.upgrade, MinHeight: b.minHeight, Origin: origin})
+	if err != nil {
+		return err
+	}
+	b.minHeight = max(b.minHeight, r.Height)
+	err = b.s.Wait(ctx, "the proposal's ID", answerLimit, time.Second, func(ctx context.Context) (bool, string, error) {
+		err := b.findProposal(ctx)
+		return err == nil, "", err
+	})
+	switch {
+	case err != nil:
+		return err
+	case b.id == 0:
+		return fault.New(fault.Transient, "the vote on upgrade %q has ended meanwhile", b.upgrade.Name).Hint("%s", remedy.CommandAgain)
+	case r.Sent:
+		note := fmt.Sprintf("%s submitted proposal %d for %s", b.s.Order.Title(b.proposer.Ordinal), b.id, Describe(b.upgrade.Name, b.upgrade.Height))
+		b.s.Log.Info(note, "tx", r.Hash, "height", r.Height)
+		b.s.Event(ctx, network.Normal, v1alpha1.EventUpgradeProposed, fmt.Sprintf("%s: transaction %s in block %d", note, r.Hash, r.Height))
+	}
+	return nil
+}
+
+// vote sends all votes at once, because the voting period may be only a few blocks.
+func (b *ballot) vote(ctx context.Context, origin chain.Origin) error {
+	var all sync.WaitGroup
+	receipts, errs := make([]chain.Receipt, len(b.voters)), make([]error, len(b.voters))
+	for i, k := range b.voters {
+		all.Go(func() {
+			receipts[i], errs[i] = b.adapter.Vote(ctx, chain.VoteRequest{Keys: k, Proposal: b.id, Origin: origin})
+		})
+	}
+	all.Wait()
+	sent := 0
+	for i, k := range b.voters {
+		switch {
+		// The other votes may pass the proposal, and the run must then carry out the upgrade.
+		case fault.Is(errs[i], fault.Chain), fault.Is(errs[i], fault.TimedOut):
+			b.s.Log.Warn("the vote of "+b.s.Order.Title(k.Ordinal)+" has failed", "error", errs[i])
+		case errs[i] != nil:
+			return fault.Wrap(errs[i], "%s cannot vote for proposal %d", b.s.Order.Title(k.Ordinal), b.id)
+		case receipts[i].Sent:
+			sent++
+		}
+	}
+	if sent > 0 {
+		b.s.Log.Info(fmt.Sprintf("%s voted yes on proposal %d", plan.Count(sent, "validator"), b.id))
+	}
+	return nil
+}
+
+// awaitResult waits until the proposal has passed, and the node that the upgrade follows reports its plan.
+func (b *ballot) awaitResult(ctx context.Context) error {
+	s, every := b.s, min(pollEvery, max(time.Second, b.rules.Period/100))
+	return s.Wait(ctx, fmt.Sprint("the vote on proposal ", b.id), b.rules.Period+Near, every, func(ctx context.Context) (bool, string, error) {
+		if err := s.Read(ctx); err != nil {
+			return false, "", err
+		}
+		if err := s.Choose(ctx, network.Facts{}); err != nil {
+			return false, "", err
+		}
+		f, err := Observe(ctx, s)
+		if err != nil {
+			return false, "", err
+		}
+		if f.Planned.Name == b.upgrade.Name || network.UpgradeRecord(s.Network, b.upgrade.Name) != nil {
+			s.Log.Info(fmt.Sprintf("proposal %d has passed", b.id))
+			return true, "", nil
+		}
+		all, err := b.adapter.UpgradeProposals(ctx, b.minHeight)
+		i := slices.IndexFunc(all, func(p chain.ProposalRecord) bool { return p.ID == b.id })
+		switch {
+		case err != nil:
+			return false, "", err
+		case i < 0:
+			return false, "the chain no longer lists the proposal, which may have been cancelled", nil
+		case all[i].Status == chain.InVotingPeriod, all[i].Status == chain.ProposalPassed:
+			return false, "the voting period ends at " + all[i].VotingEnd.Format(time.RFC3339), nil
+		}
+		return false, "", notPassed(all[i])
+	})
+}
+
+var errNotPassed = errors.New("the chain plans no upgrade")
+
+// notPassed explains a proposal that is neither in its voting period nor passed.
+func notPassed(p chain.ProposalRecord) error {
+	what := fmt.Sprintf("proposal %d for %s", p.ID, Describe(p.Name, p.Height))
+	switch p.Status {
+	case chain.InDepositPeriod:
+		return fault.New(fault.Chain, "%s is still in its deposit period", what).Because("the chain requires a higher deposit").
+			Hint("add to the deposit with the chain's own CLI, and %s", remedy.CommandAgain)
+	case chain.ProposalFailed:
+		return fault.New(fault.Chain, "%s has failed, so %w", what, errNotPassed).
+			Because("%s", cmp.Or(p.Reason, "the chain has probably passed that height during the vote")).
+			Hint("%s for a new proposal, with a later --height if necessary", remedy.CommandAgain)
+	}
+	return fault.New(fault.Chain, "%s was rejected, so %w", what, errNotPassed).
+		Because("%s", cmp.Or(p.Reason, "it did not get enough yes votes")).
+		Hint("check whether an operator or a delegator has voted against it; %s for a new proposal", remedy.CommandAgain)
+}
