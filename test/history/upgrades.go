@@ -15,5 +15,10 @@ const (
 	DeclareUpgradeAgain Kind = "vote for upgrade v3; add it to spec.upgrades"
 )
 
+// UpgradeProposed leaves the proposal and the votes to the command. Only scenarios and single faults use it.
+const UpgradeProposed Kind = "upgrade IMAGE --propose v2"
+
 // IsUpgrade reports whether the kind runs the command "upgrade".
-func (k Kind) IsUpgrade() bool { return k == Upgrade || k == UpgradeAgain || k == UpgradeAtHeight }
+func (k Kind) IsUpgrade() bool {
+	return k == Upgrade || k == UpgradeAgain || k == UpgradeAtHeight || k == UpgradeProposed
+}

@@ -380,6 +380,11 @@ func (p *process) broadcast(ctx context.Context, e chain.Endpoint, q chainmodel.
 	err = p.effect(ctx, fmt.Sprintf("%s %s", q.Tx.Message, w.operatedBy(q.Tx.Operator).name), func() (err error) {
 		w.checkLock(p.job, string(q.Tx.Message))
 		p.noteTransaction(w.operatedBy(q.Tx.Operator))
+		if q.Tx.Message.Governs() {
+			w.checkProposal(p.job, q.Tx)
+			a, err = w.serve(e, q)
+			return err
+		}
 		before := w.chain.Prospect(time.Now())
 		a, err = w.serve(e, q)
 		if after := w.chain.Prospect(time.Now()); !slices.Equal(before, after) {

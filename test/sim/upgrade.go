@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/test/history"
+	"github.com/rollcall-dev/rollcall/test/sim/chainmodel"
 	"github.com/rollcall-dev/rollcall/test/sim/cluster"
 )
 
@@ -127,11 +128,27 @@ func (w *world) upgradeCommand(j *job, a history.Action) {
 	if a.Kind == history.UpgradeAtHeight {
 		j.variables["Image"], j.variables["HaltHeight"] = imageOf(w.currentVersion())+forkTag, int(w.chain.ForkHeight)
 	}
+	if a.Kind == history.UpgradeProposed {
+		j.variables["Propose"] = fmt.Sprint("v", w.plannedVersion)
+	}
 	if w.following && w.chain.PanicHeight > 0 && w.chain.Height() >= w.chain.PanicHeight {
 		if a.Kind != history.UpgradeAtHeight && w.chain.Height() == w.chain.PanicHeight && w.chain.Plan().Height == 0 {
 			j.variables["Image"] = w.currentImage() // a vote for a later upgrade has not passed
 		}
 		j.variables["Image"] = fmt.Sprint(j.variables["Image"], fixedTag)
+	}
+}
+
+// checkProposal checks the broadcast of a proposal or a vote.
+func (w *world) checkProposal(j *job, tx chainmodel.Tx) {
+	stands := func(p chain.ProposalRecord) bool { return p.Open() || p.Status == chain.ProposalPassed }
+	switch {
+	case j.action.Kind != history.UpgradeProposed:
+		w.violate(OnRequest, "%s sends %s, which the user has not asked for", j.name, tx.Message)
+	case !slices.ContainsFunc(w.network().Status.Transactions, func(r v1alpha1.InFlightTx) bool { return r.Hash == tx.Hash }):
+		w.violate(Finished, "%s sends %s before the status records it", j.name, tx.Message)
+	case tx.Message == chainmodel.Propose && w.chain.IsNew(tx) && (w.chain.InFlight() || slices.ContainsFunc(w.chain.Submitted(), stands)):
+		w.violate(OnRequest, "%s submits a second proposal", j.name)
 	}
 }
 

@@ -325,7 +325,7 @@ func (w *world) command(a history.Action, v *validator) *job {
 	case history.Reinstate:
 		c.Operation, j.work = operation.ScaleUp, reinstate
 		w.RequestReturn(v.name)
-	case history.Upgrade, history.UpgradeAgain, history.UpgradeAtHeight:
+	case history.Upgrade, history.UpgradeAgain, history.UpgradeAtHeight, history.UpgradeProposed:
 		w.upgradeCommand(j, a)
 	case history.Rotate:
 		c.Operation = operation.Rotate

@@ -39,6 +39,11 @@ type Validator struct {
 type state struct {
 	validators []Validator
 	plan       chain.Upgrade
+	proposals  []proposal // by ID, from 1
+}
+
+func (s *state) clone() state {
+	return state{validators: slices.Clone(s.validators), plan: s.plan, proposals: slices.Clone(s.proposals)}
 }
 
 func (s *state) validator(operator string) *Validator {
@@ -91,6 +96,8 @@ type Chain struct {
 	Stakeless bool
 	// Proposals are in their voting period.
 	Proposals []chain.Proposal
+	// DelegatorsVoteNo rejects the proposals that transactions submit.
+	DelegatorsVoteNo bool
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block
@@ -221,7 +228,7 @@ func (c *Chain) Advance(now time.Time) bool {
 
 // commit appends a block. twice are the keys with two votes.
 func (c *Chain) commit(commit chain.Commit, twice []string, forked bool) {
-	b := block{Commit: commit, forked: forked, state: state{validators: slices.Clone(c.head().validators), plan: c.Plan()}}
+	b := block{Commit: commit, forked: forked, state: c.head().clone()}
 	if b.plan.Height == b.Height {
 		// The block of the upgrade stays empty, so that no result is visible before a node executes it.
 		c.upgrades, b.plan = append(c.upgrades, b.plan), chain.Upgrade{}
@@ -237,6 +244,7 @@ func (c *Chain) commit(commit chain.Commit, twice []string, forked bool) {
 
 func (c *Chain) execute(b *block) {
 	c.includeTxs(b)
+	c.tally(b)
 	if v := c.vote; v != nil && !c.completed(v.Name) && (v.Height == 0 || v.Height > b.Height) {
 		b.plan = *v
 	}
@@ -272,4 +280,6 @@ func (c *Chain) punish(b *block, twice []string) {
 }
 
 // Voting reports whether a vote has not taken effect yet.
-func (c *Chain) Voting() bool { return c.vote != nil }
+func (c *Chain) Voting() bool {
+	return c.vote != nil || slices.ContainsFunc(c.head().proposals, proposal.Open)
+}

@@ -50,6 +50,7 @@ type Answer struct {
 	MayMiss    int64
 	Plan       chain.Upgrade
 	Proposals  []chain.Proposal
+	Submitted  []chain.ProposalRecord
 	Inspection chain.Inspection
 	Config     *Config
 	// AppHash is the one in the header of the block of a Set.
@@ -113,7 +114,7 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 	case methodInspect:
 		a.Inspection = c.inspection(n)
 	case methodPlan, MethodProposals:
-		a.Plan, a.Proposals = app.plan, slices.Clone(c.Proposals)
+		c.answerProposals(app, &a)
 	case methodApplied:
 		a.Applied = c.upgrades[:c.Version(d.Executed)-1]
 	default:

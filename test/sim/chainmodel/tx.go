@@ -17,6 +17,8 @@ const (
 	Unstake Message = "unstake"
 	Unjail  Message = "unjail"
 	Rotate  Message = "rotate"
+	Propose Message = "propose"
+	Vote    Message = "vote"
 )
 
 // Tx is a transaction of an operator.
@@ -30,6 +32,9 @@ type Tx struct {
 	// Displaces is the key of the validator whose place the sender knows that it takes.
 	Displaces string
 	Timeout   int64 // the last block that may include it; 0 for none
+	// Proposal is what a proposal submits, or the ID that a vote is for. Run is the proposal's origin.
+	Proposal chain.Proposal
+	Run      string
 }
 
 type result struct {
@@ -48,6 +53,8 @@ func (s *state) check(tx Tx, now time.Time) error {
 	v := s.validator(tx.Operator)
 	staked := v != nil && v.Power > 0
 	switch {
+	case tx.Message.Governs():
+		return s.checkGovernance(tx)
 	case tx.Message == Unstake && !staked:
 		return errDone
 	case v != nil && v.Status != chain.Unstaked && v.Key != tx.Key && tx.Message != Rotate:
@@ -97,6 +104,8 @@ func (s *state) apply(tx Tx, height int64, now time.Time) error {
 		v.Status = chain.Bonded
 	case Rotate:
 		v.Key = tx.Key
+	case Propose, Vote:
+		s.govern(tx, now)
 	}
 	return nil
 }

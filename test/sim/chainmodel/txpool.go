@@ -36,6 +36,12 @@ func (c *Chain) Broadcast(tx Tx) {
 	}
 }
 
+// IsNew reports whether a transaction is neither in a block nor in the mempool.
+func (c *Chain) IsNew(tx Tx) bool {
+	_, included := c.results[tx.Hash]
+	return !included && !slices.ContainsFunc(c.Mempool.waiting, func(w waitingTx) bool { return w.Hash == tx.Hash })
+}
+
 // InFlight reports whether a transaction waits in the mempool.
 func (c *Chain) InFlight() bool { return len(c.Mempool.waiting) > 0 }
 
@@ -72,7 +78,7 @@ func (c *Chain) includeTxs(b *block) {
 
 // Prospect returns the records after the mempool is executed.
 func (c *Chain) Prospect(now time.Time) []Validator {
-	s := state{validators: slices.Clone(c.head().validators)}
+	s := c.head().clone()
 	for _, w := range c.Mempool.waiting {
 		if height := max(w.due, c.Height()+1); s.admits(w.Tx, height) {
 			_ = s.apply(w.Tx, height, now) // a transaction that fails changes nothing

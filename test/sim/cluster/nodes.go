@@ -30,8 +30,9 @@ type NodeOptions struct {
 // Cordon keeps new pods off a Kubernetes node for some time. Their volumes are bound to it.
 func (k *kubelet) Cordon(node string, d time.Duration) { k.cordoned[node] = time.Now().Add(d) }
 
+// forbidden has the authorizer's wording, by which a caller tells RBAC from admission control.
 func forbidden(r Resource) error {
-	return apierrors.NewForbidden(r.group(), "", errors.New("the Role lacks the permission"))
+	return apierrors.NewForbidden(r.group(), "", errors.New(`User "rollcall" cannot use the resource`))
 }
 
 // serveNodes serves a request for Nodes or PersistentVolumes.

@@ -79,6 +79,7 @@ var operations = []operation{
 	{"rollback", on(history.RollCrashing), 4, hasStatefulSets},
 	{"migration", on(history.RollMigrating), 4, hasStatefulSets},
 	{"upgrade", on(history.Upgrade), 4, nil},
+	{"propose", on(history.UpgradeProposed), 4, nil},
 	{"halt-height", on(history.UpgradeAtHeight), 4, nil},
 	{"rotate", on(history.Rotate), 4, hasStatefulSets},
 	{"handover", on(history.Handover), 4, hasStatefulSets},
