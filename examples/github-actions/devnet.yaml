@@ -9,10 +9,10 @@ permissions:
   contents: read
 env:
   ROLLCALL_RELEASE: v1.2.3 # a tag of Rollcall
-  CHAIN: osmosis # a name from "kubectl rollcall profile list"; for another chain, replace --chain with --profile FILE
-  RELEASED_IMAGE: registry.example.com/chain:v1 # needs Cosmos SDK 0.50 or later, for the halt height
+  CHAIN: wasmd # a name from "kubectl rollcall profile list"; for another chain, replace --chain with --profile FILE
+  RELEASED_IMAGE: registry.example.com/chain:v1 # needs Cosmos SDK 0.47 or later, for the proposal
   CANDIDATE_IMAGE: chain:candidate
-  BLOCKS_UNTIL_HALT: 900 # Rollcall first restarts each validator, and refuses a height that is too near
+  UPGRADE: v2 # the name of the candidate's upgrade handler
 defaults:
   run:
     shell: bash
@@ -49,11 +49,7 @@ jobs:
       - name: Scale to five validators
         run: kubectl rollcall scale 5
       - name: Test the upgrade
-        # This is an upgrade without a vote. To test an x/upgrade handler, pass your proposal first and omit --halt-height.
-        run: |
-          height=$(kubectl get validatornetwork devnet -o jsonpath='{.status.height}')
-          kubectl rollcall upgrade "$CANDIDATE_IMAGE" --halt-height "$((height + BLOCKS_UNTIL_HALT))"
-          kubectl rollcall verify
+        run: kubectl rollcall upgrade "$CANDIDATE_IMAGE" --propose "$UPGRADE"
       - name: Show the cause of a failure
         if: failure()
         run: |

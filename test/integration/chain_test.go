@@ -39,6 +39,8 @@ type gateway struct {
 	*httptest.Server
 	sent atomic.Int64
 	seen sync.Map
+	// intercept, if set, receives the request of the next broadcast, which gets no response.
+	intercept atomic.Pointer[chan string]
 }
 
 func newGateway(t *testing.T, n *localnet.Network) *gateway {
@@ -71,6 +73,11 @@ func newGateway(t *testing.T, n *localnet.Network) *gateway {
 		if json.Unmarshal(body, &call) == nil && strings.HasPrefix(call.Method, "broadcast_tx") {
 			if _, again := g.seen.LoadOrStore(call.Params.Tx, true); !again {
 				g.sent.Add(1)
+			}
+			if held := g.intercept.Swap(nil); held != nil {
+				*held <- string(body)
+				<-r.Context().Done()
+				return
 			}
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))

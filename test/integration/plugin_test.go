@@ -56,7 +56,7 @@ func (w *world) serveBoard(t *testing.T, program, kubeconfig string, port string
 }
 
 // toPod is the address of the API server's proxy to a port of a validator's pod.
-var toPod = regexp.MustCompile(`^/api/v1/namespaces/[^/]+/pods/http:validator-\d+:\d+/proxy(/.*)?$`)
+var toPod = regexp.MustCompile(`^/api/v1/namespaces/[^/]+/pods/http:[a-z-]+-\d+:\d+/proxy(/.*)?$`)
 
 // front returns a kubeconfig of the account for an API server whose pods have addresses:
 // requests to the proxy of a pod go to nodes, which know by the path whose they are,

@@ -35,6 +35,26 @@ func (n *network) planUpgradeAt(t *testing.T, name string, height int64) {
 	t.Logf("height %d: the chain plans upgrade %s at height %d", n.audit.height, name, height)
 }
 
+// expectUpgradeHalt lets the audit accept a halt at the height of the chain's next plan. The result returns that height.
+func (n *network) expectUpgradeHalt(t *testing.T) (planned func() int64) {
+	var answer struct {
+		Plan struct {
+			Height int64 `json:",string"`
+		}
+	}
+	earlier := n.onPoll
+	n.onPoll = func() {
+		if answer.Plan.Height == 0 && n.chain().REST(t.Context(), "cosmos/upgrade/v1beta1/current_plan", &answer) == nil && answer.Plan.Height > 0 {
+			n.audit.plannedHalts = append(n.audit.plannedHalts, answer.Plan.Height)
+		}
+	}
+	return func() int64 {
+		n.onPoll = earlier
+		require.Positive(t, answer.Plan.Height, "the chain has planned no upgrade")
+		return answer.Plan.Height
+	}
+}
+
 func upgradeMessage(authority, name string, height int64) string {
 	return fmt.Sprintf(`{"@type": "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade", "authority": %q, "plan": {"name": %q, "height": "%d"}}`, authority, name, height)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -117,6 +118,7 @@ func (r matrixRow) run(t *testing.T) {
 
 // matrixVote upgrades wasmd with its own handler, which adds a store and migrates the modules from
 // Cosmos SDK 0.50. The new binary cannot replay the chain, so the next validator needs a state sync.
+// That validator has no account in the genesis.
 func matrixVote(t *testing.T) {
 	const plan, newcomer = "v0.60", 4
 	old, next := buildRelease(t, "wasmd-0.55", "wasmd"), buildRelease(t, "wasmd", "wasmd")
@@ -124,15 +126,18 @@ func matrixVote(t *testing.T) {
 	t.Parallel()
 	s := newMatrixSite(t, matrixRow{daemon: "wasmd", profile: "wasmd", contracts: true}, old, t.TempDir())
 	defer s.close(t)
-	s.image = first
+	s.image, s.candidates, s.votingPeriod = first, newcomer, 30*time.Second
 	s.start(t)
-	s.adopt(t, "--network", s.namespace, "--spare", validator(newcomer), s.operatorFlag(t, newcomer))
+	s.adopt(t, "--network", s.namespace)
 
 	s.limitWaits(t)
-	height := s.height(t) + 40
-	s.audit.plannedHalts = append(s.audit.plannedHalts, height)
-	s.passProposal(t, upgradeMessage(s.rest(t, "cosmos/upgrade/v1beta1/authority")["address"], plan, height))
-	s.operate(t, "upgrade", upgraded)
+	s.operate(t, "add-candidate", validator(newcomer), "--from", validator(0), "--yes")
+	s.requireSettled(t)
+
+	s.limitWaits(t)
+	planned := s.expectUpgradeHalt(t)
+	s.operate(t, "upgrade", upgraded, "--propose", plan)
+	height := planned()
 	s.requireImage(t, upgraded)
 	require.Equal(t, fmt.Sprint(height), s.rest(t, "cosmos/upgrade/v1beta1/applied_plan/"+plan)["height"])
 	s.requireSettled(t)

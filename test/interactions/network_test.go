@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -33,6 +34,7 @@ type options struct {
 	name       string
 	validators int // 4 by default
 	candidates int // validators with keys and funds; 6 by default
+	votingPeriod time.Duration // 2 s by default
 	// jailAfter is the number of missed blocks after which the chain jails a validator; 135 by default.
 	jailAfter   int
 	each        bool // one StatefulSet per validator
@@ -158,10 +160,10 @@ func nodeContainer(t *testing.T, set *unstructured.Unstructured) map[string]any 
 // longer than jailAfter, because the chain jails no validator during its first window.
 func (n *network) genesisSettings() string {
 	return fmt.Sprintf(`
-gov: {params: {voting_period: 2s, expedited_voting_period: 1s, quorum: "0.1"}}
+gov: {params: {voting_period: %.0fs, expedited_voting_period: 1s, quorum: "0.1"}}
 slashing: {params: {signed_blocks_window: "%d", min_signed_per_window: "0.1", downtime_jail_duration: 1s}}
 staking: {params: {unbonding_time: 600s}}
-`, n.jailAfter*10/9)
+`, cmp.Or(n.votingPeriod, 2*time.Second).Seconds(), n.jailAfter*10/9)
 }
 
 // desiredState returns the objects of the manifest that Rollcall also writes to.

@@ -29,18 +29,15 @@ var (
 // tutorial runs the code blocks of a page in their order, as a reader does.
 type tutorial struct {
 	recorder
-	blocks [][]string // matches of tutorialBlock that have not run yet
-	env    []string
+	blocks  [][]string // matches of tutorialBlock that have not run yet
+	env     []string
+	workDir string
 }
 
 func TestSharedTutorialOfAHelmRelease(t *testing.T) {
-	u := newTutorial(t)
-	defer func() {
-		if t.Failed() {
-			u.logState(t)
-		}
-		u.delete(t)
-	}()
+	u := newTutorial(t, "helm-and-sentries.md", "my-chain")
+	defer u.close(t)
+	u.env = append(u.env, "PATH="+filepath.Dir(strings.TrimSpace(execute(t, "", "../tool.sh", "helm4")))+":"+os.Getenv("PATH"))
 	u.run(t, "helm install chain", fault.OK)
 	u.awaitHealthy(t)
 
@@ -76,18 +73,31 @@ func TestSharedTutorialOfAHelmRelease(t *testing.T) {
 	require.Empty(t, u.blocks, "blocks of the tutorial that were not run")
 }
 
-func newTutorial(t *testing.T) *tutorial {
+func newTutorial(t *testing.T, page, namespace string) *tutorial {
 	t.Helper()
 	n := newNetwork(t, options{}, t.TempDir())
-	n.namespace = "my-chain"
+	n.namespace = namespace
 	kubeconfig := filepath.Join(n.dir, "kubeconfig") // the tutorial changes the context's namespace
 	require.NoError(t, os.WriteFile(kubeconfig, []byte(execute(t, "", "kubectl", "config", "view", "--minify", "--flatten")), 0o600))
-	helm := filepath.Dir(strings.TrimSpace(execute(t, "", "../tool.sh", "helm4")))
 	return &tutorial{
 		recorder: recorder{network: n},
-		blocks:   tutorialBlock.FindAllStringSubmatch(tutorialSteps.FindString(readFile(t, "../../docs/tutorials/helm-and-sentries.md")), -1),
-		env:      append(os.Environ(), "KUBECONFIG="+kubeconfig, "PATH="+helm+":"+os.Getenv("PATH")),
+		blocks:   tutorialBlock.FindAllStringSubmatch(tutorialSteps.FindString(readFile(t, "../../docs/tutorials/"+page)), -1),
+		env:      append(os.Environ(), "KUBECONFIG="+kubeconfig),
+		workDir:  "../..",
 	}
+}
+
+func (u *tutorial) close(t *testing.T) {
+	t.Helper()
+	if t.Failed() {
+		u.logState(t)
+	}
+	u.delete(t)
+}
+
+// replace changes a text in the next script.
+func (u *tutorial) replace(text, with string) {
+	u.blocks[0][1] = strings.Replace(u.blocks[0][1], text, with, 1)
 }
 
 // run runs the next block, which must contain a text, and returns its output.
@@ -99,7 +109,7 @@ func (u *tutorial) run(t *testing.T, text string, want fault.Code) string {
 	require.Contains(t, script, text, "the next block of the tutorial")
 	t.Logf("height %d: %s", u.audit.height, script)
 	cmd := exec.CommandContext(t.Context(), "bash", "-ec", script)
-	cmd.Dir, cmd.Env = "../..", u.env
+	cmd.Dir, cmd.Env = u.workDir, u.env
 	p := background(t, cmd)
 	u.requireExit(t, p, want)
 	if transcript != "" {

@@ -41,7 +41,11 @@ func (r recorder) compare(t *testing.T, name, command, output string) {
 // keep compares the output of any command line with its transcript, or rewrites the transcript.
 func (r recorder) keep(t *testing.T, name, line, output string) {
 	t.Helper()
-	text := strings.NewReplacer(r.namespace, "my-chain", r.dir+"/", "", chainRepository, "chain").Replace("$ " + line + "\n" + output)
+	shown := "my-chain"
+	if strings.HasPrefix(r.namespace, "my-") { // a tutorial has chosen it
+		shown = r.namespace
+	}
+	text := strings.NewReplacer(r.namespace, shown, r.dir+"/", "", chainRepository, "chain").Replace("$ " + line + "\n" + colours.ReplaceAllString(output, ""))
 	path := "testdata/transcripts/" + name + ".txt"
 	if os.Getenv("RECORD") != "" {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
@@ -64,6 +68,7 @@ func (r recorder) withoutAddedNamespace(output string) string {
 }
 
 var (
+	colours = regexp.MustCompile("\x1b\\[[0-9;]*m") // argo prints them without a terminal too
 	// varying matches the names of runs, hashes and numbers.
 	varying = regexp.MustCompile(`(?i:workflow|job)[ /][a-z-]+-\w{5}\b|[0-9A-Fa-f]{40,}|\d+`)
 	// commandOrTitles matches a command, or the column titles of a table.

@@ -1,0 +1,82 @@
+//go:build e2e && shared
+
+package interactions
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/chainview"
+)
+
+// Only the commands of the page change anything. The test reads the chain itself.
+func TestSharedTutorialOfADevnet(t *testing.T) {
+	u := newTutorial(t, "devnet.md", "my-devnet")
+	defer u.close(t)
+	next := u.imageWith(t, "v2")
+	u.workDir, u.env = u.dir, append(u.env, "CHAIN=demo-chain", "IMAGE="+chainImage, "NEXT_IMAGE="+next, "UPGRADE=v2")
+	// The plugin of a release knows the names of its images.
+	u.replace("new devnet", "new devnet --rollcall-image "+rollcallImage+" --node-image "+chainImage)
+
+	u.run(t, "new devnet", fault.OK)
+	first := u.requireSigners(t, 4)
+
+	require.Regexp(t, `(?s)Plan: scale-up from 4 to 5.*verify-consensus .* 5 validators signed`, u.run(t, "argo submit", fault.OK))
+	u.requireSigners(t, 5)
+
+	u.run(t, "kubectl scale vnet", fault.OK)
+	require.Equal(t, first, u.requireSigners(t, 4))
+
+	sent := u.transactions(t)
+	u.run(t, "add-candidate", fault.OK)
+	require.Equal(t, first, u.requireSigners(t, 4))
+	require.Equal(t, sent+1, u.transactions(t), "one payment")
+	require.Contains(t, u.kubectl(t, "get", "configmap", "chain-settings", "-o", "jsonpath={.data}"), "@validator-5.validator:26656")
+	repeated := u.submit(t, "add-candidate", "validator-5", "--from", "validator-0", "--dry-run")
+	u.requireExit(t, repeated, fault.OK)
+	require.Contains(t, repeated.output.String(), "nothing to change")
+
+	u.upgradeByVote(t, next)
+	u.run(t, "scale 6", fault.OK)
+	require.Contains(t, u.requireSigners(t, 6), u.secret(t, 5).Annotations["rollcall.dev/consensus-address"])
+	u.requireImage(t, next)
+
+	before := u.height(t)
+	u.audit.haltExpected = true
+	u.run(t, "forget-chain", fault.OK)
+	*u.audit = audit{}
+	require.Equal(t, first, u.requireSigners(t, 4))
+	require.Less(t, u.height(t), before)
+	u.requireImage(t, chainImage)
+
+	u.upgradeByVote(t, next)
+	require.Empty(t, u.blocks, "blocks of the tutorial that were not run")
+}
+
+// requireSigners returns the validator set, once all its members have signed new blocks.
+func (n *network) requireSigners(t *testing.T, count int) []string {
+	t.Helper()
+	n.awaitHealthy(t)
+	set := n.validatorSet(t)
+	require.Len(t, set, count)
+	return set
+}
+
+func (u *tutorial) upgradeByVote(t *testing.T, image string) {
+	t.Helper()
+	sent, planned := u.transactions(t), u.expectUpgradeHalt(t)
+	require.Contains(t, u.run(t, "--propose", fault.OK), "4 validators sign with the new binary")
+	u.requireSigners(t, 4)
+	u.requireImage(t, image)
+	require.Equal(t, sent+5, u.transactions(t), "one proposal and four votes")
+	var applied struct {
+		Height int64 `json:",string"`
+	}
+	u.query(t, "the applied upgrade", func(ctx context.Context, node chainview.Node) error {
+		return node.REST(ctx, "cosmos/upgrade/v1beta1/applied_plan/v2", &applied)
+	})
+	require.Equal(t, planned(), applied.Height)
+}
