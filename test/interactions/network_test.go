@@ -31,9 +31,9 @@ const chainID = "interactions-1"
 
 // options describe a devnet.
 type options struct {
-	name       string
-	validators int // 4 by default
-	candidates int // validators with keys and funds; 6 by default
+	name         string
+	validators   int           // 4 by default
+	candidates   int           // validators with keys and funds; 6 by default
 	votingPeriod time.Duration // 2 s by default
 	// jailAfter is the number of missed blocks after which the chain jails a validator; 135 by default.
 	jailAfter   int

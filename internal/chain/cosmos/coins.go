@@ -57,7 +57,7 @@ func (m message) coins(n protowire.Number, c coins) message {
 func (s settings) parseCoins(text string) (all coins, _ error) {
 	for part := range strings.SplitSeq(text, ",") {
 		m := amountForm.FindStringSubmatch(strings.TrimSpace(part))
-		if m == nil || m[2] == "" {
+		if len(m) == 0 || m[2] == "" {
 			return nil, fault.New(fault.Config, "amount %.40q is not an integer with a denomination", part).Hint("use the form 100000000%s", s.denom)
 		}
 		amount, _ := parseInt(m[1]) // amountForm admits only digits

@@ -27,7 +27,7 @@ type Target struct {
 }
 
 // proposedName fits into a proposal's title. The name must equal the handler's, so a stray space would halt the chain.
-var proposedName = regexp.MustCompile(`^[!-~]([ -~]{0,126}[!-~])?$`)
+var proposedName = regexp.MustCompile(`^[[:graph:]]([[:print:]]{0,126}[[:graph:]])?$`)
 
 func (t Target) checkProposal() error {
 	switch {
