@@ -29,11 +29,11 @@ func declared(t *testing.T, path string) map[string]string {
 	return values
 }
 
-// inProduct returns the first group of each match in the code of the steps.
+// inProduct returns the first group of each match in the code of the plugin and the steps.
 func inProduct(t *testing.T, pattern string) (found []string) {
 	t.Helper()
 	repo, expression := os.DirFS("../.."), regexp.MustCompile(pattern)
-	for _, root := range []string{"steps", "internal"} {
+	for _, root := range []string{"cmd", "steps", "internal"} {
 		require.NoError(t, fs.WalkDir(repo, root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
