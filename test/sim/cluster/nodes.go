@@ -32,7 +32,7 @@ func (k *kubelet) Cordon(node string, d time.Duration) { k.cordoned[node] = time
 
 // forbidden has the authorizer's wording, by which a caller tells RBAC from admission control.
 func forbidden(r Resource) error {
-	return apierrors.NewForbidden(r.group(), "", errors.New(`User "rollcall" cannot use the resource`))
+	return apierrors.NewForbidden(r.group(), "", errors.New(`User "rollcall" cannot use the resource`)) //nolint:staticcheck // the API server's wording
 }
 
 // serveNodes serves a request for Nodes or PersistentVolumes.
