@@ -198,7 +198,7 @@ test-steps: ### every operation as a process, on a real API server and a real ch
 	@test/gotest.sh . -tags integration$(TAGS:%=,%) -count=1 -parallel $(PARALLEL) -timeout 60m ./test/integration
 
 # Each of these has a chain of its own. TestStepsOnARealChain is the one that `make test` keeps.
-SLOW_STEPS = ^Test(AResetChain|ARefusedPod|ATestnetGrowsAndVotes|EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll|Roll|Upgrade)$$
+SLOW_STEPS = ^Test(AResetChain|EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll|Roll|Upgrade)$$
 test-steps-quick:
 	$(call say,the steps as processes on a real API server and a real chain: scaling and reconcile)
 	@test/gotest.sh . -tags integration -vet=off -count=1 -parallel 2 -timeout 20m -skip '$(SLOW_STEPS)' ./test/integration
