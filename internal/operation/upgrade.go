@@ -21,7 +21,7 @@ reconcile CronJob carries out the upgrade.`,
 		{Name: "height", Kind: Integer, Description: "Expected upgrade height, or the height to propose; the run fails if the chain plans another height."},
 		{
 			Name:        ParamPropose,
-			Description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the validators' operator keys.",
+			Description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the operator keys.",
 		},
 		{
 			Name: ParamHaltHeight, Kind: Integer,

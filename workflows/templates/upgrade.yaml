@@ -43,7 +43,7 @@ spec:
         description: "Expected upgrade height, or the height to propose; the run fails if the chain plans another height."
       - name: propose
         value: ""
-        description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the validators' operator keys."
+        description: "Name of the new binary's upgrade handler; the run first proposes that upgrade, pays the deposit, and votes with the operator keys."
       - name: haltHeight
         value: ""
         description: "For an upgrade without a vote, the first block that the new binary executes; the validators are first restarted with this halt-height."
