@@ -38,6 +38,7 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 	for name, kind := range map[string]v1alpha1.TransitionKind{
 		"e28d76e-roll": v1alpha1.TransitionRestart, "e28d76e-resync": v1alpha1.TransitionResync, "e28d76e-upgrade": v1alpha1.TransitionUpgrade,
 		"149a465-roll": v1alpha1.TransitionRestart, "149a465-resync": v1alpha1.TransitionResync, "149a465-upgrade": v1alpha1.TransitionUpgrade,
+		"475c4f2d-roll": v1alpha1.TransitionRestart,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -54,6 +55,13 @@ func TestUnfinishedOperationsOfEarlierReleasesOpenWhole(t *testing.T) {
 			require.Nil(t, network.DesiredFor(n, network.Facts{}).New)
 		})
 	}
+}
+
+func TestAHeldLockOfRelease475c4f2dOpensWhole(t *testing.T) {
+	t.Parallel()
+	l := &v1alpha1.DeploymentLock{}
+	openWhole(t, "stored-475c4f2d-lock.yaml", l)
+	require.NotNil(t, l.Spec.Holder)
 }
 
 // The objects are those that release 4080499 left on a cluster after a scale-up from 4 to
