@@ -28,6 +28,10 @@ func TestEveryPodHasAMainContainerThatPrintsAllItsSteps(t *testing.T) {
 			name, containers := w.Name+"/"+template.Name, template.ContainerSet.Containers
 			main := containers[len(containers)-1]
 			require.Equal(t, "main", main.Name, name)
+			if template.Name == "try-image" { // it runs no step
+				require.Equal(t, template.Name, containers[0].Name, "the released name of the container")
+				continue
+			}
 			var steps []string
 			for _, c := range containers[:len(containers)-1] {
 				steps = append(steps, c.Command[0])

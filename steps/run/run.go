@@ -18,13 +18,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/spool"
 	"github.com/rollcall-dev/rollcall/steps/acquirelock"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 	"github.com/rollcall-dev/rollcall/steps/loadkeys"
 	"github.com/rollcall-dev/rollcall/steps/releaselock"
 	"github.com/rollcall-dev/rollcall/steps/roll"
-	"github.com/rollcall-dev/rollcall/steps/verifyconsensus"
 )
 
 // Config of the step: the steps of the chain read their own variables, too.
@@ -118,7 +118,7 @@ func inOrder(ctx context.Context, run *step.Session, steps []step.Step) (total s
 		}
 		run.LogOf(s.Name()).Info(res.Message, "done", i+1, "of", len(steps), step.Remedies(res.Commands))
 		maps.Copy(total.Outputs, res.Outputs)
-		if s.Name() == verifyconsensus.Step.Name() {
+		if s.Name() == spool.ProvingStep {
 			total.Proof = res.Message
 		}
 		if s.Name() != releaselock.Step.Name() {

@@ -102,9 +102,7 @@ func (d *demo) upgradeDuringDrains(t *testing.T, image string) string {
 	node := next("find-machines", func(p corev1.Pod) bool { return p.Spec.NodeName != "" }).Spec.NodeName
 	d.kubectl(t, "cordon", node)
 	t.Cleanup(func() { d.kubectl(t, "uncordon", node) })
-	next("main", func(p corev1.Pod) bool {
-		return p.Spec.ServiceAccountName == "rollcall-try" && p.Status.Phase == corev1.PodSucceeded
-	})
+	next("try-image", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodSucceeded })
 	d.kubectl(t, "uncordon", node)
 	for range 3 {
 		waiting := next("run", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })

@@ -156,12 +156,12 @@ func (f *follower) followPod(ctx context.Context, pods typedcorev1.PodInterface,
 		if err != nil {
 			continue
 		}
-		failed := false
-		if strings.Contains(pod.Annotations[argoNodeName], "]."+runs.TryImage+"(") {
+		if c.Name == runs.TryImage {
+			_ = log.Close()
 			printTrial(f.Progress, c.Image, pod.Spec)
-		} else {
-			failed = f.Print(log, c.Name)
+			return
 		}
+		failed := f.Print(log, c.Name)
 		_ = log.Close()
 		if failed {
 			return // the remaining steps only log that they are skipped

@@ -17,8 +17,8 @@ import (
 // poll is how often the log is read. It also delays the end of the pod.
 const poll = 50 * time.Millisecond
 
-// provingStep has the proof of a pod that runs it. In other pods, the last step has the proof.
-const provingStep = "verify-consensus"
+// ProvingStep has the proof of a pod that runs it. In other pods, the last step has the proof.
+const ProvingStep = "verify-consensus"
 
 // Print prints the log as text until the steps have ended, and stores their proof if all have succeeded. steps are
 // in their order, and must not be empty. After ctx has ended, Print waits only for the steps that have started.
@@ -40,7 +40,7 @@ func (d Dir) Print(ctx context.Context, out io.Writer, steps []string) error {
 			})
 			return err
 		}
-		if step == provingStep || !slices.Contains(steps, provingStep) {
+		if step == ProvingStep || !slices.Contains(steps, ProvingStep) {
 			proof = result
 		}
 	}

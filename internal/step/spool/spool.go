@@ -88,6 +88,9 @@ func (d Dir) Write(p []byte) (int, error) {
 
 // take returns the log and empties it, so that a run can wait and log for months.
 func (d Dir) take() ([]byte, error) {
+	if info, err := os.Stat(d.path(logFile)); err == nil && info.Size() == 0 { // as in most polls
+		return nil, nil
+	}
 	f, err := d.lock(logFile, syscall.LOCK_EX)
 	if err != nil {
 		return nil, err

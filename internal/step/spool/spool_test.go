@@ -34,7 +34,7 @@ func join(t *testing.T, d Dir, step string) (leave func()) {
 func TestStepsThatStartLateArePrintedAndProven(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		steps := []string{"plan", provingStep, "release-lock"}
+		steps := []string{"plan", ProvingStep, "release-lock"}
 		d, printed := start(t.Context(), t, steps...)
 		for _, step := range steps {
 			time.Sleep(time.Second)
@@ -52,8 +52,8 @@ func TestStepsThatStartLateArePrintedAndProven(t *testing.T) {
 
 func TestAStepThatIsKilledAfterTheVerificationLeavesNoProof(t *testing.T) {
 	t.Parallel()
-	d, printed := start(t.Context(), t, provingStep, "save-state")
-	require.NoError(t, d.Succeed(provingStep, "verified"))
+	d, printed := start(t.Context(), t, ProvingStep, "save-state")
+	require.NoError(t, d.Succeed(ProvingStep, "verified"))
 	join(t, d, "save-state")()
 	require.Contains(t, printed(), "error: step save-state ended without a result\n")
 	require.NoFileExists(t, d.path(proofFile))
