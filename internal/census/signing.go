@@ -33,10 +33,13 @@ func (c *Census) Alive(address string) bool {
 	if run >= streak {
 		return true
 	}
-	if n := len(c.Commits); n >= 2 && !c.Commits[n-1].Signed(address) && !c.Commits[n-2].Signed(address) {
-		return false
-	}
-	return in > 0 && signed >= in-in/10
+	return !c.Stopped(address) && in > 0 && signed >= in-in/10
+}
+
+// Stopped reports whether a member is missing from more of the last commits than a late vote explains.
+func (c *Census) Stopped(address string) bool {
+	n := len(c.Commits)
+	return n >= 2 && !c.Commits[n-1].Signed(address) && !c.Commits[n-2].Signed(address)
 }
 
 // Joined reports whether a key became a member within the last commits.

@@ -119,11 +119,11 @@ func TestAWaitForBlocksFollowsTheChainsPace(t *testing.T) {
 				a.begin = time.Now()
 				s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Taker: census.Taker{Adapter: a}}
 				asked := 0
-				err := s.WaitBlocks(t.Context(), "proof", limit, 2*time.Second, func(_ context.Context, p *step.Pulse) (bool, string, error) {
+				err := s.WaitBlocks(t.Context(), "proof", limit, 2*time.Second, func(_ context.Context, p *step.Pulse) (step.Outcome, error) {
 					asked++
 					require.False(t, (p.HaltSuspected() || p.Idle()) && a.made() < len(a.times), "a chain that goes on doesn't stand still")
 					n := a.made()
-					return int64(n) >= c.takes, fmt.Sprintf("block %d of %d", n, c.takes), nil
+					return step.DoneIf(int64(n) >= c.takes, fmt.Sprintf("block %d of %d", n, c.takes)), nil
 				})
 				require.InDelta(t, c.ends.Seconds(), time.Since(a.begin).Seconds(), 0.05*c.ends.Seconds()+1, "%v", err)
 				require.Less(t, asked, 450, "a slow chain isn't asked more often")
@@ -150,8 +150,8 @@ func TestBlocksCountOnceWhenTheNodesTakeTurns(t *testing.T) {
 			a.times = append(a.times, at)
 		}
 		s := &step.Session{Now: time.Now, Log: slog.New(slog.DiscardHandler), Taker: census.Taker{Adapter: a}}
-		err := s.WaitBlocks(t.Context(), "proof", step.Limit{Blocks: 100, Floor: time.Second}, time.Second, func(context.Context, *step.Pulse) (bool, string, error) {
-			return false, "ever", nil
+		err := s.WaitBlocks(t.Context(), "proof", step.Limit{Blocks: 100, Floor: time.Second}, time.Second, func(context.Context, *step.Pulse) (step.Outcome, error) {
+			return step.Waiting("ever"), nil
 		})
 		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
 		require.InDelta(t, 102, a.made(), 2)

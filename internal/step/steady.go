@@ -21,14 +21,14 @@ func (s *Session) Steady(ctx context.Context) (*v1alpha1.ValidatorNetwork, error
 	if said == "" {
 		return n, nil
 	}
-	err := s.Wait(ctx, "the changed manifest to stabilize", 6*steadyFor, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+	err := s.Wait(ctx, "the changed manifest to stabilize", 6*steadyFor, time.Second, func(ctx context.Context) (_ Outcome, err error) {
 		if n, err = s.Store.Get(ctx); err != nil {
-			return false, "", err
+			return Outcome{}, err
 		}
 		if now := network.Changing(n); now != said {
 			since, said = time.Now(), now
 		}
-		return said == "" || time.Since(since) >= steadyFor, said, nil
+		return DoneIf(said == "" || time.Since(since) >= steadyFor, said), nil
 	})
 	if fault.Is(err, fault.TimedOut) {
 		s.Log.Warn("the manifest keeps changing", "now", said)

@@ -72,10 +72,10 @@ func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (
 			return 0, err
 		}
 		limit := Limit{Blocks: tx.Until - tx.From + lagBlocks, Floor: time.Minute}
-		err = s.WaitBlocks(ctx, "the outcome of transaction "+tx.Hash, limit, time.Second, func(ctx context.Context, _ *Pulse) (bool, string, error) {
+		err = s.WaitBlocks(ctx, "the outcome of transaction "+tx.Hash, limit, time.Second, func(ctx context.Context, _ *Pulse) (Outcome, error) {
 			o, err := s.Adapter.Outcome(ctx, tx)
 			height = max(height, o.Height)
-			return o.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until), err
+			return DoneIf(o.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until)), err
 		})
 		if err != nil {
 			return 0, err

@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// progressEvery is how often an unchanged wait says that it still waits.
+// progressEvery is how often a wait repeats an unchanged state in the log.
 const progressEvery = 10 * time.Second
 
 // denialGrace is how long a wait tolerates 401 and 403 for a request that has succeeded before.
@@ -24,37 +24,39 @@ const denialGrace = time.Minute
 // errWaiting is the retryable "not yet".
 var errWaiting = errors.New("not yet")
 
-// Wait asks cond every so often until it is done, for at most limit. cond
-// returns what it is waiting for; a change of it is logged. Transient errors
-// and time-outs of single questions are waited out, and for a minute so is a denial of
-// an API request that has succeeded before. Any other error ends the
-// wait. When the time is up, the last word of cond is in the error.
-func (s *Session) Wait(ctx context.Context, what string, limit, every time.Duration, cond func(context.Context) (done bool, waitingFor string, err error)) error {
-	return s.WaitOn(ctx, nil, what, limit, every, cond)
+// Wait polls at an interval until the outcome ends the wait, for at most limit, and logs each change of what is
+// missing. It retries transient errors and the timeouts of single requests, and for a minute also the denial of an
+// API request that has succeeded before. Any other error ends the wait.
+func (s *Session) Wait(ctx context.Context, what string, limit, every time.Duration, poll Poll) error {
+	return s.WaitOn(ctx, nil, what, limit, every, poll)
 }
 
-// WaitOn is Wait that also asks cond as soon as changes tells of something, such as
-// Workloads.Changes. The context of changes ends with the wait.
-func (s *Session) WaitOn(ctx context.Context, changes func(context.Context) <-chan struct{}, what string, limit, every time.Duration, cond func(context.Context) (done bool, waitingFor string, err error)) error {
-	var changed <-chan struct{} // nil: nothing comes
+// WaitOn is Wait that also polls after each event of changes, such as Workloads.Changes. The context of changes
+// ends with the wait.
+func (s *Session) WaitOn(
+	ctx context.Context, changes func(context.Context) <-chan struct{}, what string, limit, every time.Duration, poll Poll,
+) error {
+	var changed <-chan struct{}
 	if changes != nil {
 		watching, stop := context.WithCancel(ctx)
 		defer stop()
 		changed = changes(watching)
 	}
-	return s.wait(ctx, wait{what, Limit{Floor: limit}, every, changed, nil}, cond)
+	return s.wait(ctx, wait{what, Limit{Floor: limit}, every, changed, nil}, poll)
 }
 
-// WaitBlocks is Wait for something that takes blocks: it asks cond with each of them, and
-// so often when none comes; of a slow chain less often.
-func (s *Session) WaitBlocks(ctx context.Context, what string, limit Limit, every time.Duration, cond func(context.Context, *Pulse) (done bool, waitingFor string, err error)) error {
+// WaitBlocks is Wait for something that takes blocks. It polls after each block, and at the interval while none
+// comes. On a slow chain, the interval is longer.
+func (s *Session) WaitBlocks(
+	ctx context.Context, what string, limit Limit, every time.Duration, poll func(context.Context, *Pulse) (Outcome, error),
+) error {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	p := s.Pulse(watching)
-	return s.wait(ctx, wait{what, limit, every, p.made, p}, func(ctx context.Context) (bool, string, error) { return cond(ctx, p) })
+	return s.wait(ctx, wait{what, limit, every, p.made, p}, func(ctx context.Context) (Outcome, error) { return poll(ctx, p) })
 }
 
-// wait describes one.
+// wait has the parameters of one wait.
 type wait struct {
 	what    string
 	limit   Limit
@@ -63,7 +65,7 @@ type wait struct {
 	pulse   *Pulse // nil when the limit has no blocks
 }
 
-// pause is how long to wait for the next question, if nothing changes.
+// pause is the time until the next poll, if nothing changes.
 func (w wait) pause(waited time.Duration) time.Duration {
 	every := w.every
 	if w.pulse != nil {
@@ -76,19 +78,52 @@ func (w wait) pause(waited time.Duration) time.Duration {
 	return every
 }
 
-func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (done bool, waitingFor string, err error)) error {
-	start := s.Now()
-	var last, said string
-	var saidAt time.Time
-	var denied error // the last result of cond, if that is a tolerated denial
-	var failed error // the last result of cond
-	var deniedAt time.Time
-	asked := false
+// waitState is what the polls of a wait have found.
+type waitState struct {
+	outcome  Outcome   // of the last poll whose requests succeeded
+	err      error     // of the last poll
+	deniedAt time.Time // since when each poll has ended with a tolerated denial; otherwise zero
+	missing  string    // according to the last poll
+	commands []remedy.Command
+}
+
+// update polls once. It returns errWaiting if the wait continues, and otherwise the result of the wait.
+func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time) error {
+	var q quoted
+	polling, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &q))
+	outcome, err := poll(polling)
+	deniedAt := cmp.Or(w.deniedAt, now())
+	w.err, w.deniedAt = err, time.Time{}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case outcome.Failure != nil, err == nil && outcome.Done:
+		return outcome.Failure
+	case err == nil:
+		w.outcome = outcome
+	case wasAllowed(err) && now().Sub(deniedAt) < denialGrace:
+		w.deniedAt = deniedAt
+	case !fault.Is(err, fault.Transient) && !fault.Is(err, fault.TimedOut):
+		return err
+	}
+	w.missing = outcome.Waiting
+	if obstacle := cmp.Or(err, outcome.Refusal); obstacle != nil {
+		w.missing = Quote(polling, obstacle)
+	}
+	w.commands = q.commands
+	return errWaiting
+}
+
+func (s *Session) wait(ctx context.Context, w wait, poll Poll) error {
+	start, first := s.Now(), true
+	var state waitState
+	var logged string
+	var loggedAt time.Time
 	waited := func() time.Duration { return s.Now().Sub(start) }
-	// The pause is taken before a question, since a backoff's own can't be cut short.
-	goOn := retry.BackoffFunc(func() (time.Duration, bool) { return 1, w.limit.Over(w.pulse.withoutProgress(waited()), w.pulse) })
-	err := retry.Do(ctx, goOn, func(ctx context.Context) error {
-		if asked {
+	// The pause precedes a poll, because an event cannot shorten the pause of a backoff.
+	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) { return 1, w.limit.Over(w.pulse.withoutProgress(waited()), w.pulse) })
+	err := retry.Do(ctx, untilLimit, func(ctx context.Context) error {
+		if !first {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
@@ -96,54 +131,36 @@ func (s *Session) wait(ctx context.Context, w wait, cond func(context.Context) (
 			case <-time.After(w.pause(waited())):
 			}
 		}
-		asked = true
-		var q quoted
-		asking, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &q))
-		done, now, err := cond(asking)
-		if denied == nil {
-			deniedAt = s.Now()
+		first = false
+		if err := state.update(ctx, poll, s.Now); !errors.Is(err, errWaiting) {
+			return err
 		}
-		denied, failed = nil, err
-		switch {
-		case err != nil && ctx.Err() != nil:
-			return context.Cause(ctx)
-		case wasAllowed(err) && s.Now().Sub(deniedAt) < denialGrace:
-			denied, now = err, Quote(asking, err)
-		case err != nil:
-			if c := fault.CodeOf(err); c != fault.Transient && c != fault.TimedOut {
-				return err
-			}
-			now = Quote(asking, err)
-		case done:
-			return nil
-		}
-		last = now
-		if now != said || time.Since(saidAt) > progressEvery {
-			said, saidAt = now, time.Now()
-			s.Log.Info("waiting: "+w.what, "for", now, "elapsed", waited().Round(100*time.Millisecond).String(), Remedies(q.commands))
+		if state.missing != logged || time.Since(loggedAt) > progressEvery {
+			logged, loggedAt = state.missing, time.Now()
+			s.Log.Info("waiting: "+w.what, "for", logged, "elapsed", waited().Round(100*time.Millisecond).String(), Remedies(state.commands))
 		}
 		return retry.RetryableError(errWaiting)
 	})
 	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, errWaiting) && denied != nil:
-		return denied
 	case errors.Is(err, errWaiting):
-		return w.timeout(waited(), last, failed)
-	case ctx.Err() != nil:
+		return w.timeout(waited(), state)
+	case err != nil && ctx.Err() != nil:
 		if cause := context.Cause(ctx); fault.CodeOf(cause) != fault.Unexpected {
 			return cause
 		}
-		return fault.New(fault.Transient, "stopped while waiting for %s", w.what).Because("%s", last).Hint("%s", remedy.Resume)
+		return fault.New(fault.Transient, "stopped while waiting for %s", w.what).Because("%s", state.missing).Hint("%s", remedy.Resume)
 	}
 	return err
 }
 
-// timeout is the error of a wait whose time is up. last and failed are the results of its last poll.
-func (w wait) timeout(waited time.Duration, last string, failed error) error {
-	if errors.Is(failed, workload.ErrUnknown) { // callers roll back or stall after a timeout, but this shows no failure
-		return failed
+// timeout is the error of a wait whose time is up.
+func (w wait) timeout(waited time.Duration, last waitState) error {
+	// Callers roll back or stall after a timeout, but neither a denial nor an unreadable cluster shows a failure.
+	if !last.deniedAt.IsZero() || errors.Is(last.err, workload.ErrUnknown) {
+		return last.err
+	}
+	if last.outcome.Refusal != nil {
+		return last.outcome.Refusal
 	}
 	after, halted, note := w.limit.Floor, false, ""
 	if w.limit.Blocks > 0 {
@@ -154,7 +171,8 @@ func (w wait) timeout(waited time.Duration, last string, failed error) error {
 			note = "; the chain produces blocks only for transactions, and has none"
 		}
 	}
-	err := fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).Because("%s%s", cmp.Or(Advice(failed), remedy.Text(last)), note).DefaultHint()
+	err := fault.New(fault.TimedOut, "timed out after %s waiting for %s", after, w.what).
+		Because("%s%s", cmp.Or(Advice(last.err), remedy.Text(last.missing)), note).DefaultHint()
 	if halted {
 		err = err.Hint("find the cause with: %s", remedy.Doctor())
 	}

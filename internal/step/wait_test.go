@@ -31,9 +31,9 @@ func TestWaitEndsWhenDone(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 		start, asked := time.Now(), 0
-		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (bool, string, error) {
+		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
 			asked++
-			return asked == 5, fmt.Sprintf("%d pods", 5-asked), nil
+			return step.DoneIf(asked == 5, fmt.Sprintf("%d pods", 5-asked)), nil
 		})
 		require.NoError(t, err)
 		require.InDelta(t, 4*time.Second, time.Since(start), float64(time.Second))
@@ -47,8 +47,8 @@ func TestWaitIsBoundedAndKeepsTheLastWord(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 		start := time.Now()
-		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (bool, string, error) {
-			return false, "pod validator-4", nil
+		err := s.Wait(t.Context(), "pods ready", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
+			return step.Waiting("pod validator-4"), nil
 		})
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 		require.ErrorContains(t, err, "timed out after 1m0s waiting for pods ready: pod validator-4")
@@ -70,12 +70,12 @@ func TestWaitOutlastsTransientErrors(t *testing.T) {
 			t.Parallel()
 			inFakeTime(t, func(t *testing.T, s *step.Session, log *bytes.Buffer) {
 				asked := 0
-				err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (bool, string, error) {
+				err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
 					asked++
 					if asked < 3 {
-						return false, "", passing
+						return step.Outcome{}, passing
 					}
-					return true, "", nil
+					return step.Done(), nil
 				})
 				require.NoError(t, err)
 				require.Contains(t, log.String(), "no answer")
@@ -83,8 +83,8 @@ func TestWaitOutlastsTransientErrors(t *testing.T) {
 		})
 	}
 	inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
-		err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (bool, string, error) {
-			return false, "", fault.New(fault.Transient, "connection refused")
+		err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
+			return step.Outcome{}, fault.New(fault.Transient, "connection refused")
 		})
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
 		require.ErrorContains(t, err, "connection refused", "the last error is kept")
@@ -98,9 +98,9 @@ func TestWaitEndsAtOnceWithOtherErrors(t *testing.T) {
 	} {
 		inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
 			asked, start := 0, time.Now()
-			err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (bool, string, error) {
+			err := s.Wait(t.Context(), "x", time.Minute, time.Second, func(context.Context) (step.Outcome, error) {
 				asked++
-				return false, "", final
+				return step.Outcome{}, final
 			})
 			require.ErrorIs(t, err, final)
 			require.Equal(t, 1, asked)
@@ -125,8 +125,8 @@ func TestWaitSaysWhyItWasStopped(t *testing.T) {
 				ctx, cancel := context.WithCancelCause(t.Context())
 				time.AfterFunc(10*time.Second, func() { cancel(c.cause) })
 				start := time.Now()
-				err := s.Wait(ctx, "x", time.Hour, time.Minute, func(context.Context) (bool, string, error) {
-					return false, "pod validator-4", nil
+				err := s.Wait(ctx, "x", time.Hour, time.Minute, func(context.Context) (step.Outcome, error) {
+					return step.Waiting("pod validator-4"), nil
 				})
 				require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 				require.ErrorContains(t, err, c.text)
@@ -141,10 +141,34 @@ func TestWaitBlamesTheLostLockNotTheRequestItBroke(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		lost := fault.New(fault.LockLost, "taken over")
-		err := s.Wait(ctx, "x", time.Hour, time.Second, func(ctx context.Context) (bool, string, error) {
+		err := s.Wait(ctx, "x", time.Hour, time.Second, func(ctx context.Context) (step.Outcome, error) {
 			cancel(lost)
-			return false, "", errors.New("request cancelled")
+			return step.Outcome{}, errors.New("request cancelled")
 		})
 		require.ErrorIs(t, err, lost)
 	})
+}
+
+func TestWhatEndsAWait(t *testing.T) {
+	t.Parallel()
+	jailed, refusal := fault.New(fault.TimedOut, "jailed"), fault.New(fault.Refused, "no quorum")
+	for name, c := range map[string]struct {
+		outcome   step.Outcome
+		err, want error
+		took      time.Duration
+	}{
+		"a failure, whatever its code":          {outcome: step.Failed(jailed), want: jailed},
+		"a refusal, when the time is up":        {outcome: step.DoneUnless(refusal), want: refusal, took: time.Minute},
+		"not a result whose request has failed": {outcome: step.Done(), err: fault.New(fault.Transient, "no response"), took: time.Minute},
+	} {
+		inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
+			start := time.Now()
+			err := s.Wait(t.Context(), "a block", time.Minute, time.Second, func(context.Context) (step.Outcome, error) { return c.outcome, c.err })
+			require.Equal(t, c.took, time.Since(start).Round(time.Second), name)
+			require.Equal(t, c.want == nil, step.Expired(err, "a block"), name)
+			if c.want != nil {
+				require.ErrorIs(t, err, c.want, name)
+			}
+		})
+	}
 }

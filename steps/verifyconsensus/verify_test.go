@@ -28,6 +28,10 @@ func TestWhatTheVerificationRequires(t *testing.T) {
 		"a surplus member":                {operation.ScaleDown, 4, func(*steptest.Fake) {}, "", "validator-4 to leave the consensus set"},
 		"it may outlast a scale-up":       {operation.ScaleUp, 4, func(*steptest.Fake) {}, "4 validators signed", ""},
 		"a halted chain":                  {operation.ScaleUp, 5, func(f *steptest.Fake) { f.LastBlock = steptest.LongAgo }, "", "a block after"},
+		"a member stops while another joins": {operation.ScaleUp, 5, func(f *steptest.Fake) {
+			f.Validators[0].Signs = func(height int64) bool { return height <= steptest.Height }
+			f.Validators[4].Signs = func(height int64) bool { return height > steptest.Height+2 }
+		}, "", "validator-0 to sign 3 blocks in a row"},
 		"an idle chain has no block to sign": {
 			operation.ScaleUp, 5, func(f *steptest.Fake) { silent(f); f.LastBlock, f.Idle = steptest.LongAgo, true }, "their signatures will appear in that block", "",
 		},

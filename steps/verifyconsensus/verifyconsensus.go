@@ -1,9 +1,9 @@
 // Package verifyconsensus verifies from block signatures that validators have joined or left the
 // consensus set.
 //
-// On success, every desired validator was in the consensus set and signed the last
-// spec.safety.signedBlocks canonical commits. Every other validator of this network was absent
-// from the sets of those commits. The evidence comes from a node other than the one being
+// On success, every desired validator has signed spec.safety.signedBlocks canonical commits in a row
+// during the check, and was still signing at its end. Every other validator of this network was absent
+// from the sets of as many commits. The evidence comes from a node other than the one being
 // verified, a second node confirms it, and the chain's height increased during the check. After
 // a scale-down, desired validators that are not signing at all are reported but do not fail the
 // step.
@@ -14,7 +14,6 @@ package verifyconsensus
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,7 +22,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -46,67 +44,12 @@ var Step = step.New("verify-consensus", "verify the consensus set from block sig
 	step.UnderLock("nothing to verify"), step.ByHand)
 
 func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
-	wanted := s.Wanted
-	n := census.ProofBlocks(s.Network)
-	subjects := newcomers(s, wanted)
-	var first int64
-	var found *census.Census
-	complete := false // the proof, but for a block that shows that the chain goes on
-	var silent []string
-	var late []int // whose proof isn't complete
-	proven := map[int]bool{}
-	unsigned := false            // an idle chain has no block yet that newcomers could sign
-	stakeless := map[int]int64{} // since which height
-	var hopeless error           // its code would be waited out
-	err := s.WaitBlocks(ctx, "consensus to be verified", c.VerifyTimeout, c.VerifyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		if complete {
-			return pulse.Idle() || s.Advanced(ctx, found, fewNodes), fmt.Sprintf("a block after %d%s", found.Height, found.Takes(1)), nil
-		}
-		var err error
-		if found, err = s.Take(ctx, census.Options{Wanted: wanted, Subjects: subjects, Next: pulse.Idle()}); err != nil {
-			return false, "", err
-		}
-		if first == 0 {
-			first = found.Height
-		}
-		var waiting []string
-		left := 0 // blocks until the proof is complete, at best
-		silent, late = nil, nil
-		for i := range found.Validators {
-			v := &found.Validators[i]
-			if v.Elsewhere() {
-				continue
-			}
-			if operation.Of(s.Part()).ScalesDown() && wanted.Has(v.Ordinal) && (v.Member == nil || v.Signed == 0) {
-				silent = append(silent, fmt.Sprintf("%s (%s)", found.Title(v.Ordinal), v.Record.Status))
-				continue
-			}
-			if operation.Of(s.Part()).OnlyStakes() && !wanted.Has(v.Ordinal) && v.Staked() {
-				continue // it leaves afterwards, if it does
-			}
-			if hopeless = cantJoin(stakeless, found, v, wanted); hopeless != nil {
-				hopeless = fault.About(hopeless, fault.Subject{Validators: []string{s.Order.Name(v.Ordinal)}})
-				return true, "", nil //nolint:nilerr // the wait is over; told below
-			}
-			if w, blocks := missing(found, v, wanted, n); w != "" && !proven[v.Ordinal] {
-				waiting, late, left = append(waiting, found.Title(v.Ordinal)+" "+w), append(late, v.Ordinal), max(left, blocks)
-				continue
-			}
-			proven[v.Ordinal] = true
-		}
-		if len(waiting) > 0 && pulse.Idle() {
-			if unsigned = found.Next && ready(found, wanted); unsigned {
-				return true, "", nil
-			}
-		}
-		if complete = len(waiting) == 0 && found.Height == first; complete {
-			waiting = append(waiting, fmt.Sprintf("a block after %d", found.Height))
-		}
-		return len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", found.Height, fault.Several(waiting), found.Takes(left)), nil
-	})
-	if err := errors.Join(err, hopeless); err != nil {
-		return step.Result{}, fault.About(s.AskForSigners(err, late), fault.Subject{Validators: s.Order.Names(late)})
+	wanted, n := s.Wanted, census.ProofBlocks(s.Network)
+	p := proof{s: s, blocks: n, subjects: newcomers(s, wanted), proven: map[int]bool{}, stakeless: map[int]int64{}}
+	if err := s.WaitBlocks(ctx, "consensus to be verified", c.VerifyTimeout, c.VerifyPoll, p.poll); err != nil {
+		return step.Result{}, fault.About(s.AskForSigners(err, p.late), fault.Subject{Validators: s.Order.Names(p.late)})
 	}
+	found, silent := p.last, p.silent
 	if err := Write(s.Out, found); err != nil {
 		return step.Result{}, err
 	}
@@ -115,7 +58,7 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	}
 	here := len(wanted.Without(census.Elsewhere(s.Network)))
 	msg := fmt.Sprintf("verified at height %d: %s signed %d blocks in a row; %s", found.Height, plan.Count(here-len(silent), "validator"), n, found.Power)
-	if unsigned {
+	if p.unsigned {
 		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block", found.Height, here)
 	}
 	if len(silent) > 0 {

@@ -133,13 +133,13 @@ func (r *reinstatement) awaitFreeLock(ctx context.Context, limit time.Duration) 
 	}
 	standing, err := l.Look(ctx)
 	if err == nil && standing.Busy() && limit > 0 {
-		err = r.session.Wait(ctx, "the run in progress", limit, time.Second, func(ctx context.Context) (bool, string, error) {
+		err = r.session.Wait(ctx, "the run in progress", limit, time.Second, func(ctx context.Context) (step.Outcome, error) {
 			now, err := l.Look(ctx)
 			if err != nil {
-				return false, "", err
+				return step.Outcome{}, err
 			}
 			standing = now
-			return !standing.Busy(), standing.Line(), nil
+			return step.DoneIf(!standing.Busy(), standing.Line()), nil
 		})
 	}
 	if standing.Busy() && (err == nil || fault.Is(err, fault.TimedOut)) {

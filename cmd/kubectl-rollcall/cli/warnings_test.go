@@ -68,9 +68,9 @@ func TestALoggedWarningHasItsCauseAndTheUsersFlags(t *testing.T) {
 func TestARefusalInAWaitHasTheUsersFlags(t *testing.T) {
 	t.Parallel()
 	polls := 0
-	poll := func(ctx context.Context) (bool, string, error) {
+	poll := func(ctx context.Context) (step.Outcome, error) {
 		polls++
-		return polls > 1, step.Quote(ctx, fault.New(fault.Refused, "outdated").Hint("run: %s", remedy.Roll())), nil
+		return step.DoneIf(polls > 1, step.Quote(ctx, fault.New(fault.Refused, "outdated").Hint("run: %s", remedy.Roll()))), nil
 	}
 	out := followed(func(s *step.Session) {
 		require.NoError(t, s.Wait(t.Context(), "a quorum", time.Minute, time.Millisecond, poll))

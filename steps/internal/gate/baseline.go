@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // This file compares a restarted node with what it was: the same data, chain and image.
@@ -137,4 +138,12 @@ func (b *Baselines) Remedy(err error) remedy.Advice {
 		return data.advice
 	}
 	return remedy.None
+}
+
+// Outcome converts the error of a comparison with a baseline into the result of a poll: a difference ends the wait.
+func (b *Baselines) Outcome(err error) (step.Outcome, error) {
+	if b.Remedy(err).Empty() {
+		return step.Outcome{}, err
+	}
+	return step.Failed(err), nil
 }

@@ -169,25 +169,25 @@ const returnPoll = 250 * time.Millisecond
 func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool, _ error) {
 	s, one, pods := b.g.s, roster.Ordinals{ordinal}, NewProof(b.g.s, b.g.Patience)
 	name := s.Order.Name(ordinal)
-	var failure error
-	err := b.g.Await(ctx, "the first restarted node", step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context, pulse *step.Pulse, then *Effects) (bool, string, error) {
+	err := b.g.Await(ctx, "the first restarted node", step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context, pulse *step.Pulse, then *Effects) (step.Outcome, error) {
 		u, err := s.Workload.List(ctx)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		then.HeldBack = u
 		nodes, unit := b.g.NodesOf(ctx, nil, one), u.Each[ordinal]
-		if failure = b.CompareData(ctx, u, nodes, one); failure != nil {
-			return true, "", nil //nolint:nilerr // a failure is final, and the wait would retry it
+		if err := b.CompareData(ctx, u, nodes, one); err != nil {
+			return b.Outcome(err)
 		}
 		resumed = pulse.Blocks() > 1
 		if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
-			return true, "", nil
+			return step.Done(), nil
 		}
-		failure = cmp.Or(pods.Watch(ctx, u, one), pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
-		return failure != nil, cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data"), nil
+		failure := cmp.Or(pods.Watch(ctx, u, one),
+			pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
+		return step.Outcome{Failure: failure, Waiting: cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data")}, nil
 	})
-	if err = cmp.Or(failure, err); !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {
+	if !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {
 		return resumed, err
 	}
 	kind := v1alpha1.TransitionRestart

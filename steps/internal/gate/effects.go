@@ -17,33 +17,41 @@ type Effects struct {
 	HeldBack *workload.Units
 	// Restart, if set, replaces pods.
 	Restart func(context.Context) error
+	// Enlarge, if set, adds restarts to the batch. Its error ends the wait.
+	Enlarge func(context.Context) error
 }
 
+// EffectPoll is a poll that may decide on effects.
+type EffectPoll func(context.Context, *step.Pulse, *Effects) (step.Outcome, error)
+
 // Await is step.Session.WaitBlocks for a poll that may decide on effects.
-func (g *Gate) Await(ctx context.Context, what string, limit step.Limit, every time.Duration, poll func(context.Context, *step.Pulse, *Effects) (done bool, waiting string, err error)) error {
-	return g.s.WaitBlocks(ctx, what, limit, every, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
-		return WithEffects(g.s, func(ctx context.Context, then *Effects) (bool, string, error) { return poll(ctx, pulse, then) })(ctx)
+func (g *Gate) Await(ctx context.Context, what string, limit step.Limit, every time.Duration, poll EffectPoll) error {
+	return g.s.WaitBlocks(ctx, what, limit, every, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
+		return WithEffects(g.s, func(ctx context.Context, then *Effects) (step.Outcome, error) { return poll(ctx, pulse, then) })(ctx)
 	})
 }
 
-// WithEffects returns the condition of a wait that carries out the effects of each poll after it.
-func WithEffects(s *step.Session, poll func(context.Context, *Effects) (done bool, waiting string, err error)) func(context.Context) (bool, string, error) {
-	return func(ctx context.Context) (bool, string, error) {
+// WithEffects returns a poll that carries out the effects of the given poll after it.
+func WithEffects(s *step.Session, poll func(context.Context, *Effects) (step.Outcome, error)) step.Poll {
+	return func(ctx context.Context) (step.Outcome, error) {
 		var then Effects
-		var failure error
-		done, waiting, err := poll(ctx, &then)
+		outcome, err := poll(ctx, &then)
+		if then.Enlarge != nil {
+			outcome.Failure = then.Enlarge(ctx)
+		}
+		var effectErr error
 		if then.HeldBack != nil {
-			failure = workload.StartHeldBack(ctx, s.Clients, then.HeldBack, s.Change())
+			effectErr = workload.StartHeldBack(ctx, s.Clients, then.HeldBack, s.Change())
 		}
-		if fault.Is(failure, fault.Config) { // the controller still starts the pods, one after another
-			waiting, failure = waiting+"; "+step.Quote(ctx, failure), nil
+		if fault.Is(effectErr, fault.Config) { // the controller still starts the pods, one after another
+			outcome.Waiting, effectErr = outcome.Waiting+"; "+step.Quote(ctx, effectErr), nil
 		}
-		if failure == nil && then.Restart != nil {
-			failure = then.Restart(ctx)
+		if effectErr == nil && then.Restart != nil {
+			effectErr = then.Restart(ctx)
 		}
-		if done && fault.Is(failure, fault.Transient) { // another poll would discard the result
-			failure = nil
+		if outcome.Done && fault.Is(effectErr, fault.Transient) { // another poll would discard the result
+			effectErr = nil
 		}
-		return done, waiting, cmp.Or(failure, err)
+		return outcome, cmp.Or(effectErr, err)
 	}
 }

@@ -156,9 +156,9 @@ func (g *Gate) Drop(ctx context.Context, ordinal int) error {
 
 // Units lists the workloads once the controller has observed every StatefulSet's spec.
 func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
-	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond, func(ctx context.Context) (_ step.Outcome, err error) {
 		u, err = g.s.Workload.List(ctx)
-		return err == nil && !u.Unobserved(), "the revisions of the current spec", err
+		return step.DoneIf(err == nil && !u.Unobserved(), "the revisions of the current spec"), err
 	})
 	return u, err
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/control"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -133,24 +132,17 @@ func (g *Gate) Permit(ordinal int, facts time.Time) {
 // AwaitSpare waits until the chain continues without the validator, or until skip reports that
 // the question is moot. A validator that does not sign takes no voting power away.
 func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, skip SkipCheck) error {
-	var refusal error
 	var facts time.Time
-	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	err := g.s.WaitBlocks(ctx, "a quorum without "+g.s.Order.Title(ordinal), spareLimit, g.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
 		if facts = time.Now(); g.MayPause(ordinal) || skip(ctx) || control.Disabled("restart-quorum") {
-			return true, "", nil
+			return step.Done(), nil
 		}
 		c, err := g.Decide(ctx, ordinal)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
-		if refusal = g.refuseDeletion(ctx, c, ordinal); refusal != nil {
-			return false, step.Quote(ctx, refusal), nil //nolint:nilerr // a refusal may pass
-		}
-		return true, "", nil
+		return step.DoneUnless(g.refuseDeletion(ctx, c, ordinal)), nil
 	})
-	if fault.Is(err, fault.TimedOut) && refusal != nil {
-		return refusal
-	}
 	if err == nil {
 		g.Permit(ordinal, facts)
 	}

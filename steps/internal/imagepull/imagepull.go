@@ -102,14 +102,14 @@ func remove(ctx context.Context, s *step.Session, u *workload.Units, ordinals ro
 // await returns a cause only on evidence that an image cannot be pulled.
 func await(ctx context.Context, s *step.Session, u *workload.Units, left roster.Ordinals, limit time.Duration) (failed int, cause string, err error) {
 	began, troubles := time.Now(), map[int]workload.Diagnosis{}
-	err = s.Wait(ctx, "the new images", limit, time.Second, func(ctx context.Context) (bool, string, error) {
+	err = s.Wait(ctx, "the new images", limit, time.Second, func(ctx context.Context) (step.Outcome, error) {
 		for _, o := range left {
 			validator := u.Each[o].Pod
 			pod, err := s.ClientsOf(o).Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, pullpod.NameFor(validator), metav1.GetOptions{})
 			if apierrors.IsNotFound(err) {
 				pod = &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Deleted"}}
 			} else if err != nil {
-				return false, "", kube.Explain(err, "get", "pods", s.Clients.Namespace, pullpod.NameFor(validator))
+				return step.Outcome{}, kube.Explain(err, "get", "pods", s.Clients.Namespace, pullpod.NameFor(validator))
 			}
 			switch pulled, trouble := pullpod.Progress(pod); {
 			case pulled:
@@ -117,7 +117,7 @@ func await(ctx context.Context, s *step.Session, u *workload.Units, left roster.
 				s.Log.Warn("the pod that pulls the images has not started", "node", validator.Spec.NodeName, "reason", pod.Status.Reason)
 			case trouble.Outlook == workload.Lasting:
 				troubles = map[int]workload.Diagnosis{o: trouble}
-				return true, "", nil
+				return step.Done(), nil
 			default:
 				if trouble.Outlook == workload.Passing || troubles[o].Text == "" { // a back-off may not repeat the cause
 					troubles[o] = trouble
@@ -127,7 +127,7 @@ func await(ctx context.Context, s *step.Session, u *workload.Units, left roster.
 			left = left.Without(roster.Ordinals{o})
 			delete(troubles, o)
 		}
-		return len(left) == 0, plan.Count(len(left), "pull") + " to finish", nil
+		return step.DoneIf(len(left) == 0, plan.Count(len(left), "pull")+" to finish"), nil
 	})
 	if ctx.Err() != nil || err != nil && !fault.Is(err, fault.TimedOut) {
 		return 0, "", err

@@ -119,8 +119,8 @@ func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p rea
 		return nil
 	}
 	limit := step.Limit{Blocks: 1, Floor: p.ReadyTimeout}
-	err := s.WaitBlocks(ctx, "the chain to resume", limit, p.ReadyPoll, func(_ context.Context, pulse *step.Pulse) (bool, string, error) {
-		return pulse.Blocks() > 0 || pulse.Idle(), "a block", nil
+	err := s.WaitBlocks(ctx, "the chain to resume", limit, p.ReadyPoll, func(_ context.Context, pulse *step.Pulse) (step.Outcome, error) {
+		return step.DoneIf(pulse.Blocks() > 0 || pulse.Idle(), "a block"), nil
 	})
 	if err == nil {
 		_, err = f.Finish(ctx, s, p)

@@ -48,7 +48,6 @@ type prover struct {
 	*gate.Proof
 	all      roster.Ordinals // the batch, and its bystanders
 	left     roster.Ordinals // not proven yet
-	failure  error           // ends the wait
 	rejected error           // a node refused its changed settings
 	stuck    time.Time       // since when a pod fails while no block is produced
 	jailed   bool            // every validator that is left was jailed before its restart
@@ -72,19 +71,11 @@ func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options Pr
 	if len(roster.WithoutFollowers(ordinals)) == 0 {
 		what = "restarted followers to follow the chain"
 	}
-	err = g.Await(ctx, what, limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
-		waiting, err := p.poll(ctx, pulse, then)
-		if p.failure != nil {
-			return true, waiting, nil //nolint:nilerr // a failure is final, and the wait would retry it
-		}
-		return len(p.left) == 0, waiting, err
-	})
-	switch {
-	case p.failure != nil:
-		err = p.failure
-	case fault.Is(err, fault.TimedOut) && p.blind && !p.paused && p.troubles() == "":
+	err = g.Await(ctx, what, limit, g.Patience.ReadyPoll, p.poll)
+	switch unexplained := step.Expired(err, what) && p.troubles() == ""; {
+	case unexplained && p.blind && !p.paused:
 		err = p.halt.explain(fault.New(fault.TimedOut, "%w: %w", ErrInconclusive, err))
-	case fault.Is(err, fault.TimedOut) && p.jailed && p.troubles() == "":
+	case unexplained && p.jailed:
 		err = fault.New(fault.TimedOut, "%w: %w", errSyncing, err)
 	case err == nil:
 		return p.all, nil, p.rejected
@@ -92,59 +83,62 @@ func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options Pr
 	return p.all.Without(p.left), p.left, g.s.AskForSigners(err, p.left)
 }
 
-func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (waiting string, err error) {
-	if p.failure == nil && p.options.More != nil && pulse.HaltSuspected() {
-		p.failure = p.findMore(ctx, then)
+func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (_ step.Outcome, err error) {
+	if p.options.More != nil && pulse.HaltSuspected() {
+		if err := p.findMore(ctx, then); err != nil || then.Enlarge != nil {
+			return step.Outcome{Waiting: "the restart of further validators", Failure: err}, nil
+		}
 	}
-	if p.failure != nil || then.Restart != nil {
-		return "the restart of further validators", p.failure
-	}
-	c, unheard := p.Census(ctx, p.left...)
+	c, censusErr := p.Census(ctx, p.left...)
 	var u *workload.Units
 	switch {
-	case unheard == nil:
+	case censusErr == nil:
 		u = c.Units
-	case !fault.Is(unheard, fault.Transient):
-		return "", unheard
-	default: // the pods may show why no node answers
+	case !fault.Is(censusErr, fault.Transient):
+		return step.Outcome{}, censusErr
+	default: // the pods may show why no node responds
 		if u, err = p.s.Workload.List(ctx); err != nil {
-			return "", err
+			return step.Outcome{}, err
 		}
 	}
 	then.HeldBack = u
-	p.blind, p.paused = unheard != nil || pulse.HaltSuspected(), p.ownsPause(u, p.left)
-	if err := p.checkPods(ctx, u); err != nil || p.failure != nil {
-		return "", err
+	p.blind, p.paused = censusErr != nil || pulse.HaltSuspected(), p.ownsPause(u, p.left)
+	if pods, err := p.checkPods(ctx, u); err != nil || pods.Ends() {
+		return pods, err
 	}
-	note, err := p.followStarts(ctx, pulse, c, u, then)
-	if err != nil {
-		return "", err
+	starts, err := p.followStarts(ctx, pulse, c, u, then)
+	if err != nil || starts.Ends() {
+		return starts, err
 	}
-	if p.failure = cmp.Or(p.failure, p.whileHalted(ctx, pulse)); p.failure != nil || unheard != nil {
-		if t := cmp.Or(p.troubles(), note); t != "" {
-			return t, nil
+	if failure := p.whileHalted(ctx, pulse); failure != nil {
+		return step.Failed(failure), nil
+	}
+	if c == nil {
+		if cause := cmp.Or(p.troubles(), starts.Waiting); cause != "" {
+			return step.Waiting(cause), nil
 		}
-		return "", unheard
+		return step.Outcome{}, censusErr
 	}
-	if waiting, err = p.checkSignatures(ctx, c); waiting != "" && note != "" {
-		waiting += "; " + note
+	signatures, err := p.checkSignatures(ctx, c)
+	if starts.Waiting != "" {
+		signatures.Waiting += "; " + starts.Waiting
 	}
-	return waiting, err
+	return signatures, err
 }
 
 // followStarts extends the wait for nodes that are starting, finds nodes that are cut off or stuck, and
 // diagnoses a halt. It returns what users should know about these. c is nil without a census.
-func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects) (note string, err error) {
+func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects) (outcome step.Outcome, _ error) {
 	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return gate.Untouched(u.Each[o], p.Pending(o)) })
 	nodes := p.NodesOf(ctx, c, started)
 	if err := p.Baselines.CompareData(ctx, u, nodes, started); err != nil {
-		return "", p.failOn(err)
+		return p.Baselines.Outcome(err)
 	}
 	progress := p.starts.Progress(u, nodes, started) && !p.jailed || time.Now().Before(p.trialEnd) && !p.blind
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
-		note = p.Reconnect(ctx, u, p.left, halted, then)
+		outcome.Waiting = p.Reconnect(ctx, u, p.left, halted, then)
 	}
 	if p.busy = progress || p.links.active; p.busy {
 		pulse.Extend()
@@ -158,19 +152,20 @@ func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.
 		pulse.Extend()
 	case p.options.Abort != nil:
 	case p.paused && idle > p.pausePatience():
-		p.failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
+		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
 	case !p.paused && idle > haltPatience:
-		p.failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
+		outcome.Failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
 	}
-	return cmp.Or(note, diagnosis), nil
+	outcome.Waiting = cmp.Or(outcome.Waiting, diagnosis)
+	return outcome, nil
 }
 
 // checkSignatures removes the proven validators from those that are left, and returns what the others lack.
-func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting string, err error) {
+func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (step.Outcome, error) {
 	u := c.Units
 	joined, err := p.ExtendTrial(ctx, c, p.left)
 	if err != nil {
-		return "", err
+		return step.Outcome{}, err
 	}
 	p.all, p.left = p.all.And(joined), p.left.And(joined)
 	var all []string
@@ -181,61 +176,56 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (waiting
 		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil || c.Redundant(*v)) {
 			missing = "" // removed meanwhile
 		}
-		if missing, err = p.judge(ctx, c, o, missing); err != nil {
-			return "", err
+		node, err := p.judge(ctx, c, o, missing)
+		if err != nil || node.Failure != nil {
+			return node, err
 		}
-		if missing == "" {
+		if node.Done {
 			p.NoteOutage(c, v, t)
 			p.noteSigned(v)
 			p.left = p.left.Without(roster.Ordinals{o})
 			continue
 		}
-		if p.failure = p.Overtaken(ctx, c, o); p.failure != nil {
-			return "", p.failure
+		if failure := p.Overtaken(ctx, c, o); failure != nil {
+			return step.Failed(failure), nil
 		}
 		if err := p.setLateDeadline(ctx, c, v, t); err != nil {
-			return "", err
+			return step.Outcome{}, err
 		}
-		all = append(all, c.Title(o)+" "+missing)
+		all = append(all, c.Title(o)+" "+node.Waiting)
 		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
 	}
-	return fault.Several(all), nil
+	return step.DoneIf(len(p.left) == 0, fault.Several(all)), nil
 }
 
 // judge returns what the proof of a node still lacks, given the signatures that are missing.
-func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missing string) (_ string, err error) {
+func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missing string) (_ step.Outcome, err error) {
 	t := p.Pending(ordinal)
-	if p.failure = cmp.Or(p.verdict(c, c.Get(ordinal), t, missing), p.checkProcess(ctx, c, ordinal, t)); p.failure != nil {
-		return "", p.failure
+	if failure := cmp.Or(p.verdict(c, c.Get(ordinal), t, missing), p.checkProcess(ctx, c, ordinal, t)); failure != nil {
+		return step.Failed(failure), nil
 	}
 	if missing, err = p.followTrial(ctx, c, ordinal, missing); err != nil || missing != "" {
-		return missing, err
+		return step.Waiting(missing), err
 	}
 	if moved := gate.MovedTag(t, c.Units.Each[ordinal].Pod); moved != "" {
 		moved = c.Title(ordinal) + " runs another image than before its restart: " + moved
 		p.s.Log.Warn(moved)
 		p.s.Event(ctx, network.Warning, v1alpha1.EventImageChanged, moved)
 	}
-	return "", p.failOn(p.Baselines.CompareChain(ctx, c, ordinal))
-}
-
-// failOn ends the wait if an error is a difference from a baseline, and returns the error.
-func (p *prover) failOn(err error) error {
-	if !p.Baselines.Remedy(err).Empty() {
-		p.failure = err
+	if err := p.Baselines.CompareChain(ctx, c, ordinal); err != nil {
+		return p.Baselines.Outcome(err)
 	}
-	return err
+	return step.Done(), nil
 }
 
 // findMore adds the validators that the halted chain also needs restarted to the batch.
 func (p *prover) findMore(ctx context.Context, then *gate.Effects) error {
 	batch, err := p.options.More(ctx)
 	if err == nil && len(batch) > 0 {
-		then.Restart = func(ctx context.Context) error {
-			var added roster.Ordinals
-			added, _, p.failure = p.replacePods(ctx, batch)
+		then.Enlarge = func(ctx context.Context) error {
+			added, _, err := p.replacePods(ctx, batch)
 			p.all, p.left = p.all.And(added), p.left.And(added)
-			return nil
+			return err
 		}
 	}
 	return err
@@ -259,11 +249,10 @@ func (g *Runner) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Tran
 }
 
 // checkPods verifies the new pods' revisions, and ends the wait for one that cannot start.
-func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
+func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome, error) {
 	p.unscheduled = slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return !workload.Unscheduled(u.Each[o].Pod) })
 	if err := p.lostPods(u); err != nil {
-		p.failure = fault.New(fault.TimedOut, "%w: %w", ErrLostNode, err)
-		return nil
+		return step.Failed(fault.New(fault.TimedOut, "%w: %w", ErrLostNode, err)), nil
 	}
 	for _, o := range p.left {
 		t, unit := p.Pending(o), u.Each[o]
@@ -276,30 +265,26 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) error {
 		switch {
 		case unit.Revision == t.ToRevision:
 		case t.Kind == v1alpha1.TransitionRollback:
-			p.failure = errWrongRevision
-			return nil
+			return step.Failed(errWrongRevision), nil
 		default:
 			// Another writer has changed the template or the strategy. What runs is what must be
 			// proven or rolled back; a roll checks afterwards whether the pod has its template.
 			if err := p.Edit(ctx, roster.Ordinals{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
-				return err
+				return step.Outcome{}, err
 			}
-			if p.failure = p.refuseEarlyImage(o, unit); p.failure != nil {
-				return nil //nolint:nilerr // a failure is final, and the wait would retry it
+			if failure := p.refuseEarlyImage(o, unit); failure != nil {
+				return step.Failed(failure), nil
 			}
 		}
 		if gate.RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
-			p.failure = fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
-				Hint("%s", p.upgradeHint(unit))
-			return nil
+			return step.Failed(fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
+				Hint("%s", p.upgradeHint(unit))), nil
 		}
 		if p.keyless(ctx, o, unit.Pod) {
-			p.failure = fault.New(fault.TimedOut, "the new pod of %s cannot sign", u.Order.Title(o)).Wrap(errKeyless)
-			return nil
+			return step.Failed(fault.New(fault.TimedOut, "the new pod of %s cannot sign", u.Order.Title(o)).Wrap(errKeyless)), nil
 		}
 	}
-	p.failure = cmp.Or(p.Watch(ctx, u, p.left), p.checkCrashes(ctx, u))
-	return nil
+	return step.Failed(cmp.Or(p.Watch(ctx, u, p.left), p.checkCrashes(ctx, u))), nil
 }
 
 // lostPods returns the error of a pod on a lost Kubernetes node. A recovery first resumes the chain with

@@ -343,16 +343,17 @@ func (g *Runner) othersFellSilent() bool {
 
 // awaitRedial waits until Reconnect has chosen a validator and restarts it, or finds nothing to repair.
 func (g *Runner) awaitRedial(ctx context.Context) error {
-	poll := gate.WithEffects(g.s, func(ctx context.Context, then *gate.Effects) (bool, string, error) {
+	poll := gate.WithEffects(g.s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
 		u, err := g.s.Workload.List(ctx)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		note := g.Reconnect(ctx, u, nil, false, then)
-		return !g.links.active, note, nil
+		return step.DoneIf(!g.links.active, note), nil
 	})
-	return g.s.Wait(ctx, "validators that have lost their peers", g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (bool, string, error) {
-		done, note, err := poll(ctx)
-		return done || len(g.links.pending) > 0, note, err
+	return g.s.Wait(ctx, "validators that have lost their peers", g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
+		outcome, err := poll(ctx)
+		outcome.Done = outcome.Done || len(g.links.pending) > 0
+		return outcome, err
 	})
 }

@@ -2,6 +2,7 @@ package restart
 
 import (
 	"context"
+	"errors"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -12,22 +13,26 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
+// ErrYields ends a wait whose lock an upgrade needs.
+var ErrYields = errors.New("an upgrade needs the lock")
+
 // AwaitUser waits until a user's action has had an effect, and stalls the transition if it has
 // none in time, or an upgrade needs the lock. For an inherited transition it checks only once.
-func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context, *gate.Effects) (bool, error)) error {
+func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context, *gate.Effects) (step.Outcome, error)) error {
 	limit := step.Limit{Blocks: 1, Floor: g.Patience.ReadyTimeout}
 	if g.Inherited {
 		limit = step.Limit{}
 	}
-	yields := false
-	err := g.Await(ctx, "the new signer", limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
-		done, err := acted(ctx, then)
-		if yields = !done && (err == nil || fault.Is(err, fault.Transient)) && g.UpgradeWaits(ctx, pulse); yields {
-			return true, "", nil
+	const what = "the new signer"
+	err := g.Await(ctx, what, limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
+		outcome, err := acted(ctx, then)
+		if !outcome.Ends() && (err == nil || fault.Is(err, fault.Transient)) && g.UpgradeWaits(ctx, pulse) {
+			return step.Failed(ErrYields), nil
 		}
-		return done, action, err
+		outcome.Waiting = action
+		return outcome, err
 	})
-	if !yields && !fault.Is(err, fault.TimedOut) || ctx.Err() != nil {
+	if !errors.Is(err, ErrYields) && !step.Expired(err, what) || ctx.Err() != nil {
 		return err
 	}
 	name := g.s.Order.Name(ordinal)

@@ -158,23 +158,23 @@ func await(ctx context.Context, s *step.Session, ordinal int, unlessHalted bool)
 	}
 	what, limit := "the outcome of "+describe(s, ordinal, tx), step.Limit{Blocks: tx.Until - tx.Height + lateBlocks, Floor: time.Minute}
 	var o chain.Outcome
-	err = s.WaitBlocks(ctx, what, limit, poll, func(ctx context.Context, pulse *step.Pulse) (_ bool, _ string, err error) {
+	err = s.WaitBlocks(ctx, what, limit, poll, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
 		if o, err = outcome(ctx, s, ordinal); err == nil && o.State != chain.TxPending {
-			return true, "", nil
+			return step.Done(), nil
 		}
 		switch {
 		case unlessHalted && (pulse.HaltSuspected() || pulse.Blocks() == 0 && isDown(ctx, s)):
 			end = halted
 		case err != nil:
-			return false, "", err
+			return step.Outcome{}, err
 		case tx.Expires && pulse.Idle(): // a transaction in a mempool would cause a block
 			o.State = txDropped
 		case !tx.Expires && (o.Height >= tx.Until || pulse.Idle()):
 			end = overdue
 		default:
-			return false, fmt.Sprintf("a block with it, or block %d", tx.Until), nil
+			return step.Waitingf("a block with it, or block %d", tx.Until), nil
 		}
-		return true, "", nil
+		return step.Done(), nil
 	})
 	switch {
 	case err != nil && ctx.Err() == nil:

@@ -49,15 +49,15 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 	start := time.Now()
 	first := s.PassedHeight(start)
 	var lag commitLag
-	err = s.WaitBlocks(ctx, "the next batch", proven, poll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err = s.WaitBlocks(ctx, "the next batch", proven, poll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Next: pulse.Idle()})
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		p, err := pick(c)
 		if err != nil || len(p.Left) == 0 {
 			batch = nil
-			return err == nil, "", err
+			return step.Done(), err
 		}
 		if first == 0 {
 			first = c.Height
@@ -66,21 +66,21 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 		moves := c.Height > first || pulse.Blocks() > 0 || pulse.Idle() && answered(c)
 		switch {
 		case p.WaitFor != "":
-			return false, p.WaitFor, nil
+			return step.Waiting(p.WaitFor), nil
 		case !moves && pulse.Ended() && waited >= settle.Floor:
-			return false, "", fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
+			return step.Outcome{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
 				Hint("%s", haltedHint)
 		case !moves:
-			return false, fmt.Sprintf("a block after height %d%s", c.Height, c.Takes(1)), nil
+			return step.Waitingf("a block after height %d%s", c.Height, c.Takes(1)), nil
 		case p.Refusal == nil && !pulse.Idle() && lag.pending(c):
-			return false, "the commits to show whether " + c.Title(lag.ordinal) + " signs", nil
+			return step.Waiting("the commits to show whether " + c.Title(lag.ordinal) + " signs"), nil
 		case p.Refusal == nil:
 			batch = p.Left[:p.May]
-			return true, "", nil
+			return step.Done(), nil
 		case settle.Over(waited, pulse):
-			return false, "", p.Refusal
+			return step.Outcome{}, p.Refusal
 		}
-		return false, step.Quote(ctx, p.Refusal), nil
+		return step.Waiting(step.Quote(ctx, p.Refusal)), nil
 	})
 	return batch, err
 }

@@ -3,7 +3,6 @@ package handover
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -51,24 +50,23 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 	}
 	var id chain.Identity
 	pods := gate.NewProof(m.s, m.Patience)
-	var stuck error
-	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
 		c, err := m.Census(ctx, m.Ordinal)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		v := c.Get(m.Ordinal)
 		id = v.Identity
-		if stuck = pods.Watch(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
-			return true, "", nil //nolint:nilerr // the failure is final, and the wait would retry it
+		if stuck := pods.Watch(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
+			return step.Failed(stuck), nil
 		}
 		synced, why := c.Synced(v)
 		if synced && !workload.Ready(v.Pod) {
-			return false, fmt.Sprintf("pod %s to be ready", v.Pod.Name), nil
+			return step.Waitingf("pod %s to be ready", v.Pod.Name), nil
 		}
-		return synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why), nil
+		return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)), nil
 	})
-	if err = cmp.Or(stuck, err); fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
+	if fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
 		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).Because("%s", pods.Trouble(m.Ordinal)).
 			Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
 	}

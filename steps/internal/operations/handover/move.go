@@ -194,12 +194,12 @@ func (m move) stop(ctx context.Context, s *step.Session) error {
 	if err != nil {
 		return err
 	}
-	return s.Wait(ctx, "the pod of "+where+" to be gone", restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	return s.Wait(ctx, "the pod of "+where+" to be gone", restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
 		u, err := s.Workload.List(ctx)
 		if err != nil && m.Pending(m.ordinal).RemoteSigner {
-			return true, "", nil // the validator may be silent, so its signatures must be checked now
+			return step.Done(), nil // the validator may be silent, so its signatures must be checked now
 		}
-		return err == nil && u.Each[m.ordinal].Pod == nil && !u.Each[m.ordinal].Asked, "its termination", err
+		return step.DoneIf(err == nil && u.Each[m.ordinal].Pod == nil && !u.Each[m.ordinal].Asked, "its termination"), err
 	})
 }
 

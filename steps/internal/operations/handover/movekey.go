@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
 // This file moves a validator whose private key is in its Secret.
@@ -39,11 +40,11 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 	}
 	// A key that was given to an unreachable cluster could not be taken back.
 	var unit workload.Unit
-	err = m.s.Wait(ctx, "cluster "+t.ToCluster, destinationGrace, m.Patience.ReadyPoll, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = m.s.Wait(ctx, "cluster "+t.ToCluster, destinationGrace, m.Patience.ReadyPoll, func(ctx context.Context) (_ step.Outcome, err error) {
 		if unit, err = installedIn(ctx, m.s, m.ordinal, t.ToCluster); err != nil {
-			return false, withoutHint(err), nil
+			return step.Waiting(withoutHint(err)), nil
 		}
-		return true, "", nil
+		return step.Done(), nil
 	})
 	if err != nil && !control.Disabled("move-to-lost-cluster") {
 		return m.stall(ctx, err, remedy.FixNode.As("restore the destination").Advice())
@@ -135,20 +136,23 @@ func (m move) awaitKey(ctx context.Context) error {
 	if m.Inherited {
 		limit = step.Limit{}
 	}
-	var supplied bool
 	var unread error
-	err := m.s.WaitBlocks(ctx, "the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := m.s.WaitBlocks(ctx, "the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		address, remote, err := gate.SecretKey(ctx, m.s, m.ordinal)
-		supplied, unread = err == nil && !remote && address == m.Pending(m.ordinal).ToKey, err
+		if unread = err; err == nil && !remote && address == m.Pending(m.ordinal).ToKey {
+			return step.Done(), nil
+		}
+		if pulse.HaltSuspected() && m.UpgradeWaits(ctx, pulse) {
+			return step.Failed(restart.ErrYields), nil
+		}
 		waiting := "you to " + m.keyRequest()
 		if err != nil { // the user may be recreating the Secret
 			waiting += " (" + withoutHint(err) + ")"
 		}
-		// An upgrade may need the lock.
-		return supplied || pulse.HaltSuspected() && m.UpgradeWaits(ctx, pulse), waiting, nil
+		return step.Waiting(waiting), nil
 	})
 	switch {
-	case supplied || ctx.Err() != nil:
+	case err == nil || ctx.Err() != nil:
 		return err
 	case fault.Is(unread, fault.Transient):
 		return unread
@@ -162,21 +166,21 @@ func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.
 	if err := gate.RefuseKeyCopies(ctx, m.s, map[int]string{m.ordinal: t.ToKey}); err != nil {
 		return nil, m.stall(ctx, err, remedy.RemoveKeyCopy.As("remove that entry, and delete any pod that has loaded it").Advice())
 	}
-	err = m.s.WaitBlocks(ctx, "a safe start with the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ bool, _ string, err error) {
+	err = m.s.WaitBlocks(ctx, "a safe start with the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ step.Outcome, err error) {
 		if c, err = m.Decide(ctx, m.ordinal); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		v := c.Get(m.ordinal)
 		switch {
 		case runsWith(v, t.ToKey), t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no silent block can come
-			return true, "", nil
+			return step.Done(), nil
 		case !gate.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
-			return false, fmt.Sprintf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
+			return step.Waitingf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
 		}
 		if refusal := plan.RefuseRelay(c, *v); refusal != nil {
-			return false, step.Quote(ctx, refusal), nil // a refusal may pass
+			return step.Waiting(step.Quote(ctx, refusal)), nil // a refusal may pass
 		}
-		return true, "", nil
+		return step.Done(), nil
 	})
 	if fault.Is(err, fault.TimedOut) && c != nil && ctx.Err() == nil {
 		return nil, m.stall(ctx, err, remedy.StopSigner.As("stop any other process that signs with the key").Advice())

@@ -56,9 +56,9 @@ func (m move) sourceState(ctx context.Context, source *step.Session) (stopped, k
 }
 
 func (m move) awaitDestination(ctx context.Context, what string, done func(*census.Census, *census.Validator) bool) error {
-	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
 		c, err := m.Census(ctx, m.ordinal)
-		return err == nil && done(c, c.Get(m.ordinal)), "the node in cluster " + m.s.Order.Cluster(m.ordinal) + " " + what, err
+		return step.DoneIf(err == nil && done(c, c.Get(m.ordinal)), "the node in cluster "+m.s.Order.Cluster(m.ordinal)+" "+what), err
 	})
 }
 

@@ -231,9 +231,9 @@ func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*cens
 func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continued bool) (*census.Census, error) {
 	c, err := censusWithNodeKey(ctx, s, ordinal)
 	if continued && fault.Is(err, fault.Transient) { // that run may just have restarted the only node here
-		err = s.Wait(ctx, "a node that reports the chain's state", restartLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+		err = s.Wait(ctx, "a node that reports the chain's state", restartLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
 			c, err = censusWithNodeKey(ctx, s, ordinal)
-			return err == nil, "", err
+			return step.Done(), err
 		})
 	}
 	return c, err

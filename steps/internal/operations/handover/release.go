@@ -109,22 +109,22 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 	t := h.Pending(ordinal)
 	command := releaseCommand(h.s, ordinal)
 	var q silence
-	keyless, yields := t.Pod == "", false
-	err = h.Await(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
-		if yields = h.UpgradeWaits(ctx, pulse); yields {
-			return true, "", nil
+	keyless := t.Pod == ""
+	err = h.Await(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
+		if h.UpgradeWaits(ctx, pulse) {
+			return step.Failed(h.haltedForUpgrade(ordinal)), nil
 		}
 		c, err := h.Census(ctx, ordinal)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		then.HeldBack = c.Units
 		v, title := c.Get(ordinal), c.Title(ordinal)
 		if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
-			return false, "pod " + v.Pod.Name + " to be gone", nil
+			return step.Waiting("pod " + v.Pod.Name + " to be gone"), nil
 		}
 		if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
-			return false, "", restart.ErrStrayed
+			return step.Outcome{}, restart.ErrStrayed
 		}
 		if len(roster.WithoutFollowers(c.Observers())) == 0 && !control.Disabled("witness-lag") {
 			q.discountLag(c.Commits, c.Height, h.s.Now())
@@ -133,13 +133,13 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 		if !keyless {
 			report := gate.KeyReport(ctx, h.s, v.Pod)
 			if report == gate.HasKey {
-				return false, "", fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
+				return step.Outcome{}, fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
 					Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), command)
 			}
 			keyless = report.Keyless()
 		}
 		if q.broken() && !control.Disabled("handover-silence") {
-			return false, "", fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
+			return step.Outcome{}, fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
 				Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), command)
 		}
 		height = c.Height
@@ -148,18 +148,20 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 			silent = min(silent, int(max(0, c.Height-t.Height)))
 		}
 		if left := plan.Silence - silent; left > 0 && !control.Disabled("handover-silence") {
-			return false, fmt.Sprintf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
+			return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
 		}
 		if q.lagging() {
-			return false, "a witness to report a block from after the previous signer stopped", nil
+			return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
 		}
-		return keyless, "the new pod of " + title + " to report that it has no private key", nil
+		return step.DoneIf(keyless, "the new pod of "+title+" to report that it has no private key"), nil
 	})
-	if yields {
-		return 0, fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
-			Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s", remedy.Doctor())
-	}
 	return height, err
+}
+
+// haltedForUpgrade is the error of a release that gives the lock to an upgrade.
+func (h *Handover) haltedForUpgrade(ordinal int) error {
+	return fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
+		Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s", remedy.Doctor())
 }
 
 // giveKey restarts the destination network's pod, which has run without the key.
@@ -176,22 +178,23 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 	t, title, one := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
 	if t.RemoteSigner {
 		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, signingState(t.MinSigningHeight))
-		var overtaken error
 		var warned string
-		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context, then *gate.Effects) (bool, error) {
+		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
 			c, err := h.Census(ctx, ordinal)
 			if err != nil {
-				return false, err
+				return step.Outcome{}, err
 			}
 			v := c.Get(ordinal)
 			if replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod; replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
-				return false, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s", title, v.Node.Address, t.ToKey).
+				return step.Outcome{}, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s", title, v.Node.Address, t.ToKey).
 					Hint("give the signer this validator's key, then run: %s", remedy.Handover(h.s.Order.Name(ordinal))))
 			}
 			synced, _ := c.Synced(v)
-			overtaken = h.Overtaken(ctx, c, ordinal)
-			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced || overtaken != nil {
-				return true, nil //nolint:nilerr // overtaken is returned after the wait
+			if failure := h.Overtaken(ctx, c, ordinal); failure != nil {
+				return step.Failed(failure), nil
+			}
+			if c.SignedSince(t.ToKey, t.MinSigningHeight) > 0 || v.Member == nil && synced {
+				return step.Done(), nil
 			}
 			h.ResetBackOff(ctx, c, ordinal, then, func(note remedy.Advice) {
 				if note.String() != warned {
@@ -199,9 +202,9 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 					h.s.Warn(note)
 				}
 			})
-			return false, nil
+			return step.Outcome{}, nil
 		})
-		if err := errors.Join(err, overtaken); err != nil {
+		if err != nil {
 			return err
 		}
 	}

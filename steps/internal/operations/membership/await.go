@@ -54,35 +54,39 @@ func AwaitScale(ctx context.Context, s *step.Session, patience readiness.Patienc
 	return step.Result{Message: msg}, nil
 }
 
+var errHalted = errors.New("the chain is halted")
+
 // awaitRemoval waits until the removed pods are gone, and the chain has made a block since.
 func awaitRemoval(ctx context.Context, s *step.Session, c readiness.Patience, p plan.Plan) (step.Result, error) {
-	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods", c.ReadyTimeout, c.ReadyPoll, func(ctx context.Context) (bool, string, error) {
+	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods", c.ReadyTimeout, c.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
 		units, err := listUnits(ctx, s)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		missing := terminating(units)
-		return len(missing) == 0, several(missing), nil
+		return step.DoneIf(len(missing) == 0, several(missing)), nil
 	})
 	if err != nil {
 		return step.Result{}, err
 	}
-	seen, halted := firstHeights{}, false
+	seen := firstHeights{}
 	limit := step.Limit{Blocks: 1, Floor: c.ReadyTimeout} // a halt ends the wait sooner
-	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		nodes, _ := s.Nodes(ctx, s.Wanted)
 		first, grew := seen.see(nodes)
-		halted = pulse.HaltSuspected()
-		return grew || halted || pulse.Idle(), fmt.Sprintf("a block after height %d", first), nil
+		if pulse.HaltSuspected() {
+			return step.Failed(errHalted), nil
+		}
+		return step.DoneIf(grew || pulse.Idle(), fmt.Sprintf("a block after height %d", first)), nil
 	})
-	switch {
-	case err != nil:
-		return step.Result{}, err
+	switch halted := errors.Is(err, errHalted); {
 	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
 		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
 			Hint("deploy the upgrade: %s", remedy.UpgradeTo("IMAGE"))
 	case halted:
 		return step.Result{}, restorePods(ctx, s, p)
+	case err != nil:
+		return step.Result{}, err
 	}
 	return step.Result{Message: fmt.Sprintf("%d validators remain, and the chain is producing blocks", len(s.Wanted))}, nil
 }
@@ -102,13 +106,12 @@ func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
 // cannot start ends the wait, and is removed again if it never had a stake.
 func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining []int) (late []int, err error) {
 	known := readiness.NewWatcher(s, p)
-	var stuck *readiness.StuckError
 	var missing map[int]string
 	limit := p.StartLimit(s.Network)
-	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", limit, p.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (bool, string, error) {
+	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", limit, p.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
 		units, err := listUnits(ctx, s)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		if blockedByRetired(s, units) {
 			then.HeldBack = units
@@ -116,14 +119,17 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 		known.Observe(ctx, units, localMembers(s))
 		missing = podsMissing(units, localMembers(s), known)
 		if !enough(missing, joining) || hasGap(units, localMembers(s)) {
-			stuck = known.Failed()
-			return stuck != nil, several(missing), nil // its code, TimedOut, would be waited out
+			if stuck := known.Failed(); stuck != nil {
+				return step.Failed(stuck), nil
+			}
+			return step.Waiting(several(missing)), nil
 		}
 		err = nodesMissing(ctx, s, missing)
 		late = slices.Sorted(maps.Keys(missing))
-		return enough(missing, joining), several(missing), err
+		return step.DoneIf(enough(missing, joining), several(missing)), err
 	}))
-	if ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
+	var stuck *readiness.StuckError
+	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
 		stuck = known.Overdue(limit)
 	}
 	switch {

@@ -180,19 +180,19 @@ func refuseCutOff(ctx context.Context, s *step.Session, c *census.Census, pods r
 // shows it. A validator that has just left needs 20 blocks for that.
 func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit) (*census.Census, error) {
 	seen, first := sightings{gone: map[int]int64{}}, c.Height
-	err := s.WaitBlocks(ctx, "the double-sign check of new pods", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ bool, waiting string, err error) {
+	err := s.WaitBlocks(ctx, "the double-sign check of new pods", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
 		if c == nil {
 			if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
-				return false, "", err
+				return step.Outcome{}, err
 			}
 		}
 		seen.grew = c.Height > first || pulse.Blocks() > 0
 		seen.halted = pulse.HaltSuspected()
 		if waiting, err = mayStart(ctx, s, c, pods, seen); waiting == "" && err == nil {
-			return true, "", nil
+			return step.Done(), nil
 		}
 		c = nil // the next poll takes a new census
-		return false, waiting, err
+		return step.Waiting(waiting), err
 	})
 	return c, err
 }

@@ -133,18 +133,17 @@ var turnLimit = step.Limit{Blocks: 2 * plan.Silence, Floor: time.Minute}
 func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncRequest) error {
 	r.ID = fmt.Sprintf("%s-%d", rs.s.Now().UTC().Format("20060102-150405"), rs.s.Held.Token())
 	var t *v1alpha1.Transition
-	var refused error
 	var first int64
-	err := rs.s.WaitBlocks(ctx, "a safe moment to stop "+rs.s.Order.Title(ordinal), turnLimit, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := rs.s.WaitBlocks(ctx, "a safe moment to stop "+rs.s.Order.Title(ordinal), turnLimit, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		c, err := rs.Decide(ctx, ordinal)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		if first == 0 {
 			first = c.Height
 		}
 		if c.Units.Unobserved() || c.Height == first && !c.Halted() && !pulse.Idle() {
-			return false, fmt.Sprintf("a block after height %d", c.Height), nil
+			return step.Waitingf("a block after height %d", c.Height), nil
 		}
 		if c.Halted() {
 			rs.compareAppHashes(ctx, c, ordinal, r)
@@ -152,27 +151,24 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		v := c.Get(ordinal)
 		mayMiss, err := rs.jailBudget(ctx, c, v)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		silent := !c.Halted() && (roster.IsFollower(ordinal) || gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
-		var pauses bool
-		if pauses, refused = plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause()); refused != nil {
-			return false, step.Quote(ctx, refused), nil //nolint:nilerr // a refusal may pass
+		pauses, refused := plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause())
+		if refused != nil {
+			return step.Outcome{Refusal: refused}, nil
 		}
 		if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		if passesHaltHeight(c, ordinal, t) {
-			return false, "a pod template without the halt height", rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, HaltHeight: new(int64(0))}})
+			return step.Waiting("a pod template without the halt height"), rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, HaltHeight: new(int64(0))}})
 		}
 		rs.Permit(ordinal, c.Taken)
 		t.Pause = pauses
 		setLimits(t, c, *v, mayMiss, silent)
-		return true, "", nil
+		return step.Done(), nil
 	})
-	if fault.Is(err, fault.TimedOut) && refused != nil {
-		return refused
-	}
 	if err != nil {
 		return err
 	}

@@ -200,7 +200,7 @@ func (r *jobReplacer) stop(ctx context.Context) error {
 		return err
 	}
 	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-		return progress{done: unit.Pod == nil, waiting: "its pod to be gone"}, nil
+		return progress{Outcome: step.DoneIf(unit.Pod == nil, "its pod to be gone")}, nil
 	})
 	return err
 }
@@ -209,8 +209,8 @@ func (r *jobReplacer) stop(ctx context.Context) error {
 func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, error) {
 	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
 		if unit.Asked {
-			return progress{failure: fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
-				Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain)}, nil
+			return progress{Outcome: step.Failed(fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
+				Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain))}, nil
 		}
 		return r.poll(ctx)
 	})
@@ -242,27 +242,27 @@ func newest(pods []corev1.Pod) *corev1.Pod {
 // jobProgress judges a Job by its pods, and by the last report of the newest pod.
 func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, report *nodeapi.Sync) progress {
 	p := reported(request.ID, report)
-	if p.done = job.Status.Succeeded > 0; p.done { // the node can start only after the Job
+	if p.Done = job.Status.Succeeded > 0; p.Done { // the node can start only after the Job
 		return p
 	}
 	switch {
 	case restorejob.Retried(job) && p.report == nil: // the volume may be in any state, which only another Job can read
-		p.waiting, p.abortable = "the next pod of Job "+job.Name, !request.DeleteFirst
+		p.Waiting, p.abortable = "the next pod of Job "+job.Name, !request.DeleteFirst
 	case !restorejob.Retried(job) && !slices.ContainsFunc(pods, hasStarted):
-		p.waiting, p.abortable, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
+		p.Waiting, p.abortable, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
 	}
 	if len(pods) > 0 {
 		pod := newest(pods)
-		p.waiting = cmp.Or(workload.Trouble(pod), p.waiting)
+		p.Waiting = cmp.Or(workload.Trouble(pod), p.Waiting)
 		if exit := workload.LastExit(pod); exit != nil && exit.ExitCode != 0 {
-			p.waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
+			p.Waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
 		}
 	}
 	// Only the return can help a validator whose new data has failed.
 	p.abortable = p.abortable && request.Conclude != nodeapi.Revert
-	if p.failure == nil && restorejob.Failed(job, pods) {
-		if p.failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.waiting); request.Conclude == "" {
-			p.failure = revertError{p.failure} // it may have stopped halfway
+	if p.Failure == nil && restorejob.Failed(job, pods) {
+		if p.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.Waiting); request.Conclude == "" {
+			p.Failure = revertError{p.Failure} // it may have stopped halfway
 		}
 	}
 	return p
@@ -338,9 +338,9 @@ func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusi
 		if err != nil {
 			return err
 		}
-		err = r.s.Wait(ctx, "Job "+name+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+		err = r.s.Wait(ctx, "Job "+name+" to end", jobStopLimit, 500*time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
 			pods, err := r.pods(ctx, name)
-			return err == nil && len(pods) == 0, "its pods to release the volume", err
+			return step.DoneIf(err == nil && len(pods) == 0, "its pods to release the volume"), err
 		})
 		if err != nil {
 			return err

@@ -46,8 +46,8 @@ func TestAnEvictionNeitherFailsAJobNorHidesItsWork(t *testing.T) {
 	crashed := corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed}}
 	evicted := crashed
 	evicted.Status.Conditions = []corev1.PodCondition{{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}}
-	require.NoError(t, jobProgress(job, []corev1.Pod{evicted, evicted, crashed}, request, nil).failure)
-	require.ErrorAs(t, jobProgress(job, []corev1.Pod{crashed, crashed, crashed}, request, nil).failure, new(revertError))
+	require.NoError(t, jobProgress(job, []corev1.Pod{evicted, evicted, crashed}, request, nil).Failure)
+	require.ErrorAs(t, jobProgress(job, []corev1.Pod{crashed, crashed, crashed}, request, nil).Failure, new(revertError))
 	require.Equal(t, revertError{cause}, jobProgress(job, nil, request, nil).giveUp(cause))
 }
 

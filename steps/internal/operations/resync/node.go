@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
 // nodeReplacer has rollcall-node replace the data, by an entry in its settings ConfigMap.
@@ -105,7 +106,7 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 			if c == nil || !c.Halted() || p.report == nil || p.report.Phase != nodeapi.WaitingForSnapshot {
 				waitingSince = time.Now()
 			} else if time.Since(waitingSince) > snapshotPatience {
-				p.failure = revertError{r.noSnapshotComes(ctx, c, r.ordinal)}
+				p.Failure = revertError{r.noSnapshotComes(ctx, c, r.ordinal)}
 			}
 			return p, err
 		})
@@ -124,7 +125,7 @@ func (r *nodeReplacer) followPod(ctx context.Context, what string, poll func(con
 	var pod *corev1.Pod
 	report, cause := r.follow(ctx, r.ordinal, what, func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
 		if pod = unit.Pod; pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.Pending(r.ordinal).Pod {
-			return progress{waiting: "its new pod"}, nil
+			return progress{Outcome: step.Waiting("its new pod")}, nil
 		}
 		return poll(ctx, pod, c)
 	})
@@ -141,17 +142,17 @@ func (r *nodeReplacer) poll(ctx context.Context, pod *corev1.Pod) (progress, err
 	log, err := r.reports(ctx, pod)
 	p := reported(id, log.Sync)
 	switch {
-	case err != nil || p.done || p.failure != nil:
+	case err != nil || p.Ends():
 	case log.Prepared != nil && log.Prepared.SnapshotInterval == nil:
-		p.failure = intactError{tooOld(r.s.Order.Title(r.ordinal), r.s.Order.Name(r.ordinal))}
+		p.Failure = intactError{tooOld(r.s.Order.Title(r.ordinal), r.s.Order.Name(r.ordinal))}
 	case log.Prepared != nil && log.Prepared.Resync != id:
-		p.failure = errUnaware
+		p.Failure = errUnaware
 	case !workload.Ready(pod) || log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
 	case p.report != nil && p.report.Phase == nodeapi.StateSyncing:
-		p.done = true // a return to the previous data would have ended the container
+		p.Done = true // a return to the previous data would have ended the container
 	case log.Prepared != nil && log.Prepared.Reverts: // it repeats its result
 	default: // the result has left the part of the log that is read; the next container repeats it
-		p.failure = errUnaware
+		p.Failure = errUnaware
 	}
 	return p, err
 }
@@ -165,14 +166,14 @@ func (r *nodeReplacer) catchUp(ctx context.Context) error {
 		}
 		log, err := r.reports(ctx, pod)
 		last := reported(request.ID, log.Sync)
-		if p.failure = last.failure; !request.Revertible {
+		if p.Failure = last.Failure; !request.Revertible {
 			return err
 		}
 		if last.report != nil && last.report.Phase == nodeapi.Replaced {
 			return r.noteReplaced(ctx, r.ordinal, false)
 		}
 		// A ready node has settled on the new or the previous data, and only its report shows which.
-		p.done, p.abortable = false, !workload.Ready(pod)
+		p.Done, p.abortable = false, !workload.Ready(pod)
 		return err
 	})
 }
@@ -200,13 +201,13 @@ func (r *nodeReplacer) pollRevert(ctx context.Context, pod *corev1.Pod, _ *censu
 	log, err := r.reports(ctx, pod)
 	switch report := reported(request.ID, log.Sync).report; {
 	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
-		return progress{done: true, report: report}, nil
+		return progress{Outcome: step.Done(), report: report}, nil
 	case report != nil || log.Prepared != nil && log.Prepared.Resync == request.ID:
-		return progress{failure: errUnwithdrawn}, nil
+		return progress{Outcome: step.Failed(errUnwithdrawn)}, nil
 	case log.Prepared != nil && !log.Prepared.Reverts && !request.KeepOld && request.Snapshot != "":
-		return progress{failure: fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data")}, nil
+		return progress{Outcome: step.Failed(fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data"))}, nil
 	}
-	return progress{done: log.Prepared != nil, waiting: "its node's first report"}, err
+	return progress{Outcome: step.DoneIf(log.Prepared != nil, "its node's first report")}, err
 }
 
 // hasLog is false while the kubelet cannot be reached.

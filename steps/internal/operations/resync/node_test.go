@@ -36,8 +36,8 @@ func TestAPodThatHasStartedWithoutTheRequestEndsTheWait(t *testing.T) {
 			r := &nodeReplacer{resyncer: &resyncer{restart.New(s, steptest.Patience), s}}
 			p, err := r.poll(t.Context(), f.Validators[0].Pod)
 			require.NoError(t, err)
-			require.ErrorIs(t, p.failure, c.want)
-			require.False(t, p.done)
+			require.ErrorIs(t, p.Failure, c.want)
+			require.False(t, p.Done)
 		})
 	}
 }

@@ -78,21 +78,21 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 		var first int64
 		connected := time.Now()
 		err := r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
-			if p.failure = r.refuseMoved(pod); p.failure != nil {
-				return nil //nolint:nilerr // a failure is final, and the wait would retry it
+			if err := r.refuseMoved(pod); err != nil {
+				return err
 			}
 			node, responds := r.NodesOf(ctx, nil, one)[r.ordinal]
 			if first == 0 {
 				first = node.Height
 			}
 			confirmed, p.abortable = first > 0 && node.Height >= first+confirmBlocks, revertible
-			if p.done && revertible && !confirmed && !r.Last.Halted() {
-				p.done, p.waiting = false, "its node to execute new blocks"
+			if p.Done && revertible && !confirmed && !r.Last.Halted() {
+				p.Done, p.Waiting = false, "its node to execute new blocks"
 			}
-			if !responds || node.Peers > 0 || p.done {
+			if !responds || node.Peers > 0 || p.Done {
 				connected = time.Now()
 			} else if time.Since(connected) > restart.DNSCacheTime && redials < restart.MaxRedials {
-				p.failure = errNoPeers
+				p.Failure = errNoPeers
 			}
 			return nil
 		})

@@ -36,11 +36,9 @@ func refusal(report *nodeapi.Sync) error {
 
 // progress is the result of one poll of a resync.
 type progress struct {
-	done    bool
-	failure error         // ends the wait
-	waiting string        // for users
-	mark    string        // changes whenever the work advances
-	report  *nodeapi.Sync // the last one on the request, if any
+	step.Outcome
+	mark   string        // changes whenever the work advances
+	report *nodeapi.Sync // the last one on the request, if any
 	// abortable is true while the node can return to its previous data, and untouched if nothing has
 	// to be undone for that.
 	abortable, untouched bool
@@ -50,13 +48,13 @@ type progress struct {
 func reported(id string, report *nodeapi.Sync) progress {
 	switch {
 	case report == nil || report.ID != id:
-		return progress{waiting: "the first report on the request"}
+		return progress{Outcome: step.Waiting("the first report on the request")}
 	case report.Phase == nodeapi.Refused:
-		return progress{failure: refusal(report), report: report}
+		return progress{Outcome: step.Failed(refusal(report)), report: report}
 	}
 	return progress{
-		done: report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report: report,
-		waiting: report.Detail, mark: fmt.Sprint(report.Phase, report.Detail, report.Bytes),
+		Outcome: step.DoneIf(report.Phase == nodeapi.Verifying || report.Phase == nodeapi.Replaced, report.Detail),
+		report:  report, mark: fmt.Sprint(report.Phase, report.Detail, report.Bytes),
 		abortable: report.Revertible || !report.DataLost && (report.Phase == nodeapi.WaitingForSnapshot || report.Phase == nodeapi.Downloading),
 	}
 }
@@ -81,44 +79,40 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
 	var p progress
 	var mark string
-	err := rs.Await(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
+	err := rs.Await(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
 		u, err := rs.s.Workload.List(ctx)
 		// The run would hold the lock that the replacement of a lost validator needs.
 		if errors.Is(err, workload.ErrUnknown) && time.Since(advanced) > rs.StartLimit() {
-			p.failure = err
-			return true, "", nil
+			return step.Failed(err), nil
 		}
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		then.HeldBack = u
 		c, _ := rs.Census(ctx, ordinal) // the replacement needs no chain
 		unit := u.Each[ordinal]
 		if p, err = poll(ctx, unit, c); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		stuck := pods.Watch(ctx, u, roster.Ordinals{ordinal})
 		if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
-			p.waiting = trouble
+			p.Waiting = trouble
 		} else if p.mark != mark {
 			mark, advanced = p.mark, time.Now()
 		}
 		if stuck == nil && time.Since(advanced) > rs.StartLimit() {
-			stuck = p.giveUp(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", p.waiting))
+			stuck = p.giveUp(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", p.Waiting))
 		}
-		if !p.done && p.failure == nil {
-			p.failure = rs.interruption(ctx, c, pulse, ordinal, unit, p, stuck)
+		if !p.Ends() {
+			p.Failure = rs.interruption(ctx, c, pulse, ordinal, unit, p, stuck)
 		}
 		if c != nil {
-			p.waiting += gate.Remaining(rs.Pending(ordinal), c.Height)
+			p.Waiting += gate.Remaining(rs.Pending(ordinal), c.Height)
 		}
-		return p.done || p.failure != nil, p.waiting, nil
+		return p.Outcome, nil
 	})
-	switch {
-	case err != nil:
-		return nil, err
-	case !errors.Is(p.failure, restart.ErrStrayed):
-		return p.report, p.failure
+	if !errors.Is(err, restart.ErrStrayed) {
+		return p.report, err
 	}
 	if err := rs.RestoreRevision(ctx, ordinal); err != nil {
 		return nil, err
@@ -136,7 +130,7 @@ func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *s
 	case rs.UpgradeWaits(ctx, pulse):
 		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
 	case p.abortable && c != nil && rs.returnIsDue(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
-		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.waiting).
+		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.Waiting).
 			Hint("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.s.Order.Name(ordinal))))
 	}
 	return stuck
@@ -159,7 +153,7 @@ func (rs *resyncer) returnIsDue(c *census.Census, v *census.Validator, t *v1alph
 // StatefulSet that was scaled down for a Job creates its pod from the current template.
 func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
 	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to start", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-		return progress{done: unit.Pod != nil && !rs.Strayed(ordinal, unit), waiting: "its new pod"}, nil
+		return progress{Outcome: step.DoneIf(unit.Pod != nil && !rs.Strayed(ordinal, unit), "its new pod")}, nil
 	})
 	return err
 }
@@ -170,7 +164,7 @@ func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(conte
 	least, starts, one := int64(math.MaxInt64), rs.NewStarts(), roster.Ordinals{ordinal}
 	var started time.Time // when the node was last seen to be starting
 	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up", func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-		p, nodes := progress{waiting: "a node that reports the chain's state"}, rs.NodesOf(ctx, c, one)
+		p, nodes := progress{Outcome: step.Waiting("a node that reports the chain's state")}, rs.NodesOf(ctx, c, one)
 		node, responds := nodes[ordinal]
 		if !responds && starts.Progress(&workload.Units{Each: map[int]workload.Unit{ordinal: unit}}, nodes, one) {
 			started = time.Now()
@@ -179,14 +173,14 @@ func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(conte
 			if responds { // a node that is slower than the chain never catches up
 				least = min(least, c.Height-node.Height)
 			}
-			p.waiting, p.done = rs.missingSync(c, ordinal, unit)
+			p.Waiting, p.Done = rs.missingSync(c, ordinal, unit)
 		}
 		p.mark = fmt.Sprint(least, started)
 		if err := amend(ctx, unit.Pod, &p); err != nil {
 			return p, err
 		}
-		if exit := crashesAgain(unit.Pod); exit != nil && p.failure == nil && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
-			p.failure = p.giveUp(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s", exit.ExitCode, gate.LastLine(exit.Message)).
+		if exit := crashesAgain(unit.Pod); exit != nil && p.Failure == nil && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
+			p.Failure = p.giveUp(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s", exit.ExitCode, gate.LastLine(exit.Message)).
 				Hint("see the whole log with %s, and use another snapshot", remedy.Kubectl("logs %s --previous", unit.Pod.Name).In(unit.Pod.Namespace).InCluster(unit.Cluster)))
 		}
 		return p, nil

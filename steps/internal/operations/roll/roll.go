@@ -143,9 +143,6 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 		t.first = r.s.PassedHeight(time.Now())
 	}
 	err = r.s.WaitBlocks(ctx, "the next restart", r.limits.Settle, time.Second, t.poll)
-	if fault.Is(err, fault.TimedOut) && t.refusal != nil {
-		return nil, false, t.refusal
-	}
 	if err == nil && t.redials {
 		err = errRedial
 	}
@@ -156,7 +153,6 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 type turn struct {
 	*roller
 	first   int64 // the height of the plan, or at the first poll
-	refusal error // why the last poll has chosen no batch; it may pass
 	batch   map[int]*v1alpha1.Transition
 	members bool // the batch is in the consensus set
 	redials bool // the batch only reconnects a node
@@ -171,17 +167,17 @@ func (t *turn) census(ctx context.Context) (*census.Census, error) {
 	return t.gate.Decide(ctx)
 }
 
-func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
+func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
 	c, err := t.census(ctx)
 	if err != nil {
-		return false, "", err
+		return step.Outcome{}, err
 	}
 	if c.Units.Unobserved() {
-		return false, "the StatefulSet controller", nil
+		return step.Waiting("the StatefulSet controller"), nil
 	}
 	t.noteSigning(c)
 	if err := t.refuseToContinue(ctx, c); err != nil {
-		return false, "", err
+		return step.Outcome{}, err
 	}
 	if t.first == 0 {
 		t.first = c.Height
@@ -190,25 +186,26 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting 
 	t.halted = c.Halted() || pulse.HaltSuspected()
 	moves := t.afterProof || c.Height > t.first || pulse.Idle() || control.Disabled("restart-quorum")
 	var chosen []census.Validator
+	var refusal error
 	switch {
 	case len(left) == 0:
-		t.batch, t.refusal = nil, t.refuseEnd(c)
-		return t.refusal == nil, step.Quote(ctx, t.refusal), nil
+		t.batch = nil
+		return step.DoneUnless(t.refuseEnd(c)), nil
 	case t.templateChanged(c):
-		return false, "", t.refuseTemplate(ctx)
+		return step.Outcome{}, t.refuseTemplate(ctx)
 	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
-		return false, "", fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: %s", remedy.Doctor())
+		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: %s", remedy.Doctor())
 	case t.halted:
-		chosen, t.refusal = t.chooseWhileHalted(c, left)
+		chosen, refusal = t.chooseWhileHalted(c, left)
 	case !moves:
-		return false, fmt.Sprintf("a block after height %d", c.Height), nil
+		return step.Waitingf("a block after height %d", c.Height), nil
 	default:
-		chosen, t.refusal = t.choose(ctx, c, left)
+		chosen, refusal = t.choose(ctx, c, left)
 	}
-	if err := t.refuseScaledAway(c); err != nil && t.refusal != nil {
-		return false, "", err
+	if err := t.refuseScaledAway(c); err != nil && refusal != nil {
+		return step.Outcome{}, err
 	}
-	return t.admit(ctx, pulse, c, chosen)
+	return t.admit(ctx, pulse, c, chosen, refusal)
 }
 
 // refuseToContinue checks what has happened since the previous restarts.
@@ -231,35 +228,36 @@ func (r *roller) hasTime(c *census.Census) bool {
 	return !r.halted && !c.Halted() && plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Empty()
 }
 
-// admit makes the batch from the chosen validators, or from a node that must reconnect before them.
-func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator) (done bool, waiting string, err error) {
+// admit makes the batch from the chosen validators, or from a node that must reconnect before them. refusal is why
+// no validator was chosen.
+func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator, refusal error) (_ step.Outcome, err error) {
 	if v := t.mayResume(c, chosen); v != nil && !pulse.Idle() {
 		pulse.Extend()
-		return false, c.Title(v.Ordinal) + " to sign again after the previous restart", nil
+		return step.Waiting(c.Title(v.Ordinal) + " to sign again after the previous restart"), nil
 	}
-	dependent := plan.Redial(t.s.Network, c, t.refusal, t.redialed, t.maxRedials(c))
+	dependent := plan.Redial(t.s.Network, c, refusal, t.redialed, t.maxRedials(c))
 	switch t.redials = dependent != nil; {
 	case t.redials && restart.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
 		pulse.Extend()
-		return false, "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers", nil
+		return step.Waiting("DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers"), nil
 	case t.redials:
-		chosen, t.refusal = []census.Validator{*dependent}, nil
+		chosen, refusal = []census.Validator{*dependent}, nil
 		t.batch, err = t.keepRevision(ctx, c, *dependent)
-	case t.refusal != nil:
-		return false, step.Quote(ctx, t.refusal), nil //nolint:nilerr // a refusal may pass
+	case refusal != nil:
+		return step.Outcome{Refusal: refusal}, nil
 	default:
 		t.batch, err = t.transitions(ctx, c, chosen)
 	}
 	if err != nil {
-		return false, "", err
+		return step.Outcome{}, err
 	}
 	for _, v := range chosen {
 		t.members = t.members || v.Member != nil && !v.SharesSigner // another node may give the signatures
-		if t.refusal == nil && !t.halted {
-			t.refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
+		if refusal == nil && !t.halted {
+			refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
 		}
 	}
-	return t.refusal == nil, step.Quote(ctx, t.refusal), nil
+	return step.DoneUnless(refusal), nil
 }
 
 // failedSince returns the transitions of the roll's other validators whose pods have become unready.

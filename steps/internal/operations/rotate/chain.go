@@ -172,12 +172,12 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	}
 	var rotated bool
 	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
-	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent", limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent", limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
 		r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
 		rotated = r.Address == t.ToKey
 		done := err == nil && (rotated || pulse.Blocks() >= inFlight || pulse.Idle())
-		return done, fmt.Sprintf("%d blocks without it", inFlight), err
+		return step.DoneIf(done, fmt.Sprintf("%d blocks without it", inFlight)), err
 	})
 	if err != nil || rotated {
 		return err
@@ -189,14 +189,14 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 
 // awaitHeight waits until a node has the block at a height.
 func (rot *rotation) awaitHeight(ctx context.Context, what string, height int64, limit step.Limit) error {
-	return rot.s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *step.Pulse) (bool, string, error) {
+	return rot.s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
 		nodes, _ := rot.s.Nodes(ctx, rot.s.Wanted)
 		for _, n := range nodes {
 			if n.Height >= height {
-				return true, "", nil
+				return step.Done(), nil
 			}
 		}
-		return false, fmt.Sprintf("block %d", height), nil
+		return step.Waitingf("block %d", height), nil
 	})
 }
 
@@ -205,9 +205,9 @@ func (rot *rotation) awaitSwap(ctx context.Context, ordinal int) error {
 	key, title := rot.Pending(ordinal).ToKey, rot.s.Order.Title(ordinal)
 	rot.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
 	action := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
-	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context, _ *gate.Effects) (bool, error) {
+	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context, _ *gate.Effects) (step.Outcome, error) {
 		c, err := rot.Census(ctx, ordinal)
 		// The key of a jailed validator signs nothing; the restart shows which key the node has.
-		return err == nil && (c.Streak(key) > 0 || c.Get(ordinal).Record.Status == chain.Jailed), err
+		return step.Outcome{Done: err == nil && (c.Streak(key) > 0 || c.Get(ordinal).Record.Status == chain.Jailed)}, err
 	})
 }

@@ -88,11 +88,11 @@ const effectBlocks = 4
 func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit step.Limit) (proof string, err error) {
 	need, title := census.ProofBlocks(s.Network), s.Order.Title(ordinal)
 	var first int64
-	var outside error
-	err = s.WaitBlocks(ctx, "signatures of "+title, limit, 2*time.Second, func(ctx context.Context, pulse *step.Pulse) (bool, string, error) {
+	what := "signatures of " + title
+	err = s.WaitBlocks(ctx, what, limit, 2*time.Second, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}, Next: pulse.Idle()})
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		if first == 0 {
 			first = c.Height
@@ -101,18 +101,20 @@ func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit
 		signed := c.SignedSince(v.Identity.Address, above)
 		switch synced, _ := c.Synced(v); {
 		case v.Record.Status != chain.Bonded && c.Height >= first+effectBlocks:
-			outside = refuseOutside(c, v)
-			return true, "", nil
+			return step.Failed(refuseOutside(c, v)), nil
 		case v.Record.Status != chain.Bonded || v.Member == nil:
-			return false, fmt.Sprintf("%s to join the consensus set (%s)", title, v.Record.Status), nil
+			return step.Waitingf("%s to join the consensus set (%s)", title, v.Record.Status), nil
 		case signed < need && c.Next && synced:
 			proof = "is in the set of the next block; the chain produces blocks only for transactions"
-			return true, "", nil
+			return step.Done(), nil
 		}
 		proof = fmt.Sprintf("signed %d blocks in a row up to height %d", need, c.Height-1)
-		return signed >= need, fmt.Sprintf("%d blocks in a row (%d so far)", need, signed), nil
+		return step.DoneIf(signed >= need, fmt.Sprintf("%d blocks in a row (%d so far)", need, signed)), nil
 	})
-	return proof, errors.Join(s.AskForSigners(err, []int{ordinal}), outside)
+	if step.Expired(err, what) {
+		err = s.AskForSigners(err, []int{ordinal})
+	}
+	return proof, err
 }
 
 func refuseOutside(c *census.Census, v *census.Validator) error {

@@ -53,7 +53,6 @@ type waiter struct {
 	next      action
 	counted   action         // by the last poll that could count signatures
 	withheld  map[int]string // what halted nodes lack whose restart would do harm
-	failure   error          // ends the wait, although its code is one that a wait retries
 	stopped   bool           // the network's nodes get no blocks
 	confirmed bool           // the chain has applied or skipped the upgrade
 	first     time.Time      // when a halted node was first seen
@@ -81,30 +80,29 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		}
 		what, limit = "the upgrade height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.gate.Patience.ReadyTimeout}
 	}
-	err := d.gate.Await(ctx, what, limit, d.gate.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (bool, string, error) {
+	err := d.gate.Await(ctx, what, limit, d.gate.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
 		w.then = then
-		done, waiting, err := w.poll(ctx, pulse)
-		return done || w.failure != nil, waiting, err
+		return w.poll(ctx, pulse)
 	})
 	// Reconcile would find that the stalled transitions of the signing validators can continue, and wait again.
-	if fault.Is(err, fault.TimedOut) && ctx.Err() == nil && w.othersSign() {
+	if step.Expired(err, what) && ctx.Err() == nil && w.othersSign() {
 		w.counted.done = true
 		return w.counted, nil
 	}
-	return w.next, cmp.Or(w.failure, err)
+	return w.next, err
 }
 
-func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waiting string, err error) {
+func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
 	changed, err := w.followEntry(ctx)
 	if err != nil {
-		return false, "", err
+		return step.Outcome{}, err
 	}
 	f, err := Observe(ctx, w.s)
 	if err != nil {
-		return false, "", err
+		return step.Outcome{}, err
 	}
 	if f.Units.Unobserved() {
-		return false, "the StatefulSet controller", nil
+		return step.Waiting("the StatefulSet controller"), nil
 	}
 	w.reachable = slices.DeleteFunc(w.reachable, f.onOtherChain) // a later query may fail
 	w.then.HeldBack, w.scope = f.Units, f.included(w.reachable, w.record.Image)
@@ -121,18 +119,18 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (done bool, waitin
 }
 
 // pollAfterStart finds further pods to replace, and otherwise proves the upgrade. changed is true if its image has changed.
-func (w *waiter) pollAfterStart(ctx context.Context, pulse *step.Pulse, f *Facts, changed bool) (done bool, waiting string, err error) {
+func (w *waiter) pollAfterStart(ctx context.Context, pulse *step.Pulse, f *Facts, changed bool) (_ step.Outcome, err error) {
 	if err := w.gate.Baselines.CompareData(ctx, f.Units, f.Nodes, transitions(w.s.Network)); err != nil {
-		return false, "", w.failOn(err)
+		return w.failOn(err)
 	}
 	if later := f.Planned; w.haltedForNext(f) {
-		w.head, w.failure = later.Height, fault.New(fault.TimedOut, "the chain has halted again, for upgrade %q", later.Name)
-		return true, "", nil
+		w.head = later.Height
+		return step.Failed(fault.New(fault.TimedOut, "the chain has halted again, for upgrade %q", later.Name)), nil
 	}
 	w.noteAddedFollowers(ctx, f)
 	behind := w.sortOut(ctx, f)
 	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.next.returned || w.reverted(f.Units) {
-		return true, "", nil
+		return step.Done(), nil
 	}
 	if w.starts.Progress(f.Units, f.Nodes, transitions(w.s.Network).Without(w.unbonded)) || w.gate.Reconnecting() {
 		pulse.Extend()
@@ -149,30 +147,30 @@ func (w *waiter) haltedForNext(f *Facts) bool {
 }
 
 // pollBeforeStart waits until nodes have halted, or the chain has applied the upgrade.
-func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (done bool, waiting string, err error) {
+func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (_ step.Outcome, err error) {
 	w.gate.Baselines.Anchor(ctx, f.Witness, f.Head)
 	applied, err := w.followPlan(ctx, f)
-	if err != nil || w.next.moved || w.failure != nil {
-		return err == nil, "", err
+	if err != nil || w.next.moved {
+		return step.Done(), err
 	}
 	behind := w.sortOut(ctx, f)
 	switch {
 	// With the image in its template, a node below the height would not survive a restart.
 	case applied && f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence"):
 		w.overtaken = behind
-		return false, fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade", nil
+		return step.Waiting(fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade"), nil
 	case applied:
-		return true, "", nil
+		return step.Done(), nil
 	case len(w.next.halted)+len(w.next.early) == 0:
 		w.warnOfObstacles(ctx, f)
-		return false, w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
+		return w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
 	}
 	behind = slices.DeleteFunc(behind, func(o int) bool { return roster.IsFollower(o) && f.Nodes[o].Height != w.record.Height-1 })
 	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
-		return false, fault.Several(w.describe(f, behind)), nil
+		return step.Waiting(fault.Several(w.describe(f, behind))), nil
 	}
 	err = f.RefuseSplit(ctx, w.upgrade())
-	return err == nil, "", err
+	return step.Done(), err
 }
 
 // pullImage pulls the image while the chain still runs, for at most half of the time that is left.
@@ -233,7 +231,7 @@ func (w *waiter) followPlan(ctx context.Context, f *Facts) (applied bool, err er
 		}
 		w.s.Event(ctx, network.Normal, "UpgradeMoved", fmt.Sprintf("the chain has moved upgrade %q from height %d to %d", u.Name, u.Height, f.Planned.Height))
 		if Away(f.Planned.Height, f.Head, chain.Interval(ctx, w.s.Adapter, f.Witness, f.Head)) > Near {
-			w.failure = fault.New(fault.Refused, "upgrade %q %w to height %d", u.Name, ErrPostponed, f.Planned.Height)
+			return false, fault.New(fault.Refused, "upgrade %q %w to height %d", u.Name, ErrPostponed, f.Planned.Height)
 		}
 		return false, nil
 	}
@@ -345,17 +343,17 @@ func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 }
 
 // beforeStart returns what is waited for while no node has halted with a pod to replace.
-func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordinals) string {
+func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordinals) step.Outcome {
 	if len(roster.WithoutFollowers(behind)) > 0 {
-		return fault.Several(w.describe(f, behind))
+		return step.Waiting(fault.Several(w.describe(f, behind)))
 	}
 	for _, o := range roster.WithoutFollowers(w.scope) {
 		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.MaySwitch() && f.halted(ctx, o, w.upgrade()) {
-			w.failure = fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
-				Hint("run: %s", remedy.UpgradeTo("IMAGE"))
+			return step.Failed(fault.New(fault.Config, "the chain has halted for upgrade %q, but %w", w.record.Name, nothingStaged(f.Units, o)).
+				Hint("run: %s", remedy.UpgradeTo("IMAGE")))
 		}
 	}
-	return fmt.Sprintf("the validators to pass height %d by themselves%s", w.record.Height, hiddenCosmovisor(w.s, f.Units))
+	return step.Waitingf("the validators to pass height %d by themselves%s", w.record.Height, hiddenCosmovisor(w.s, f.Units))
 }
 
 // reverted reports whether a lost pod would get the previous binary, and that can be corrected.

@@ -40,35 +40,35 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 		return step.Result{}, err
 	}
 	added, answered, start := false, false, time.Now()
-	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ step.Outcome, err error) {
 		// Days may have passed since the network was read.
 		if err := s.Read(ctx); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		// A tool that replaces the object removes the entry; a user who changes it means that.
 		if entry.Name != "" && (!added || network.UpgradeEntry(s.Network, entry.Name) == nil) {
 			if s.Network, err = s.Store.SetUpgradeEntry(ctx, entry); err != nil {
-				return false, "", err
+				return step.Outcome{}, err
 			}
 			added = true
 		}
 		if err := s.Choose(ctx, network.Facts{}); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		before := next.Head
 		if err := next.follow(ctx, s); err != nil {
-			return false, "", unlessNeverAnswered(err, answered || time.Since(start) < answerLimit)
+			return step.Outcome{}, unlessNeverAnswered(err, answered || time.Since(start) < answerLimit)
 		}
 		answered = true
 		if !s.Common.Resume && next.Away() > 0 {
 			if err := readmit(ctx, s, *u, next); err != nil {
-				return false, "", err
+				return step.Outcome{}, err
 			}
 		}
 		if next.Away() > Near && s.Common.Resume {
-			return false, "", fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
+			return step.Outcome{}, fault.New(fault.Refused, "%s is not near; reconcile starts another run in time", next)
 		}
-		return next.Away() <= Near, next.progress(before), nil
+		return step.DoneIf(next.Away() <= Near, next.progress(before)), nil
 	})
 	return step.Result{Message: next.String()}, err
 }
@@ -93,11 +93,11 @@ func unlessNeverAnswered(err error, patient bool) error {
 
 // AdmittedDraft plans the upgrade as soon as a node responds, and checks what could fail at its height.
 func AdmittedDraft(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err error) {
-	err = s.Wait(ctx, "the chain to report its upgrade plan", answerLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = s.Wait(ctx, "the chain to report its upgrade plan", answerLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
 		if p, err = Draft(ctx, s, t); err == nil {
 			err = admitPlan(ctx, s, p)
 		}
-		return err == nil, "", err
+		return step.Done(), err
 	})
 	return p, err
 }

@@ -67,9 +67,9 @@ func Preview(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, voti
 
 // awaitBallot is draftBallot as soon as a node responds.
 func awaitBallot(ctx context.Context, s *step.Session, t Target, minHeight int64) (b *ballot, err error) {
-	err = s.Wait(ctx, "the chain to report its proposals", answerLimit, time.Second, func(ctx context.Context) (_ bool, _ string, err error) {
+	err = s.Wait(ctx, "the chain to report its proposals", answerLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
 		b, err = draftBallot(ctx, s, t, minHeight)
-		return err == nil, "", err
+		return step.Done(), err
 	})
 	return b, err
 }

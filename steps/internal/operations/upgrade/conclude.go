@@ -49,8 +49,11 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 		return out, nil
 	}
 	if len(last.missed) == 0 {
-		_ = d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "the node of %s has not synced with the new binary above height %d", d.gate.Names(last.unproven), d.record.Height).
-			Hint("%s", plan.UpgradeRemedy(d.s.Network, d.s.Order, last.unproven[0])))
+		behind := fault.New(fault.TimedOut, "the node of %s has not synced with the new binary above height %d",
+			d.gate.Names(last.unproven), d.record.Height).Hint("%s", plan.UpgradeRemedy(d.s.Network, d.s.Order, last.unproven[0]))
+		if err := d.gate.Stall(ctx, d.stallable(last.unproven), behind); !errors.Is(err, behind) { // the status write has failed
+			return out, err
+		}
 		return out, nil
 	}
 	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).

@@ -17,39 +17,39 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // whileHalted returns what keeps the chain halted after the pods were replaced. It ends the wait for a
 // fault that needs a user, because the remedy needs the lock. A node that runs and does not respond
 // yet is starting: it executes the upgrade's block, with all migrations, before it opens its RPC port.
-func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordinals, reconnecting bool) (waiting string) {
+func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordinals, reconnecting bool) step.Outcome {
 	starting, crashing, troubles := w.classifyPods(ctx, f, subjects)
-	waiting = cmp.Or(fault.Several(troubles), fmt.Sprintf("a block above height %d", w.record.Height))
+	waiting := cmp.Or(fault.Several(troubles), fmt.Sprintf("a block above height %d", w.record.Height))
 	if !plan.HoldAThird(w.s.Network, crashing, subjects) && (len(starting) > 0 || reconnecting) {
 		if w.stuck = (time.Time{}); len(troubles) == 0 && len(starting) > 0 {
-			return fault.Names(f.Units.Order.Names(starting)) + " to start and to run the migrations"
+			return step.Waiting(fault.Names(f.Units.Order.Names(starting)) + " to start and to run the migrations")
 		}
-		return waiting
+		return step.Waiting(waiting)
 	}
 	if w.stuck.IsZero() {
 		w.stuck, w.diagnosis = time.Now(), ""
 	}
 	if time.Since(w.stuck) <= w.gate.Patience.TroubleAfter {
-		return cmp.Or(w.diagnosis, waiting)
+		return step.Waiting(cmp.Or(w.diagnosis, waiting))
 	}
 	w.stuck = time.Now()
 	d, err := w.s.Diagnose(ctx)
 	if err != nil {
-		return waiting
+		return step.Waiting(waiting)
 	}
 	if w.haltCause = *d; len(roster.WithoutFollowers(crashing)) == 0 && mayResume(d) {
 		w.diagnosis = waiting + ": " + d.Message
-		return w.diagnosis
+		return step.Waiting(w.diagnosis)
 	}
 	w.doubleSignCheck = w.doubleSignCheck || d.Cause == census.CauseDoubleSignCheck
-	w.failure = fault.New(fault.TimedOut, "the chain did not resume: %s", fault.Several(append([]string{d.Message}, troubles...)))
-	return waiting
+	return step.Failed(fault.New(fault.TimedOut, "the chain did not resume: %s", fault.Several(append([]string{d.Message}, troubles...))))
 }
 
 // mayResume reports whether a halt may end without this network's user: other operators may still be upgrading.

@@ -34,14 +34,14 @@ func TestStuckPeersEndTheWaitUnlessOtherOperatorsAreNeeded(t *testing.T) {
 			s := f.Session(t)
 			s.Adapter = behindStuckPeer{s.Adapter}
 			w := waiter{deployment: &deployment{s: s, gate: restart.New(s, steptest.Patience), record: record, started: true}, stuck: time.Now().Add(-time.Hour)}
-			waiting := w.whileHalted(t.Context(), &Facts{}, nil, false)
+			outcome := w.whileHalted(t.Context(), &Facts{}, nil, false)
 			if external > 0 {
-				require.NoError(t, w.failure)
-				require.Contains(t, waiting, `unmanaged peer "sentry" is stuck`)
+				require.NoError(t, outcome.Failure)
+				require.Contains(t, outcome.Waiting, `unmanaged peer "sentry" is stuck`)
 				return
 			}
 			var failure *fault.Error
-			require.ErrorAs(t, w.fail(t.Context(), w.failure), &failure)
+			require.ErrorAs(t, w.fail(t.Context(), outcome.Failure), &failure)
 			require.ErrorContains(t, failure, `unmanaged peer "sentry" is stuck`)
 			require.Contains(t, failure.Advice.String(), "give those peers the new binary")
 		})

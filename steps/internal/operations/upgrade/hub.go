@@ -59,23 +59,23 @@ func restartedLater(u *workload.Units) roster.Ordinals {
 
 // awaitBypass returns the restart of a validator that depends on a hub; none if the quorum needs no hub.
 func awaitBypass(ctx context.Context, s *step.Session, g *restart.Runner, hubs roster.Ordinals) (batch map[int]*v1alpha1.Transition, err error) {
-	err = s.Wait(ctx, "a second connection between the validators", restart.DNSCacheTime, time.Second, func(ctx context.Context) (bool, string, error) {
+	err = s.Wait(ctx, "a second connection between the validators", restart.DNSCacheTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
 		c, err := g.Decide(ctx)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		batch = nil
 		refusal := plan.RefuseHubs(c, hubs)
 		if !errors.As(refusal, new(*plan.DependentsError)) {
-			return refusal == nil, "", refusal
+			return step.Done(), refusal
 		}
 		v := plan.Redial(s.Network, c, refusal, nil, 1)
 		if v == nil || restart.FreshAddresses(c.Units, s.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
-			return false, "a validator that the chain can spare", nil
+			return step.Waiting("a validator that the chain can spare"), nil
 		}
 		t, err := admitBypass(ctx, s, g, c, *v)
 		batch = map[int]*v1alpha1.Transition{v.Ordinal: t}
-		return err == nil, "", err
+		return step.Done(), err
 	})
 	return batch, err
 }

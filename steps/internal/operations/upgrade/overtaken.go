@@ -67,9 +67,9 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *restart.Runner,
 
 // awaitRevisions waits until the nodes have pods of a revision, which an upgrade then makes unreachable.
 func awaitRevisions(ctx context.Context, s *step.Session, g *restart.Runner, nodes roster.Ordinals, revision func(ordinal int) string) error {
-	return s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (bool, string, error) {
+	return s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
 		u, err := s.Workload.List(ctx)
-		return err == nil && !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Revision != revision(o) }), g.Names(nodes), err
+		return step.DoneIf(err == nil && !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Revision != revision(o) }), g.Names(nodes)), err
 	})
 }
 

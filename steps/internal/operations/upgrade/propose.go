@@ -106,9 +106,9 @@ func (b *ballot) submit(ctx context.Context, origin chain.Origin) error {
 		return err
 	}
 	b.minHeight = max(b.minHeight, r.Height)
-	err = b.s.Wait(ctx, "the proposal's ID", answerLimit, time.Second, func(ctx context.Context) (bool, string, error) {
+	err = b.s.Wait(ctx, "the proposal's ID", answerLimit, time.Second, func(ctx context.Context) (step.Outcome, error) {
 		err := b.findProposal(ctx)
-		return err == nil, "", err
+		return step.Done(), err
 	})
 	switch {
 	case err != nil:
@@ -154,32 +154,32 @@ func (b *ballot) vote(ctx context.Context, origin chain.Origin) error {
 // awaitResult waits until the proposal has passed, and the node that the upgrade follows reports its plan.
 func (b *ballot) awaitResult(ctx context.Context) error {
 	s, every := b.s, min(pollEvery, max(time.Second, b.rules.Period/100))
-	return s.Wait(ctx, fmt.Sprint("the vote on proposal ", b.id), b.rules.Period+Near, every, func(ctx context.Context) (bool, string, error) {
+	return s.Wait(ctx, fmt.Sprint("the vote on proposal ", b.id), b.rules.Period+Near, every, func(ctx context.Context) (step.Outcome, error) {
 		if err := s.Read(ctx); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		if err := s.Choose(ctx, network.Facts{}); err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		f, err := Observe(ctx, s)
 		if err != nil {
-			return false, "", err
+			return step.Outcome{}, err
 		}
 		if f.Planned.Name == b.upgrade.Name || network.UpgradeRecord(s.Network, b.upgrade.Name) != nil {
 			s.Log.Info(fmt.Sprintf("proposal %d has passed", b.id))
-			return true, "", nil
+			return step.Done(), nil
 		}
 		all, err := b.adapter.UpgradeProposals(ctx, b.minHeight)
 		i := slices.IndexFunc(all, func(p chain.ProposalRecord) bool { return p.ID == b.id })
 		switch {
 		case err != nil:
-			return false, "", err
+			return step.Outcome{}, err
 		case i < 0:
-			return false, "the chain no longer lists the proposal, which may have been cancelled", nil
+			return step.Waiting("the chain no longer lists the proposal, which may have been cancelled"), nil
 		case all[i].Status == chain.InVotingPeriod, all[i].Status == chain.ProposalPassed:
-			return false, "the voting period ends at " + all[i].VotingEnd.Format(time.RFC3339), nil
+			return step.Waiting("the voting period ends at " + all[i].VotingEnd.Format(time.RFC3339)), nil
 		}
-		return false, "", notPassed(all[i])
+		return step.Outcome{}, notPassed(all[i])
 	})
 }
 

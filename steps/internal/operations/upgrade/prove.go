@@ -14,37 +14,37 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // prove checks the signatures of the upgraded validators. Once the chain runs, validators that
 // are behind or crash are waited for only briefly.
-func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (done bool, waiting string, err error) {
+func (w *waiter) prove(ctx context.Context, f *Facts, behind roster.Ordinals) (_ step.Outcome, err error) {
 	upgraded := slices.DeleteFunc(w.scope.Without(behind), func(o int) bool { return !f.Units.Each[o].Asked })
 	subjects := slices.DeleteFunc(slices.Clone(upgraded), func(o int) bool { return w.late && !w.pending(o) && w.replaced[o] == 0 })
 	stuck := w.proof.Watch(ctx, f.Units, subjects)
 	c, err := w.gate.Census(ctx)
 	if err != nil && !fault.Is(err, fault.Transient) && stuck == nil {
-		return false, "", err
+		return step.Outcome{}, err
 	}
 	halted := err != nil || c.Height <= w.record.Height+1
 	note := w.gate.Reconnect(ctx, f.Units, transitions(w.s.Network), w.stopped && !f.Outside, w.then)
 	if halted {
-		waiting = w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
-		w.failure = cmp.Or(stuck, w.failure)
-		return false, joinNotes(waiting, note), nil
+		halt := w.whileHalted(ctx, f, subjects, w.gate.Reconnecting())
+		return step.Outcome{Waiting: joinNotes(halt.Waiting, note), Failure: cmp.Or(stuck, halt.Failure)}, nil
 	}
 	w.stuck, w.haltCause = time.Time{}, census.Diagnosis{}
 	w.next.release = slices.DeleteFunc(behind.Without(w.released), func(o int) bool { return !w.handovers.AwaitsRelease(o, f.Units.Each[o]) })
 	if len(w.next.release) > 0 {
-		return true, "", nil
+		return step.Done(), nil
 	}
-	done, waiting = w.countSignatures(ctx, c, f, subjects, behind)
+	done, waiting := w.countSignatures(ctx, c, f, subjects, behind)
 	if err := w.confirm(ctx, c, subjects.Without(w.next.unproven)); err != nil {
-		return false, "", w.failOn(err)
+		return w.failOn(err)
 	}
 	w.counted = w.next
-	return done, joinNotes(waiting, note), nil
+	return step.DoneIf(done, joinNotes(waiting, note)), nil
 }
 
 // confirm checks that the signatures of the proven nodes continue the chain that has voted for the upgrade.
@@ -62,13 +62,12 @@ func (w *waiter) confirm(ctx context.Context, c *census.Census, proven roster.Or
 	return err
 }
 
-// failOn ends the wait for an error that no further poll can change, and returns any other error.
-func (w *waiter) failOn(err error) error {
-	if w.lossRemedy(err).Empty() {
-		return err
+// failOn ends the wait for an error that no further poll can change.
+func (w *waiter) failOn(err error) (step.Outcome, error) {
+	if errors.Is(err, errNotApplied) {
+		return step.Failed(err), nil
 	}
-	w.failure = err
-	return nil
+	return w.gate.Baselines.Outcome(err)
 }
 
 // lossRemedy returns the hint for a loss of data or of the chain's history; empty for any other error.

@@ -51,10 +51,10 @@ func TestAnUpgradeReconnectsABystanderOnlyOnAHaltedChain(t *testing.T) {
 			d := &deployment{s: s, gate: restart.New(s, steptest.Patience), proof: gate.NewProof(s, steptest.Patience)}
 			d.record.Height = steptest.Height
 			w := waiter{deployment: d, stopped: c.stopped, then: &gate.Effects{}}
-			done, waiting, err := w.prove(t.Context(), &Facts{Units: units, Outside: c.outside}, nil)
+			outcome, err := w.prove(t.Context(), &Facts{Units: units, Outside: c.outside}, nil)
 			require.NoError(t, err)
-			require.False(t, done)
-			require.Equal(t, c.want, d.gate.Reconnecting(), waiting)
+			require.False(t, outcome.Done)
+			require.Equal(t, c.want, d.gate.Reconnecting(), outcome.Waiting)
 		})
 	}
 }

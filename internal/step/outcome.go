@@ -1,0 +1,53 @@
+package step
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Outcome is what one poll of a wait has found. The zero value continues the wait.
+//
+// A poll also returns an error, for a request that has failed. A wait retries such an error if its code is
+// fault.Transient or fault.TimedOut, so a finding that must end the wait belongs in Failure.
+type Outcome struct {
+	Done bool
+	// Waiting is what is still missing, for the progress log.
+	Waiting string
+	// Refusal is an obstacle that may pass. If the time runs out, the wait returns it in place of a timeout.
+	Refusal error
+	// Failure ends the wait, which returns it whatever its code.
+	Failure error
+}
+
+// Poll checks once whether a wait is over.
+type Poll func(context.Context) (Outcome, error)
+
+// Done ends a wait successfully.
+func Done() Outcome { return Outcome{Done: true} }
+
+// DoneIf ends a wait if a condition holds, and otherwise reports what is missing.
+func DoneIf(condition bool, missing string) Outcome {
+	return Outcome{Done: condition, Waiting: missing}
+}
+
+// DoneUnless ends a wait if the refusal is nil.
+func DoneUnless(refusal error) Outcome { return Outcome{Done: refusal == nil, Refusal: refusal} }
+
+// Waiting continues a wait, and reports what is missing.
+func Waiting(missing string) Outcome { return Outcome{Waiting: missing} }
+
+// Waitingf is Waiting with a format.
+func Waitingf(format string, args ...any) Outcome { return Waiting(fmt.Sprintf(format, args...)) }
+
+// Failed ends a wait with a failure. With nil, the wait continues.
+func Failed(failure error) Outcome { return Outcome{Failure: failure} }
+
+// Ends reports whether the wait is over.
+func (o Outcome) Ends() bool { return o.Done || o.Failure != nil }
+
+// Expired reports whether an error is the timeout of the wait for what, and not a failure that a poll has found.
+func Expired(err error, what string) bool {
+	return fault.Is(err, fault.TimedOut) && fault.SubjectOf(err).Awaited == what
+}

@@ -1,0 +1,35 @@
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	dynamicfake "k8s.io/client-go/dynamic/fake"
+	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestAnUpgradeFailsIfItCannotRecordAStalledNode(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "a denied write", func(t *testing.T, f *steptest.Fake) {
+		f.Restarted(4).Kind = v1alpha1.TransitionUpgrade
+		s := f.Session(t)
+		client, ok := s.Clients.Dynamic.(*dynamicfake.FakeDynamicClient)
+		require.True(t, ok)
+		client.PrependReactor("update", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			update, ok := a.(clienttesting.UpdateAction)
+			return ok && strings.Contains(fmt.Sprint(update.GetObject()), "has not synced"), nil, apierrors.NewBadRequest("denied by a webhook")
+		})
+		d := &deployment{s: s, gate: restart.New(s, steptest.Patience)}
+		_, err := d.finish(t.Context(), action{unproven: roster.Ordinals{4}})
+		require.ErrorContains(t, err, "denied by a webhook")
+	})
+}

@@ -1,0 +1,77 @@
+package verifyconsensus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// proof is one wait for the signatures of the desired validators, and for the absence of the others.
+type proof struct {
+	s        *step.Session
+	blocks   int   // in a row
+	subjects []int // their nodes are no witnesses
+
+	first     int64 // the height at the first poll
+	last      *census.Census
+	complete  bool // only a block is missing, which shows that the chain continues
+	unsigned  bool // an idle chain has no block yet that newcomers could sign
+	proven    map[int]bool
+	stakeless map[int]int64 // since which height
+	silent    []string      // desired validators that a scale-down tolerates
+	late      []int         // not proven at the last poll
+}
+
+func (p *proof) poll(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
+	if c := p.last; p.complete {
+		return step.DoneIf(pulse.Idle() || p.s.Advanced(ctx, c, fewNodes), fmt.Sprintf("a block after %d%s", c.Height, c.Takes(1))), nil
+	}
+	c, err := p.s.Take(ctx, census.Options{Wanted: p.s.Wanted, Subjects: p.subjects, Next: pulse.Idle()})
+	if err != nil {
+		return step.Outcome{}, err
+	}
+	p.first, p.last = cmp.Or(p.first, c.Height), c
+	waiting, blocksLeft, failure := p.checkValidators(c)
+	if failure != nil {
+		return step.Failed(failure), nil
+	}
+	if p.unsigned = len(waiting) > 0 && pulse.Idle() && c.Next && ready(c, p.s.Wanted); p.unsigned {
+		return step.Done(), nil
+	}
+	if p.complete = len(waiting) == 0 && c.Height == p.first; p.complete {
+		waiting = append(waiting, fmt.Sprintf("a block after %d", c.Height))
+	}
+	return step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", c.Height, fault.Several(waiting), c.Takes(blocksLeft))), nil
+}
+
+// checkValidators returns what the validators' proofs lack, and how many blocks that takes at best.
+func (p *proof) checkValidators(c *census.Census) (waiting []string, blocksLeft int, failure error) {
+	op, wanted := operation.Of(p.s.Part()), p.s.Wanted
+	p.silent, p.late = nil, nil
+	for _, v := range c.Validators {
+		o := v.Ordinal
+		leavesLater := op.OnlyStakes() && !wanted.Has(o) && v.Staked()
+		if v.Elsewhere() || leavesLater {
+			continue
+		}
+		if op.ScalesDown() && wanted.Has(o) && (v.Member == nil || v.Signed == 0) {
+			p.silent = append(p.silent, fmt.Sprintf("%s (%s)", c.Title(o), v.Record.Status))
+			continue
+		}
+		if err := cantJoin(p.stakeless, c, &v, wanted); err != nil {
+			return nil, 0, fault.About(err, fault.Subject{Validators: []string{p.s.Order.Name(o)}})
+		}
+		// In a large set, some validator misses a vote in almost every block. A proof outlasts that, but no outage.
+		stillSigns := p.proven[o] && wanted.Has(o) && v.Member != nil && !c.Stopped(v.Identity.Address)
+		what, blocks := missing(c, &v, wanted, p.blocks)
+		if p.proven[o] = what == "" || stillSigns; !p.proven[o] {
+			waiting, p.late, blocksLeft = append(waiting, c.Title(o)+" "+what), append(p.late, o), max(blocksLeft, blocks)
+		}
+	}
+	return waiting, blocksLeft, nil
+}
