@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // Recovering is the restart of a halted chain.
@@ -73,10 +74,10 @@ func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Uni
 	switch {
 	case t == nil:
 		return false
-	case ChangesKey(t):
+	case transition.Of(t).ChangesKey:
 		return !KeyChanged(e, t) || unit.Pod == nil || string(unit.Pod.UID) == t.Pod
 	}
-	return t.Kind == v1alpha1.TransitionResync
+	return transition.Of(t).ReplacesData
 }
 
 // RefuseRecovery returns why the validators must not get their pod template with an image.

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -12,47 +11,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Finisher is the operation whose steps finish a transition of a kind.
-func Finisher(kind v1alpha1.TransitionKind) string {
-	switch kind {
-	case v1alpha1.TransitionUpgrade:
-		return operation.Upgrade
-	case v1alpha1.TransitionRotate:
-		return operation.Rotate
-	case v1alpha1.TransitionHandover:
-		return operation.Handover
-	case v1alpha1.TransitionResync:
-		return operation.Resync
-	case v1alpha1.TransitionRecover:
-		return operation.Recover
-	}
-	return operation.Roll
-}
-
-// FinishCommand returns the command of Finisher for a node. A roll needs no name, and then continues with the other nodes.
+// FinishCommand returns the command that finishes the transition of a node. A roll needs no name, and then continues with the other nodes.
 func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
-	if op := Finisher(kind); op != operation.Roll {
+	if op := transition.OfKind(kind).Finisher; op != operation.Roll {
 		return remedy.On(op, name)
 	}
 	return remedy.Roll()
-}
-
-// ChangesKey reports whether a transition is a rotation or a handover.
-func ChangesKey(t *v1alpha1.Transition) bool {
-	return t.Kind == v1alpha1.TransitionRotate || t.Kind == v1alpha1.TransitionHandover
-}
-
-// Noun names a kind of transition in a sentence.
-func Noun(kind v1alpha1.TransitionKind) string {
-	switch kind {
-	case v1alpha1.TransitionRotate:
-		return "key rotation"
-	case v1alpha1.TransitionRecover:
-		return "recovery"
-	}
-	return strings.ToLower(string(kind))
 }
 
 // Obsolete reports whether a transition is the stalled restart or key change of a validator that a user has removed
@@ -61,8 +28,8 @@ func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	v, order := c.Get(ordinal), c.Units.Order
 	// Other transitions still have a key to silence, or a request to withdraw.
 	released := t.Kind == v1alpha1.TransitionHandover && t.ToCluster == "" && t.MinSigningHeight > 0
-	restarts := slices.Contains([]v1alpha1.TransitionKind{v1alpha1.TransitionRestart, v1alpha1.TransitionRollback, v1alpha1.TransitionUpgrade, v1alpha1.TransitionRotate}, t.Kind)
-	return (restarts || released) && t.Stalled != "" && v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
+	removed := v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
+	return (transition.Of(t).OnlyNeedsPod || released) && t.Stalled != "" && removed
 }
 
 // Unblocked reports whether a stalled transition can continue, because its validator works again

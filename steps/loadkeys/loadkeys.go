@@ -38,6 +38,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/handover"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
@@ -125,7 +126,7 @@ var errOtherKey = errors.New("differs from the staked key")
 
 // movesKey reports whether a roster entry has a pending rotation or handover.
 func movesKey(e *v1alpha1.RosterEntry) bool {
-	return e != nil && e.Transition != nil && plan.ChangesKey(e.Transition)
+	return e != nil && e.Transition != nil && transition.Of(e.Transition).ChangesKey
 }
 
 // inTransition reports whether an identity is the target of the entry's pending rotation or handover.

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // FollowerDown is the difference of a follower that does not follow the chain, or is no follower.
@@ -35,7 +36,7 @@ func (f *finder) followerAnswer(v census.Validator) remedy.Advice {
 	cluster := f.order.Cluster(v.Ordinal)
 	switch t := network.Transition(f.n, v.Ordinal); {
 	case t != nil:
-		return remedy.Text("none: its " + plan.Noun(t.Kind) + " is unfinished")
+		return remedy.Text("none: its " + transition.Of(t).Noun + " is unfinished")
 	case f.unknown(v.Ordinal):
 		return remedy.Text("deferred while " + f.c.Units.Each[v.Ordinal].Lacks)
 	case v.Pod == nil:

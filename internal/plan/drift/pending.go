@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // Upgrades is the state of the chain's upgrades.
@@ -66,7 +67,7 @@ func (f *finder) transitions() (next *Repair) {
 	order := roster.OrderOf(f.n)
 	for _, o := range network.InTransition(f.n) {
 		t := network.Transition(f.n, o)
-		switch found := "has an unfinished " + plan.Noun(t.Kind); {
+		switch found := "has an unfinished " + transition.Of(t).Noun; {
 		case t.Kind == v1alpha1.TransitionUpgrade: // reported with its upgrade
 		case f.unknown(o):
 			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred while "+f.c.Units.Each[o].Lacks))
@@ -79,12 +80,12 @@ func (f *finder) transitions() (next *Repair) {
 		case f.defersTransition(o, t):
 			f.add(TransitionPending, order.Name(o), found, retryNote)
 			f.stalled = f.stalled || !roster.IsFollower(o)
-		case t.Kind == v1alpha1.TransitionRestart && f.upgradeAwaitsUser():
+		case transition.Of(t).Trial && f.upgradeAwaitsUser():
 			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))
 		default:
 			f.add(TransitionPending, order.Name(o), found, remedy.Text("repair: complete or roll back"))
 			if next == nil && !control.Disabled("finish-transitions") {
-				next = f.resume(plan.Finisher(t.Kind))
+				next = f.resume(transition.Of(t).Finisher)
 			}
 		}
 	}

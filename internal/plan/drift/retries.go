@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file keeps work that fails again and again from blocking its own remedy.
@@ -81,22 +82,22 @@ func (f *finder) defersMembers(r *Repair) bool {
 // its validator may be missing blocks that a run could save.
 func (f *finder) defersTransition(ordinal int, t *v1alpha1.Transition) bool {
 	switch {
-	case t.Pause, t.Kind == v1alpha1.TransitionRecover, !f.keepsTimingOut(plan.Finisher(t.Kind)):
+	case t.Pause, t.Kind == v1alpha1.TransitionRecover, !f.keepsTimingOut(transition.Of(t).Finisher):
 		return false
-	case t.Kind == v1alpha1.TransitionRollback && !f.hasRevision(ordinal, t.ToRevision):
+	case transition.Of(t).Returns && !f.hasRevision(ordinal, t.ToRevision):
 		return false
 	case f.c == nil: // the chain may continue without a sole validator, whose node a run can still bring back
-		return len(f.n.Status.Roster) > 1 || plan.ChangesKey(t)
+		return len(f.n.Status.Roster) > 1 || transition.Of(t).ChangesKey
 	case f.c.Halted():
 		return true
 	}
 	v := f.c.Get(ordinal)
-	return f.failedAlike(plan.Finisher(t.Kind)) && v != nil && v.Pod != nil && f.losesNothing(*v, t)
+	return f.failedAlike(transition.Of(t).Finisher) && v != nil && v.Pod != nil && f.losesNothing(*v, t)
 }
 
 // losesNothing reports whether a validator still signs from its previous pod, or could not sign after any run.
 func (f *finder) losesNothing(v census.Validator, t *v1alpha1.Transition) bool {
-	beyondHelp := (v.Member == nil || v.Divergence != "") && t.Kind == v1alpha1.TransitionRollback
+	beyondHelp := (v.Member == nil || v.Divergence != "") && transition.Of(t).Returns
 	return string(v.Pod.UID) == t.Pod && plan.Available(f.c, v) || beyondHelp && !control.Disabled("futile-rollback")
 }
 

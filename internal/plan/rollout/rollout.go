@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // Facts are the records and the workloads of a network at one moment. They are not safe for concurrent use.
@@ -46,7 +47,7 @@ func (f *Facts) Proven(node int) string {
 	unit, t := f.u.Each[node], network.Transition(f.n, node)
 	switch {
 	case t == nil, t.FromRevision == "":
-	case t.Kind == v1alpha1.TransitionRollback:
+	case transition.Of(t).Returns:
 		return t.ToRevision
 	case deployed(t, unit) && PodPredates(f.n, unit) == nil:
 		return unit.Revision
@@ -61,7 +62,7 @@ func (f *Facts) Proven(node int) string {
 
 // deployed reports whether a transition without a trial has replaced a pod.
 func deployed(t *v1alpha1.Transition, unit workload.Unit) bool {
-	withoutTrial := t.Kind == v1alpha1.TransitionUpgrade || t.Kind == v1alpha1.TransitionRecover || t.Kind == v1alpha1.TransitionResync && t.NoRollback
+	withoutTrial := transition.Of(t).AtHalt || transition.Of(t).ReplacesData && t.NoRollback
 	return withoutTrial && unit.Pod != nil && string(unit.Pod.UID) != t.Pod
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // The CRD's limits.
@@ -89,7 +90,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 func dropPodTransitions(roster []v1alpha1.RosterEntry) {
 	for i, e := range roster {
 		roster[i].FurtherNodes = nil
-		if t := e.Transition; t != nil && t.Kind != v1alpha1.TransitionHandover && t.Kind != v1alpha1.TransitionRotate {
+		if t := e.Transition; t != nil && !transition.Of(t).ChangesKey {
 			roster[i].Transition = nil
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file keeps status.provenRevisions and status.supersededRevisions.
@@ -16,7 +17,7 @@ const maxRevisions = 32
 
 // Migrates reports whether a transition deploys a revision after which the previous one may not open the data. t may be nil.
 func Migrates(t *v1alpha1.Transition) bool {
-	return t != nil && t.Kind == v1alpha1.TransitionRestart && t.NoRollback && t.FromRevision != t.ToRevision
+	return transition.TriesRevision(t) && t.NoRollback
 }
 
 // noteProven records the revision with which a node works. migrated is true if its previous revision must not run again.
@@ -37,13 +38,13 @@ func noteProven(n *v1alpha1.ValidatorNetwork, node, previous, revision string, m
 // keepEvidence stores what only a node's pending restart shows, before another transition replaces it.
 func keepEvidence(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
 	t := Transition(n, ordinal)
-	if t == nil || next == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision || next.FromRevision != t.ToRevision {
+	if !transition.TriesRevision(t) || next == nil || next.FromRevision != t.ToRevision {
 		return
 	}
 	if name := roster.OrderOf(n).Name(ordinal); n.Status.ProvenRevisions[name] == "" {
 		noteProven(n, name, "", t.FromRevision, false)
 	}
-	if Migrates(t) && (next.Kind == v1alpha1.TransitionUpgrade || next.Kind == v1alpha1.TransitionRecover) {
+	if Migrates(t) && transition.Of(next).AtHalt {
 		n.Status.SupersededRevisions = withNewest(n.Status.SupersededRevisions, t.FromRevision)
 	}
 }

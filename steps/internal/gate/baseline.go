@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file compares a restarted node with what it was: the same data, chain and image.
@@ -63,7 +64,7 @@ func (b *Baselines) Take(ordinal int, t *v1alpha1.Transition, pod *corev1.Pod, d
 // takeFromCensus is Take for a transition that was decided on the gate's latest census.
 func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, t *v1alpha1.Transition) {
 	c := b.g.Last
-	otherData := t.Kind == v1alpha1.TransitionResync || t.Kind == v1alpha1.TransitionRollback || t.ToCluster != ""
+	otherData := !transition.Of(t).KeepsData() || t.ToCluster != ""
 	if c == nil || t.Before != nil || otherData || !Untouched(c.Units.Each[ordinal], t) {
 		b.Take(ordinal, t, nil, 0)
 		return

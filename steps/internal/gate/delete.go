@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // Order is the deletion of one pod, and the revision that its successor must have.
@@ -48,7 +49,7 @@ func (g *Gate) Orders(u *workload.Units, ordinals roster.Ordinals, deadline time
 			continue
 		}
 		revision := t.ToRevision
-		if t.Kind != v1alpha1.TransitionRestart && (!unit.CanCreate(revision) || u.Unpins(o, revision) && rollout.PodPredates(g.s.Network, unit) != nil) {
+		if !transition.Of(t).Trial && (!unit.CanCreate(revision) || u.Unpins(o, revision) && rollout.PodPredates(g.s.Network, unit) != nil) {
 			revision = unit.Next // the pod is of no use as it is
 		}
 		orders = append(orders, Order{Ordinal: o, Pod: unit.Pod, Revision: revision, Deadline: deadline})
@@ -117,7 +118,7 @@ func (g *Gate) sortByData(ctx context.Context, u *workload.Units, pods []Order) 
 	for _, p := range pods {
 		o, now := p.Ordinal, u.Each[p.Ordinal].Pod
 		// A resync replaces the data, a rollback returns to it, and a pod that is gone has nothing to lose.
-		if t := g.Pending(o); now == nil || now.UID != p.Pod.UID || t != nil && (t.Kind == v1alpha1.TransitionResync || t.Kind == v1alpha1.TransitionRollback) {
+		if t := g.Pending(o); now == nil || now.UID != p.Pod.UID || t != nil && !transition.Of(t).KeepsData() {
 			ready = append(ready, g.replacement(p))
 			continue
 		}
@@ -140,7 +141,7 @@ func (b *Baselines) firstToGo(u *workload.Units, unknown []Order) int {
 	n := b.g.s.Network
 	together := func(o int) bool {
 		t := b.g.Pending(o)
-		return t != nil && (t.Kind == v1alpha1.TransitionUpgrade || t.Kind == v1alpha1.TransitionRecover)
+		return transition.Of(t).AtHalt
 	}
 	if slices.ContainsFunc(unknown, func(d Order) bool { return together(d.Ordinal) }) {
 		for _, o := range network.InTransition(n) {

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // Start returns a transition of a kind that replaces a validator's pod and keeps its revision.
@@ -50,7 +51,7 @@ type Intent struct {
 // RestartOf describes a transition for the restart checks.
 func RestartOf(ordinal int, t *v1alpha1.Transition, skip ...restartcheck.Name) restartcheck.Restart {
 	r := restartcheck.Restart{Ordinal: ordinal, Revision: t.ToRevision, Skip: skip}
-	if Revertible(t) {
+	if transition.Revertible(t) {
 		r.Fallback = t.FromRevision
 	}
 	return r

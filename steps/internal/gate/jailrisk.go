@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
@@ -34,7 +35,7 @@ func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Val
 
 func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	signs, starting := c.SignedLately(v.Identity.Address), IsStarting(v.Pod, g.RestartTime())
-	recovering := mayHaveRecovered(c, v) && Revertible(t) && !control.Disabled("late-deadline")
+	recovering := mayHaveRecovered(c, v) && transition.Revertible(t) && !control.Disabled("late-deadline")
 	if !signs && !starting && !recovering {
 		return nil // the restart is its only chance, however long it takes
 	}
@@ -49,7 +50,7 @@ func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Va
 		return nil
 	}
 	need, what := outage, "a restart takes"
-	if Revertible(t) {
+	if transition.Revertible(t) {
 		need, what = 2*outage, "a restart and its rollback take"
 	}
 	returning := Returning(c, v.Pod, g.RestartTime())

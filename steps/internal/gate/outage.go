@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // RestartTime is how long the restart of a node that stops promptly takes in this cluster.
@@ -19,7 +20,7 @@ func (g *Gate) RestartTime() time.Duration { return max(plan.RestartTime(g.s.Net
 // NoteOutage learns from the blocks that a validator has missed, once its restart is proven.
 func (g *Gate) NoteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Transition) {
 	// Only the last commits are known, so the outage of an earlier run's restart cannot be measured.
-	if g.Inherited || v == nil || v.Member == nil || t.Kind != v1alpha1.TransitionRestart || t.JailHeight == 0 || t.Pod == "" || len(c.Commits) == 0 {
+	if g.Inherited || v == nil || v.Member == nil || !transition.Of(t).Trial || t.JailHeight == 0 || t.Pod == "" || len(c.Commits) == 0 {
 		return
 	}
 	missed := c.Commits[len(c.Commits)-1].Height - int64(c.Streak(v.Identity.Address)) - t.Height
@@ -49,7 +50,7 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	leaveRestart := func(left time.Duration) { grace = min(grace, max(leastGrace, left-g.RestartTime())) }
 	switch {
 	// The pod or its data has failed, and the way back needs the rest of the time.
-	case t.Kind == v1alpha1.TransitionRollback || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert):
+	case transition.Of(t).Returns || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert):
 		leaveRestart(g.Last.Lasts(t.JailHeight - g.Last.Height))
 	case !plan.StopsSlowly(p) && !control.Disabled("grace-leaves-a-restart"): // its node may hang all the same
 		leaveRestart(untilJail(g.Last, t))
@@ -63,17 +64,17 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 // JailIsNear reports whether a validator has missed so many blocks that only the time for a
 // rollback is left. It gets the time of one restart, unless its new template keeps the pod from starting.
 func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
-	if t.JailHeight == 0 || t.Kind == v1alpha1.TransitionRollback || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
+	if t.JailHeight == 0 || transition.Of(t).Returns || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
 		return false
 	}
 	outage := g.RestartBlocks(c)
 	grace := c.BlocksIn(plan.Grace(g.s.Network, v.Pod, untilJail(c, t)))
 	reserve := outage * 3 / 2
-	if Revertible(t) { // a rollback on a busy node takes several times as long
+	if transition.Revertible(t) { // a rollback on a busy node takes several times as long
 		reserve = max(reserve, grace+outage, min(4*outage, (t.JailHeight-t.Height)/2))
 	}
 	earliest := t.Height + max(outage, grace)
-	if Revertible(t) && FailsToStart(v, t) {
+	if transition.Revertible(t) && FailsToStart(v, t) {
 		earliest = t.Height
 	}
 	return c.Height > max(earliest, t.JailHeight-reserve) && !control.Disabled("jail-deadline")

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file decides when a pod may be stopped: only on facts that are at most DecisionLife old.
@@ -155,11 +156,11 @@ func (g *Gate) refuseDeletion(ctx context.Context, c *census.Census, ordinal int
 	if c.Halted() {
 		g.s.CompareAppHashes(ctx, c)
 		v := c.Get(ordinal)
-		if v != nil && v.Divergence != "" || g.Pending(ordinal).Kind == v1alpha1.TransitionRollback && NeverSigned(c, ordinal) {
+		if v != nil && v.Divergence != "" || transition.Of(g.Pending(ordinal)).Returns && NeverSigned(c, ordinal) {
 			return nil
 		}
 	}
-	if t := g.Pending(ordinal); roster.IsFollower(ordinal) && t != nil && t.Kind == v1alpha1.TransitionResync {
+	if t := g.Pending(ordinal); roster.IsFollower(ordinal) && transition.Of(t).ReplacesData {
 		return plan.RefuseLongOutage(c, *c.Get(ordinal))
 	}
 	return plan.RefuseRestart(g.s.Network, c, ordinal)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
@@ -43,18 +42,6 @@ func TestOnlyAServingPodNeedsAQuorumWithoutIt(t *testing.T) {
 func TestTheGateMeasuresTheGapBetweenBlocks(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "one second", func(t *testing.T, f *steptest.Fake) { require.Equal(t, time.Second, gateOn(t, f).Gap) })
-}
-
-func TestWhichTransitionsCanBeRolledBack(t *testing.T) {
-	t.Parallel()
-	for kind, want := range map[v1alpha1.TransitionKind]bool{
-		v1alpha1.TransitionRestart: true, v1alpha1.TransitionRotate: true, v1alpha1.TransitionHandover: true,
-		v1alpha1.TransitionRollback: false, v1alpha1.TransitionRecover: false, v1alpha1.TransitionResync: false,
-	} {
-		require.Equal(t, want, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b"}), kind)
-		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "a"}), kind)
-		require.False(t, Revertible(&v1alpha1.Transition{Kind: kind, FromRevision: "a", ToRevision: "b", NoRollback: true}), kind)
-	}
 }
 
 func TestNoPodIsDeletedWithoutARecord(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file has the jail deadline and the proof of a follower.
@@ -16,7 +17,7 @@ import (
 // checkSentry is CheckJailRisk for a follower. Its transition gets the validators behind it, and their earliest deadline.
 func (g *Gate) checkSentry(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	outage := max(g.RestartTime(), plan.LeastOutage(g.s.Network, v.Pod))
-	if Revertible(t) {
+	if transition.Revertible(t) {
 		outage *= 2
 	}
 	blocks, err := g.dependentsBudget(ctx, c, v, outage)

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file finds out whether the chain data has survived a restart, and lets only one node restart
@@ -61,7 +62,7 @@ func judgeSurvival(before int64, log string, status *chain.Node, age time.Durati
 // awaited reports whether a node's pod was deleted, and its successor has yet to show the data.
 func (b *Baselines) awaited(ordinal int, unit workload.Unit) bool {
 	t := b.g.Pending(ordinal)
-	return t != nil && t.Before != nil && t.Before.DataHeight > 0 && t.Kind != v1alpha1.TransitionRollback &&
+	return t != nil && t.Before != nil && t.Before.DataHeight > 0 && !transition.Of(t).Returns &&
 		unit.Asked && !Untouched(unit, t) && (unit.Pod == nil || !b.returned[unit.Pod.UID])
 }
 
@@ -122,7 +123,7 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 	record.LostBy, record.KeptSince, t.Before.DataHeight = name, nil, 0
 	err := b.store(ctx, record, func(n *v1alpha1.ValidatorNetwork) {
 		network.SetTransition(n, ordinal, t)
-		if !accepted && !Revertible(t) { // in the same write, because no later run would find the loss again
+		if !accepted && !transition.Revertible(t) { // in the same write, because no later run would find the loss again
 			network.Stall(n, []int{ordinal}, remedy.New("%s; %s", loss, advice))
 		}
 	})

@@ -5,6 +5,7 @@ package pending
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -16,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -113,7 +115,7 @@ func wasReverted(g *restart.Runner, batch roster.Ordinals, err error) bool {
 func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p readiness.Patience) error {
 	open := func(o int) bool {
 		t := network.Transition(s.Network, o)
-		return t != nil && t.Stalled == "" && gate.RestartsOnly(t)
+		return t != nil && t.Stalled == "" && transition.Of(t).RestartsOnly()
 	}
 	if !slices.ContainsFunc(s.WantedNodes(), open) || control.Disabled("finish-after-halt") {
 		return nil
@@ -130,18 +132,17 @@ func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p rea
 
 // batches groups restarts, which share a deadline; every other transition is finished alone.
 func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []roster.Ordinals) {
-	together := map[v1alpha1.TransitionKind]roster.Ordinals{}
+	byUrgency := map[int]roster.Ordinals{}
 	for _, o := range pending {
-		if t := network.Transition(n, o); t.Stalled == "" && !plan.ChangesKey(t) && t.Kind != v1alpha1.TransitionResync {
-			together[t.Kind] = append(together[t.Kind], o)
+		t := network.Transition(n, o)
+		if urgency := transition.Of(t).Urgency; t.Stalled == "" && urgency > 0 {
+			byUrgency[urgency] = append(byUrgency[urgency], o)
 		} else {
 			found = append(found, roster.Ordinals{o})
 		}
 	}
-	for _, kind := range []v1alpha1.TransitionKind{v1alpha1.TransitionUpgrade, v1alpha1.TransitionRestart, v1alpha1.TransitionRollback, v1alpha1.TransitionRecover} {
-		if len(together[kind]) > 0 {
-			found = slices.Insert(found, 0, together[kind])
-		}
+	for _, urgency := range slices.Sorted(maps.Keys(byUrgency)) {
+		found = slices.Insert(found, 0, byUrgency[urgency])
 	}
 	return found
 }
@@ -166,7 +167,7 @@ func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *restart.
 		return err
 	}
 	t := g.Pending(first)
-	s.Log.Info("finishing the "+plan.Noun(t.Kind)+" of "+g.Names(batch), "since", t.Height)
+	s.Log.Info("finishing the "+transition.Of(t).Noun+" of "+g.Names(batch), "since", t.Height)
 	if len(batch) == 1 && wasRemoved(s, c, first, u.Each[first], t) {
 		return g.Drop(ctx, first)
 	}
@@ -183,13 +184,11 @@ func reopen(t *v1alpha1.Transition) {
 	if t.Before != nil { // a user may have replaced the data, which is no evidence about restarts
 		t.Before.DataHeight = 0
 	}
-	switch t.Kind {
-	case v1alpha1.TransitionRollback: // a user has chosen what runs
-		t.Kind, t.FromRevision, t.NoRollback = v1alpha1.TransitionRestart, t.ToRevision, true
-	case v1alpha1.TransitionResync: // its request was withdrawn
-		t.Kind, t.Resync, t.FromRevision = v1alpha1.TransitionRestart, nil, t.ToRevision
+	// After a rollback, a user has chosen what runs. The request of a resync was withdrawn.
+	if kind := transition.Of(t); kind.Returns || kind.ReplacesData {
+		transition.Become(t, v1alpha1.TransitionRestart)
 	}
-	t.NoRollback = t.NoRollback || plan.ChangesKey(t)
+	t.NoRollback = t.NoRollback || transition.Of(t).ChangesKey
 }
 
 // wasRemoved reports whether the validator of a transition has left the network.
@@ -205,7 +204,7 @@ func obstacle(s *step.Session, ordinal int, t *v1alpha1.Transition, failure erro
 	if s.Common.Resume {
 		code = fault.TimedOut
 	}
-	what := plan.Noun(t.Kind) + " of " + s.Order.Title(ordinal)
+	what := transition.Of(t).Noun + " of " + s.Order.Title(ordinal)
 	switch {
 	case fault.Is(failure, fault.Transient):
 		return fault.New(fault.Transient, "the %s is unfinished", what).Wrap(failure)

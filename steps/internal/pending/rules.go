@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -51,7 +52,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 
 // awaitsPod reports whether a stalled transition may get a new pod. A handover or a resync may have stopped it on purpose.
 func awaitsPod(t *v1alpha1.Transition) bool {
-	return t.Stalled != "" && (gate.RestartsOnly(t) || t.Kind == v1alpha1.TransitionRotate)
+	return t.Stalled != "" && transition.Of(t).OnlyNeedsPod && !transition.Of(t).AtHalt
 }
 
 func producesBlocks(c *census.Census) bool { return c != nil && !c.Halted() }
@@ -84,13 +85,13 @@ var rules = map[operation.Name]rule{
 	operation.Unjail:    {takesOver: none, blockedBy: func(s situation) bool { return s.named }},
 	operation.Roll: {takesOver: none, blockedBy: func(s situation) bool {
 		if s.named { // the restart supersedes the transition, but would leave a resync's request behind
-			return s.Kind == v1alpha1.TransitionResync && !s.stalled()
+			return transition.Of(s.Transition).ReplacesData && !s.stalled()
 		}
 		// Two stalled validators would each wait for the other's remedy, and no remedy can be proven during a halt.
 		if (s.remedy || s.anyNamed && s.halted) && s.stalled() {
 			return false
 		}
-		return s.anyNamed || plan.Finisher(s.Kind) != operation.Roll
+		return s.anyNamed || transition.Of(s.Transition).Finisher != operation.Roll
 	}},
 	// The chain halts for an upgrade in any case. The run would then keep the lock from a
 	// transition's repair until the height, so it does not skip a repair that may succeed.
@@ -101,16 +102,16 @@ var rules = map[operation.Name]rule{
 	operation.Resync: {
 		// Damaged data may be why the transition is pending.
 		takesOver: func(s situation) bool {
-			return s.named && (!plan.ChangesKey(s.Transition) || s.rekeyed && s.stalled()) && !s.resynced
+			return s.named && (!transition.Of(s.Transition).ChangesKey || s.rekeyed && s.stalled()) && !s.resynced
 		},
 		// One resync runs at a time. The gate checks that the chain can spare its validator.
 		blockedBy: func(s situation) bool {
-			return s.named || s.Kind == v1alpha1.TransitionResync && (!s.halted || !s.stalled())
+			return s.named || transition.Of(s.Transition).ReplacesData && (!s.halted || !s.stalled())
 		},
 		endsHalt: true,
 	},
 	operation.Handover: {takesOver: repeated(v1alpha1.TransitionHandover), blockedBy: func(s situation) bool {
-		mayLackOnlyASigner := s.named && s.stalled() && gate.RestartsOnly(s.Transition)
+		mayLackOnlyASigner := s.named && s.stalled() && transition.Of(s.Transition).RestartsOnly()
 		return !mayLackOnlyASigner
 	}},
 	operation.Rotate:  {takesOver: repeated(v1alpha1.TransitionRotate), blockedBy: all},
@@ -138,7 +139,7 @@ func (r rule) blocks(s situation) bool {
 
 // postpones reports whether a run leaves a transition to the time after the halt that it is to end.
 func (r rule) postpones(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
-	needsBlocks := t.AwaitsRelease() || t.Kind == v1alpha1.TransitionRestart && t.FromRevision == t.ToRevision
+	needsBlocks := t.AwaitsRelease() || transition.Plain(t)
 	return r.endsHalt && needsBlocks && c != nil && c.Halted() && !gate.Untouched(c.Units.Each[ordinal], t)
 }
 
@@ -153,5 +154,5 @@ func repeated(kind v1alpha1.TransitionKind) func(situation) bool {
 
 // blocksNewPods lets an operation pass on a halted chain, where it brings missing pods back.
 func blocksNewPods(s situation) bool {
-	return s.running && !s.stopped && (s.stalled() || s.Kind != v1alpha1.TransitionRestart)
+	return s.running && !s.stopped && (s.stalled() || !transition.Of(s.Transition).Trial)
 }

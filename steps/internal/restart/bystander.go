@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -48,7 +49,7 @@ func (g *Runner) ExtendTrial(ctx context.Context, c *census.Census, batch roster
 // trial returns the transition of a batch that tries a new revision, or nil.
 func (g *Runner) trial(batch roster.Ordinals) *v1alpha1.Transition {
 	for _, o := range batch {
-		if t := g.Pending(o); gate.RestartsOnly(t) && gate.Revertible(t) {
+		if t := g.Pending(o); transition.RevertibleTrial(t) {
 			return t
 		}
 	}
@@ -80,7 +81,7 @@ func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool
 // joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
 func (g *Runner) joined(ordinal int) bool {
 	t := g.Pending(ordinal)
-	return gate.RestartsOnly(t) && gate.Revertible(t) && t.Pod == ""
+	return transition.RevertibleTrial(t) && t.Pod == ""
 }
 
 // joining returns the transition of a trial's bystander.

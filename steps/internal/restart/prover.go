@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -240,7 +241,7 @@ func (g *Runner) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Tran
 	switch {
 	case replaced && t.ToKey != "" && v.Node != nil && !v.Node.Runs(t.ToKey):
 		return fault.New(fault.TimedOut, "the new pod of %s runs with consensus key %s instead of %s", title, v.Node.Address, t.ToKey)
-	case t.Kind == v1alpha1.TransitionRestart && t.ToRevision != t.FromRevision && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
+	case transition.TriesRevision(t) && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
 	case missing != "" && g.JailIsNear(c, v, t):
 		return g.outOfBlocks(c, v, t, missing)
@@ -259,12 +260,12 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome
 		if unit.Pod == nil || string(unit.Pod.UID) == t.Pod {
 			continue
 		}
-		if err := gate.RejectedSettings(u, o); err != nil && t.Kind == v1alpha1.TransitionRestart {
+		if err := gate.RejectedSettings(u, o); err != nil && transition.Of(t).Trial {
 			p.rejected = err
 		}
 		switch {
 		case unit.Revision == t.ToRevision:
-		case t.Kind == v1alpha1.TransitionRollback:
+		case transition.Of(t).Returns:
 			return step.Failed(errWrongRevision), nil
 		default:
 			// Another writer has changed the template or the strategy. What runs is what must be
@@ -276,7 +277,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome
 				return step.Failed(failure), nil
 			}
 		}
-		if gate.RestartsOnly(t) && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
+		if transition.Of(t).RestartsOnly() && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
 			return step.Failed(fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
 				Hint("%s", p.upgradeHint(unit))), nil
 		}
@@ -305,11 +306,11 @@ func (p *prover) lostPods(u *workload.Units) (first error) {
 // keyless reports whether the new pod of a restart or a rotation lacks the intended private key.
 func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
 	t := p.Pending(ordinal)
-	if !gate.RestartsOnly(t) && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+	if !transition.Of(t).RestartsOnly() && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
 		return false
 	}
 	// Without a key report the pod may have started before the edit, and a rollback would take its key.
-	if gate.Revertible(t) && !gate.ReportsKey(pod) {
+	if transition.Revertible(t) && !gate.ReportsKey(pod) {
 		return false
 	}
 	lacks, err := gate.LacksPrivateKey(ctx, p.s, ordinal, pod)
@@ -353,10 +354,10 @@ func (p *prover) troubles() string {
 func (p *prover) checkCrashes(ctx context.Context, u *workload.Units) error {
 	for _, o := range p.left {
 		t, patience := p.Pending(o), p.Patience.TroubleAfter
-		if !gate.RestartsOnly(t) || gate.Untouched(u.Each[o], t) || p.blind {
+		if !transition.Of(t).RestartsOnly() || gate.Untouched(u.Each[o], t) || p.blind {
 			continue
 		}
-		if t.Kind == v1alpha1.TransitionRollback {
+		if transition.Of(t).Returns {
 			patience = 0
 		}
 		if err := p.KeepsCrashing(ctx, u.Each[o].Pod, patience); err != nil {

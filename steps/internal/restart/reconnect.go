@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -223,8 +224,8 @@ func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal in
 	switch {
 	case e == nil && !roster.IsFollower(ordinal) || g.s.Order.WatchOnly(ordinal) || !unit.Asked:
 		return fault.New(fault.Refused, "Rollcall does not manage its pod")
-	case t != nil && (t.Stalled != "" || t.Kind == v1alpha1.TransitionResync || gate.Untouched(unit, t)):
-		return fault.New(fault.Refused, "its %s is unfinished", plan.Noun(t.Kind))
+	case t != nil && (t.Stalled != "" || transition.Of(t).ReplacesData || gate.Untouched(unit, t)):
+		return fault.New(fault.Refused, "its %s is unfinished", transition.Of(t).Noun)
 	case !unit.CanCreate(unit.Revision) && !g.editedDuringUpgrade(u, ordinal) || rollout.PodPredates(g.s.Network, unit) != nil:
 		return fault.New(fault.Refused, "its next pod would have another revision")
 	case u.Unpins(ordinal, unit.Revision):
@@ -324,8 +325,7 @@ func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause er
 		return cause
 	}
 	return g.Stall(ctx, slices.DeleteFunc(left.And(g.links.pending), func(o int) bool {
-		t := g.Pending(o)
-		return t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision != t.ToRevision
+		return !transition.Plain(g.Pending(o))
 	}), cause)
 }
 

@@ -12,10 +12,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -33,7 +33,7 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	switch {
 	case !g.Baselines.Remedy(err).Empty():
 		return g.Baselines.Remedy(err)
-	case errors.Is(err, errKeyless) && plan.ChangesKey(t):
+	case errors.Is(err, errKeyless) && transition.Of(t).ChangesKey:
 		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.As("restore the private key of the rotation in the Secret"), remedy.Roll(names...))
 	case errors.Is(err, errKeyless):
 		return remedy.New("%s and run %s, or move the key: %s", remedy.RestoreKey.As("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))
@@ -47,9 +47,9 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 		return remedy.New("%s; %s, then run: %s", gate.MovedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), remedy.Roll(names...))
 	}
 	fix := remedy.FixNode.As("fix the cause").Advice()
-	if worked := t.Kind == v1alpha1.TransitionRollback || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
+	if worked := transition.Of(t).Returns || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
 		fix = remedy.New("%s%s", fix, settingsOf(ctx, g.s, u, first))
-	} else if t.Kind == v1alpha1.TransitionRollback {
+	} else if transition.Of(t).Returns {
 		fix = remedy.FixTemplate.As("fix the pod template").Advice()
 	}
 	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s", remedy.Resync(g.s.Order.Name(first)), fix, remedy.Roll(names...), g.unjailHint(ordinals))

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -123,7 +124,7 @@ func (g *Runner) mustSpread(cause error) bool {
 // has reached it. Such a transition is alone in its batch.
 func (g *Runner) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
 	ordinal := failed[0]
-	if t := g.Pending(ordinal); !plan.ChangesKey(t) || !gate.Revertible(t) {
+	if t := g.Pending(ordinal); !transition.Of(t).ChangesKey || !transition.Revertible(t) {
 		return false, nil
 	}
 	u, err := g.Units(ctx)
@@ -146,11 +147,11 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 	var reverting, changed roster.Ordinals
 	for _, o := range left {
 		t := g.Pending(o)
-		if t.FromRevision != t.ToRevision && t.Kind == v1alpha1.TransitionRestart && !g.addsProvenHaltHeight(ctx, u, o) {
+		if transition.TriesRevision(t) && !g.addsProvenHaltHeight(ctx, u, o) {
 			changed = append(changed, o)
 			if why := g.lostFallback(ctx, u, o, t); why != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, why)
-			} else if gate.Revertible(t) && g.Facts(u).MayReturn(o, t.FromRevision) && !control.Disabled("rollback") {
+			} else if transition.Revertible(t) && g.Facts(u).MayReturn(o, t.FromRevision) && !control.Disabled("rollback") {
 				reverting = append(reverting, o)
 			}
 		}
@@ -190,7 +191,7 @@ func (g *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, clean b
 	err := g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, o := range ordinals {
 			switch t := network.Transition(n, o); {
-			case t == nil || t.Kind != v1alpha1.TransitionRestart || t.FromRevision == t.ToRevision:
+			case !transition.TriesRevision(t):
 			case !clean:
 				network.FailRollout(n, t.ToRevision)
 			case roster.IsFollower(o):
@@ -229,7 +230,7 @@ func (g *Runner) NoteFailure(ctx context.Context, u *workload.Units, changed, re
 		network.FailRollout(n, failed...)
 		for _, o := range reverting {
 			t := network.Transition(n, o)
-			t.Kind, t.FromRevision, t.ToRevision = v1alpha1.TransitionRollback, t.ToRevision, t.FromRevision
+			transition.Become(t, v1alpha1.TransitionRollback)
 			network.SetTransition(n, o, t)
 		}
 	})

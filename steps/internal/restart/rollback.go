@@ -19,12 +19,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // lostFallback returns why the revision of a rollback cannot run again; empty if nothing is known against it.
 func (g *Runner) lostFallback(ctx context.Context, u *workload.Units, ordinal int, t *v1alpha1.Transition) string {
-	if !gate.Revertible(t) {
+	if !transition.Revertible(t) {
 		return ""
 	}
 	if unit := u.Each[ordinal]; unit.Controller != "" && len(g.Facts(u).Return(ordinal, t.FromRevision)) > 0 {

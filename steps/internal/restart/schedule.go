@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // errUnscheduled is in the error of a restart whose new pod found no Kubernetes node, for a reason other
@@ -34,7 +34,7 @@ func (g *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bo
 // predecessor was on a lost Kubernetes node.
 func (g *Runner) jailedBeforeStart(ordinal int) bool {
 	t := g.Pending(ordinal)
-	if !g.jailed(ordinal) || t.JailHeight == 0 || !gate.Revertible(t) {
+	if !g.jailed(ordinal) || t.JailHeight == 0 || !transition.Revertible(t) {
 		return false
 	}
 	c := g.Last

@@ -9,11 +9,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -29,7 +29,7 @@ func (g *Runner) Strayed(ordinal int, unit workload.Unit) bool {
 	// An interrupted rollback may have restored the template already. Under the owner's OnDelete, every pod has had it.
 	// A StatefulSet that was stopped for a resync Job has no other revision to give.
 	fromTemplate := !unit.Old || unit.Next == t.FromRevision || unit.Current == "" || t.Resync != nil && t.Resync.Home != ""
-	keepsRevision := (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync) && t.FromRevision != ""
+	keepsRevision := transition.Of(t).KeepsRevision() && t.FromRevision != ""
 	changed := unit.Pod != nil && unit.Revision != t.FromRevision && fromTemplate
 	mayRollBack := !t.NoRollback && rollout.Predates(g.s.Network, t.FromRevision, "") == nil
 	return keepsRevision && changed && mayRollBack && !control.Disabled("stray-revision")
@@ -55,10 +55,10 @@ func (g *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 		return err
 	}
 	g.s.Event(ctx, network.Warning, "RevisionRestored", remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
-		g.s.Order.Name(ordinal), plan.Noun(g.Pending(ordinal).Kind), remedy.Roll()).String())
+		g.s.Order.Name(ordinal), transition.Of(g.Pending(ordinal)).Noun, remedy.Roll()).String())
 	return g.Edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
 		t.ToRevision, t.NoRollback = revision, true
-		if t.Kind != v1alpha1.TransitionResync { // only a resync has another way back
+		if !transition.Of(t).ReplacesData { // only a resync has another way back
 			t.JailHeight = 0
 		}
 		if unit.Pod != nil {
@@ -70,7 +70,7 @@ func (g *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 // refuseEarlyImage fails a restart whose pod got a template that was staged for a halt height meanwhile. That
 // binary may sign now, and compute another app hash at the height.
 func (g *Runner) refuseEarlyImage(ordinal int, unit workload.Unit) error {
-	if t := g.Pending(ordinal); !gate.RestartsOnly(t) || !gate.Revertible(t) {
+	if t := g.Pending(ordinal); !transition.RevertibleTrial(t) {
 		return nil
 	}
 	for _, entry := range rollout.FutureUpgrades(g.s.Network) {

@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -65,7 +66,7 @@ type working struct {
 // checkProcess returns an error if a container has ended in a pod on trial, after its node had synced.
 func (g *Runner) checkProcess(ctx context.Context, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
 	pod := c.Units.Each[ordinal].Pod
-	onTrial := t.Kind == v1alpha1.TransitionRestart && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
+	onTrial := transition.Of(t).Trial && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
 	if !onTrial || pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == t.Pod || gate.RejectedSettings(c.Units, ordinal) != nil {
 		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
@@ -107,7 +108,7 @@ func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
 // trial, it has no jail deadline; it gets a new one when it falls silent.
 func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int, missing string) (string, error) {
 	t, v, pod := p.Pending(ordinal), c.Get(ordinal), c.Units.Each[ordinal].Pod
-	if t.Kind != v1alpha1.TransitionRestart || t.TrialSeconds == 0 || v == nil {
+	if !transition.Of(t).Trial || t.TrialSeconds == 0 || v == nil {
 		return missing, nil
 	}
 	one := roster.Ordinals{ordinal}
@@ -138,7 +139,7 @@ func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int,
 // setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
 // node has synced or fails to start. The trial then needs no more time, and a rollback could still save the validator.
 func (g *Runner) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
-	if t.JailHeight > 0 || t.Pause || !gate.RestartsOnly(t) || !gate.Revertible(t) || control.Disabled("late-deadline") {
+	if t.JailHeight > 0 || t.Pause || !transition.RevertibleTrial(t) || control.Disabled("late-deadline") {
 		return nil
 	}
 	fails := gate.FailsToStart(v, t)

@@ -6,10 +6,10 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -36,7 +36,7 @@ func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acte
 		return err
 	}
 	name := g.s.Order.Name(ordinal)
-	next := remedy.New("then follow it with: %s", remedy.On(plan.Finisher(g.Pending(ordinal).Kind), name))
+	next := remedy.New("then follow it with: %s", remedy.On(transition.Of(g.Pending(ordinal)).Finisher, name))
 	if g.Last != nil && workload.LastExit(g.Last.Units.Each[ordinal].Pod) != nil { // a node also exits if it only lacks its signer
 		next = remedy.New("%s; if the node exits although the signer runs, %s and run %s", next, remedy.FixNode.As("fix the pod"), remedy.Roll(name))
 	}

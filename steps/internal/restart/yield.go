@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // This file ends the waits that would keep the lock from an upgrade.
@@ -117,7 +117,7 @@ func (g *Runner) Overtaken(ctx context.Context, c *census.Census, ordinal int) e
 	history, ok := g.s.Adapter.(chain.UpgradeHistory)
 	sources, v := g.s.Sources(c), c.Get(ordinal)
 	// A template on trial may itself be why the node fails, and is rolled back first.
-	if !ok || v == nil || gate.Revertible(g.Pending(ordinal)) || len(sources) == 0 || len(roster.WithoutFollowers(c.Observers())) > 0 || control.Disabled("yield-to-upgrade") {
+	if !ok || v == nil || transition.Revertible(g.Pending(ordinal)) || len(sources) == 0 || len(roster.WithoutFollowers(c.Observers())) > 0 || control.Disabled("yield-to-upgrade") {
 		return nil
 	}
 	n, err := g.s.Store.Get(ctx)

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -75,8 +76,8 @@ func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 	case err != nil || !kube.Internal(rpc, s.Clients.Namespace):
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
-	case t != nil && t.ToCluster == "" && plan.ChangesKey(t):
-		return fault.New(fault.Refused, "the %s of %s is unfinished", plan.Noun(t.Kind), title).Hint("run: %s", remedy.On(plan.Finisher(t.Kind), name))
+	case t != nil && t.ToCluster == "" && transition.Of(t).ChangesKey:
+		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.Of(t).Noun, title).Hint("run: %s", remedy.On(transition.Of(t).Finisher, name))
 	}
 	return s.Clients.Knows(r.To)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -15,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
@@ -40,7 +40,7 @@ func refuseFollower(ctx context.Context, s *step.Session, u *workload.Units, ord
 	switch why := cmp.Or(unit.Lacks, plan.LeftBehind(s.Network, u, ordinal, cmp.Or(image, unit.Image))); {
 	case why != "":
 		return fault.New(fault.Refused, "%s", why)
-	case t != nil && t.Kind == v1alpha1.TransitionResync:
+	case transition.Of(t).ReplacesData:
 		return fault.New(fault.Refused, "its resync is unfinished")
 	}
 	bases := map[string]string{unit.Template: rollout.Of(s.Network, u).Withheld(ordinal, image)}

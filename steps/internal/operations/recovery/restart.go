@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -294,9 +295,7 @@ func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error 
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
 	case slices.ContainsFunc(proven, r.inSet) || (height > 0 || roster.IsFollower(left[0])) && !errors.Is(cause, restart.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
-		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) {
-			t.Kind, t.FromRevision, t.Image = v1alpha1.TransitionRestart, t.ToRevision, ""
-		}); err != nil {
+		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) { transition.Become(t, v1alpha1.TransitionRestart) }); err != nil {
 			return err
 		}
 		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s %s", r.Names(left), r.Symptom(left, cause)).Wrap(cause).

@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -30,7 +31,7 @@ import (
 // that the gate only has to follow it.
 func (rs *resyncer) continues(ordinal int, unit workload.Unit, r v1alpha1.ResyncRequest) bool {
 	t := rs.Pending(ordinal)
-	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && hasBegun(unit, t) &&
+	return transition.Of(t).ReplacesData && t.Stalled == "" && hasBegun(unit, t) &&
 		t.Resync.From == r.From && (t.Resync.Snapshot == r.Snapshot || r.From != "") && t.Resync.SHA256 == r.SHA256 && t.Resync.KeepOld == r.KeepOld
 }
 
@@ -79,7 +80,8 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 	} else {
 		r, err = rs.planJob(ctx, c, v, t, set, r)
 	}
-	t.Kind, t.Resync = v1alpha1.TransitionResync, &r
+	transition.Become(t, v1alpha1.TransitionResync)
+	t.Resync = &r
 	return t, err
 }
 
@@ -87,7 +89,7 @@ func (rs *resyncer) planTransition(ctx context.Context, c *census.Census, v cens
 func (rs *resyncer) refuseTakeover(c *census.Census, ordinal int) error {
 	switch t, unit := rs.Pending(ordinal), c.Units.Each[ordinal]; {
 	case t == nil:
-	case t.Kind == v1alpha1.TransitionResync && t.Resync.Home != "" && t.Stalled == "" && !unit.Asked:
+	case transition.Of(t).ReplacesData && t.Resync.Home != "" && t.Stalled == "" && !unit.Asked:
 		return fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(ordinal)).Hint("%s to finish it, or run the command with its options",
 			remedy.Wait.As("wait for reconcile"))
 	case t.Side == plan.In && gate.Untouched(unit, t): // only a handover gives a pod its key for the first time

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
@@ -181,8 +182,7 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 func (rs *resyncer) proveAsRestart(ctx context.Context, ordinal int, synced bool) error {
 	err := rs.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		t := network.Transition(n, ordinal)
-		t.Kind, t.Resync, t.MinSigningHeight, t.JailHeight, t.NoRollback = v1alpha1.TransitionRestart, nil, 0, 0, true
-		t.FromRevision = t.ToRevision
+		transition.Become(t, v1alpha1.TransitionRestart)
 		network.SetTransition(n, ordinal, t)
 		if p, err := plan.Recorded(n.Status.LastOperation); err == nil && synced && p.Resyncing != nil && p.Subject(rs.s.Order) == ordinal {
 			p.Resyncing.Synced = true

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -28,7 +28,7 @@ func FinishRestart(ctx context.Context, _ *step.Session, g *restart.Runner, batc
 		switch t := g.Pending(o); {
 		case !gate.Untouched(u.Each[o], t):
 			started = started.And(roster.Ordinals{o})
-		case t.Kind == v1alpha1.TransitionRestart:
+		case transition.Of(t).Trial:
 			if err := g.Drop(ctx, o); err != nil {
 				return err
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -128,7 +129,7 @@ func (d *deployment) pending(ordinal int) bool {
 // stoppedForResync reports whether an interrupted resync has scaled a validator's StatefulSet to zero.
 func (d *deployment) stoppedForResync(ordinal int, u workload.Unit) bool {
 	t := d.gate.Pending(ordinal)
-	return t != nil && t.Kind == v1alpha1.TransitionResync && t.Stalled == "" && !u.Asked
+	return transition.Of(t).ReplacesData && t.Stalled == "" && !u.Asked
 }
 
 // onTarget reports whether a pod has its template, and the template has the image.
@@ -221,7 +222,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 // transition or a resync outlives the upgrade. A spare node has no entry in the roster.
 func takesTransition(s *step.Session, n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) bool {
 	t := network.Transition(n, ordinal)
-	outlives := t != nil && (plan.ChangesKey(t) || t.Kind == v1alpha1.TransitionResync)
+	outlives := transition.Of(t).KeepsRevision()
 	return !outlives && (u.Set != nil || roster.IsFollower(ordinal) || s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil)
 }
 

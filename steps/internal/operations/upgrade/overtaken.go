@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -46,7 +47,7 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *restart.Runner,
 		switch {
 		case t.Stalled != "" || workload.Ready(unit.Pod) || control.Disabled("rollback-before-upgrade"):
 		case upgrade.Image == "" && (unit.Current == "" || unit.Override != ""): // a rollback would overwrite the staged template
-		case t.Kind == v1alpha1.TransitionRollback:
+		case transition.Of(t).Returns:
 			failed = append(failed, o)
 		case failsTrial(t, unit, upgrade):
 			trials, failed = append(trials, o), append(failed, o)
@@ -75,7 +76,7 @@ func awaitRevisions(ctx context.Context, s *step.Session, g *restart.Runner, nod
 
 // failsTrial reports whether a pod cannot start with its new template, for another cause than the upgrade.
 func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.UpgradeSpec) bool {
-	onTrial := t.Kind == v1alpha1.TransitionRestart && gate.Revertible(t) && unit.Revision == t.ToRevision
+	onTrial := transition.RevertibleTrial(t) && unit.Revision == t.ToRevision
 	return onTrial && workload.Trouble(unit.Pod) != "" && !restart.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 

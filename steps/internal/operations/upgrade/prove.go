@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -145,8 +146,8 @@ func (w *waiter) needsAnotherRun(c *census.Census, ordinal int) bool {
 	case t.Stalled != "" || v == nil || v.Member == nil:
 	case t.Kind == v1alpha1.TransitionRotate:
 		return !t.RemoteSigner && v.Node != nil && v.Node.Address == t.ToKey && v.Identity.Address != t.ToKey
-	case t.Kind == v1alpha1.TransitionRestart:
-		return gate.Revertible(t) && !c.Units.Shared(ordinal) && unit.Revision == t.ToRevision && workload.CrashLooping(unit.Pod)
+	case transition.Of(t).Trial:
+		return transition.Revertible(t) && !c.Units.Shared(ordinal) && unit.Revision == t.ToRevision && workload.CrashLooping(unit.Pod)
 	}
 	return w.stoppedForResync(ordinal, unit)
 }
