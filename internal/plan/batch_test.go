@@ -15,7 +15,7 @@ import (
 
 func rollOf(t *testing.T, n *v1alpha1.ValidatorNetwork, f facts, atOnce operation.AtOnce) *plan.Plan {
 	t.Helper()
-	p, err := plan.MakeRoll(n, f.serving().Census, plan.Rolling{Ordinals: first(t, len(f.Validators))}, atOnce)
+	p, err := plan.MakeRoll(n, f.serving().Census, plan.Rolling{Ordinals: first(t, len(f.Validators))}, plan.Pace{AtOnce: atOnce})
 	require.NoError(t, err)
 	return p
 }

@@ -16,7 +16,7 @@ func TestThePlanStatesEachPause(t *testing.T) {
 	t.Parallel()
 	n := network()
 	n.Spec.Safety.RestartSeconds = 40
-	p, err := plan.MakeRoll(n, running(3).serving().Census, plan.Rolling{Ordinals: first(t, 3), AllowPause: true}, operation.Auto)
+	p, err := plan.MakeRoll(n, running(3).serving().Census, plan.Rolling{Ordinals: first(t, 3), AllowPause: true}, plan.Pace{AtOnce: operation.Auto})
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 3, "each restarts alone")
 	var text strings.Builder
@@ -24,7 +24,7 @@ func TestThePlanStatesEachPause(t *testing.T) {
 	require.Contains(t, text.String(), "Pause: no blocks for about 40s during each restart of validator-0, validator-1, validator-2")
 	require.Equal(t, 3, strings.Count(text.String(), "paused"))
 
-	p, err = plan.MakeRoll(n, running(4).serving().Census, plan.Rolling{Ordinals: first(t, 4), AllowPause: true}, 1)
+	p, err = plan.MakeRoll(n, running(4).serving().Census, plan.Rolling{Ordinals: first(t, 4), AllowPause: true}, plan.Pace{AtOnce: 1})
 	require.NoError(t, err)
 	require.Nil(t, p.Pause)
 }
@@ -35,7 +35,7 @@ func TestTheRefusalOfAPauseRepeatsTheRequest(t *testing.T) {
 		"roll --allow-pause":                           {Ordinals: first(t, 3)},
 		"roll validator-1 --no-rollback --allow-pause": {Ordinals: roster.Ordinals{1}, NoRollback: true},
 	} {
-		_, err := plan.MakeRoll(network(), running(3).serving().Census, r, 1)
+		_, err := plan.MakeRoll(network(), running(3).serving().Census, r, plan.Pace{AtOnce: 1})
 		require.Equal(t, fault.Refused, fault.CodeOf(err))
 		require.Contains(t, fault.Describe(err).Next, "kubectl rollcall "+command)
 	}

@@ -81,6 +81,8 @@ type Plan struct {
 	Interval string `json:"blockInterval"`
 	// TrialSeconds is how long the first validator of a roll must stay ready.
 	TrialSeconds int32 `json:"trialSeconds,omitempty"`
+	// LaterTrialSeconds is the longest such time of the other nodes.
+	LaterTrialSeconds int32 `json:"laterTrialSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
 	// Takes says how long the changes of the set take on a slow chain.

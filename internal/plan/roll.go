@@ -299,9 +299,8 @@ func refuseStop(c *census.Census, v census.Validator) error {
 		Hint("%s and %s, or add validators: four of equal power tolerate one restart", remedy.FixNode.As("fix the validators that are not signing"), remedy.Again)
 }
 
-// MakeRoll plans a roll: the batches as they come if each one signs again. The first is the
-// trial, which atOnce doesn't enlarge.
-func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce operation.AtOnce) (*Plan, error) {
+// MakeRoll plans a roll: the batches as they come if each one signs again.
+func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, pace Pace) (*Plan, error) {
 	p := &Plan{Operation: operation.Roll, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Rolling: &r}
 	what := "restart"
 	if r.Fresh {
@@ -325,8 +324,9 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 	if p.Pause = PauseOf(n, c, left); p.Pause != nil && !r.AllowPause {
 		return nil, RefuseIndispensable(c, left, r.withConsent(c, left))
 	}
-	for most := operation.AtOnce(1); len(left) > 0; most = atOnce {
-		batch, waitFor, err := r.Next(n, c, left, most)
+	p.Warnings = pace.warnings(c, left)
+	for len(left) > 0 {
+		batch, waitFor, err := pace.Next(n, c, r, left)
 		// The step waits for an unavailable validator, and restarts those that depend on the next one.
 		if waitFor != "" || errors.As(err, new(*DependentsError)) {
 			return p, nil
@@ -338,6 +338,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, atOnce 
 			break
 		}
 		left = left.Without(ordinalsOf(batch))
+		pace.Pass(batch)
 		p.batch(c, batch, c.Power, quorum.Power{Total: c.Power.Total, Live: c.Power.Live - silenced(c, batch)}, c.Power)
 	}
 	return p, nil

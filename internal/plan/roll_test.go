@@ -137,7 +137,7 @@ func TestTheNextRestart(t *testing.T) {
 func TestThePlanOfARollBeginsWithOneAlone(t *testing.T) {
 	t.Parallel()
 	c := running(7).born(1, 2, 3, 4, 5, 6, 7).serving().Census
-	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(network(), c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), 2)
+	p, err := plan.MakeRoll(network(budget(0)), c, plan.StartRoll(network(), c, roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, nil, nil), plan.Pace{AtOnce: 2})
 	require.NoError(t, err)
 	var batches []string
 	for _, b := range p.Batches {
@@ -150,11 +150,11 @@ func TestOnAHaltedChainOnlyPodsThatAreNotReadyAreRestarted(t *testing.T) {
 	t.Parallel()
 	f, all := running(4).born(-1, -2, -3, -4).serving(), roster.Ordinals{0, 1, 2, 3}
 	f.Progress = census.Stopped
-	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), 1)
+	_, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), plan.Pace{AtOnce: 1})
 	require.True(t, fault.Is(err, fault.Refused), "%v", err)
 
 	f.Get(1).Pod.Status.Conditions, f.Get(3).Pod.Status.Conditions = nil, nil
-	p, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), 1)
+	p, err := plan.MakeRoll(network(), f.Census, plan.StartRoll(network(), f.Census, all, nil, nil), plan.Pace{AtOnce: 1})
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 1)
 	require.Equal(t, []int{1, 3}, p.Batches[0].Ordinals)
@@ -171,7 +171,7 @@ func TestWhichPodsATemplateMustReach(t *testing.T) {
 func TestARollShowsThePowerThatSignsDuringEachBatch(t *testing.T) {
 	t.Parallel()
 	f := running(4).spares(2).serving()
-	p, err := plan.MakeRoll(network(), f.Census, plan.Rolling{Ordinals: roster.Ordinals{0, 4, 5}}, 1)
+	p, err := plan.MakeRoll(network(), f.Census, plan.Rolling{Ordinals: roster.Ordinals{0, 4, 5}}, plan.Pace{AtOnce: 1})
 	require.NoError(t, err)
 	require.Len(t, p.Batches, 2)
 	require.Equal(t, []int{4, 5}, p.Batches[0].Ordinals)

@@ -34,7 +34,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 			return nil, err
 		}
 	}
-	p, err := MakeRoll(n, c, r, 1)
+	p, err := MakeRoll(n, c, r, Pace{AtOnce: 1})
 	if err != nil {
 		return nil, err
 	}

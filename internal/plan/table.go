@@ -29,6 +29,9 @@ func (p *Plan) Write(w io.Writer) error {
 	if p.TrialSeconds > 0 {
 		fmt.Fprintf(w, "The first validator must stay ready for %s before the roll continues.\n", time.Duration(p.TrialSeconds)*time.Second)
 	}
+	if p.LaterTrialSeconds > 0 {
+		fmt.Fprintf(w, "Each further batch must stay ready for up to %s.\n", time.Duration(p.LaterTrialSeconds)*time.Second)
+	}
 	if p.Pause != nil {
 		p.Pause.write(w)
 	}

@@ -12,7 +12,7 @@ import (
 func TestAPlanOnOneKubernetesNodeHasNamesAndNoWarning(t *testing.T) {
 	t.Parallel()
 	c := running(4).serving().placed("????").Census
-	p, err := plan.MakeRoll(network(), c, plan.Rolling{Ordinals: first(t, 2)}, 1)
+	p, err := plan.MakeRoll(network(), c, plan.Rolling{Ordinals: first(t, 2)}, plan.Pace{AtOnce: 1})
 	require.NoError(t, err)
 	placement := c.Placement()
 	for i, node := range []string{"only", "only", "only", ""} {

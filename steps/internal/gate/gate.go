@@ -1,8 +1,8 @@
-// Package gate deletes the pods of nodes, in a way that any later run can finish.
+// Package gate stops and starts the pods of nodes, in a way that any later run can finish.
 //
-// A deletion has four steps. Begin records a transition with the intended revision and key. PlanRestart,
-// CheckJailRisk and WhileSpare check that the node can return, and that the chain can spare it. Apply
-// writes the StatefulSet as package rollout has decided, and Replace deletes the pod.
+// PlanRestart and CheckJailRisk prepare a transition with the intended revision, key and deadline, and Begin
+// records it. Apply writes the StatefulSet as package rollout has decided. Stop deletes the pod once it has passed
+// the checks of package admission. No other package stops or starts a node.
 //
 // Package restart has what follows: the proof, the rollback and the repair of connections.
 package gate
@@ -46,9 +46,8 @@ type Gate struct {
 	// Signing are the nodes that signed or followed the chain at the latest decision.
 	Signing roster.Ordinals
 
-	permits map[int]time.Time // by ordinal: the time of the facts that allow the deletion of its pod
-	slowest time.Duration     // the longest outage of a proven restart, if it exceeded the expected one
-	late    time.Duration     // how much longer than DecisionLife the API server has needed
+	slowest time.Duration // the longest outage of a proven restart, if it exceeded the expected one
+	late    time.Duration // how much longer than DecisionLife the API server has needed
 	// begun has the transitions that this run has recorded, with the fields that an older CRD prunes.
 	begun map[int]*v1alpha1.Transition
 }
@@ -206,30 +205,6 @@ func (g *Gate) Settle(ctx context.Context) error {
 	return g.Apply(ctx, g.Facts(u).Pins())
 }
 
-// recreateBefore deletes the pods that the validators' transitions replace, if they still exist.
-// From the deadline on it deletes no pod, and returns workload.ErrLate.
-func (g *Gate) recreateBefore(ctx context.Context, ordinals roster.Ordinals, deadline time.Time) error {
-	u, err := g.Pause(ctx)
-	if err != nil {
-		return err
-	}
-	return g.Replace(ctx, u, g.Orders(u, ordinals, deadline)...)
-}
-
-// StopPromptly deletes a transition's pod if its own grace period is too long for the jail deadline. It
-// precedes a scale to zero, after which the StatefulSet controller would grant that whole period.
-func (g *Gate) StopPromptly(ctx context.Context, ordinal int, deadline time.Time) error {
-	u, err := g.Pause(ctx)
-	if err != nil {
-		return err
-	}
-	pods := g.Orders(u, roster.Ordinals{ordinal}, deadline)
-	if len(pods) == 0 || g.replacement(pods[0]).GraceSeconds == 0 || pods[0].Revision != u.Each[ordinal].Next {
-		return nil
-	}
-	return g.Replace(ctx, u, pods...)
-}
-
 // Untouched reports whether the pod that a transition replaces has not been deleted.
 func Untouched(u workload.Unit, t *v1alpha1.Transition) bool {
 	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
@@ -255,7 +230,7 @@ func (g *Gate) DropUntouched(ctx context.Context, ordinals roster.Ordinals) (dro
 			if err := g.Drop(ctx, o); err != nil {
 				return nil, err
 			}
-			g.s.Log.Info("checking again before the restart, which was delayed", "validator", g.s.ID(o))
+			g.s.Log.Info("the restart has not begun, and needs new checks", "validator", g.s.ID(o))
 			dropped = append(dropped, o)
 		}
 	}

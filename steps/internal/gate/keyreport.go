@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
 // KeyState is what a pod reports about its private key.
@@ -67,6 +68,6 @@ func KeyReport(ctx context.Context, s *step.Session, p *corev1.Pod) KeyState {
 
 // LacksPrivateKey reports whether neither a validator's Secret nor its pod has a private consensus key.
 func LacksPrivateKey(ctx context.Context, s *step.Session, ordinal int, p *corev1.Pod) (bool, error) {
-	_, remote, err := SecretKey(ctx, s, ordinal)
+	_, remote, err := admission.SecretKey(ctx, s, ordinal)
 	return err == nil && remote && KeyReport(ctx, s, p).Keyless(), err
 }

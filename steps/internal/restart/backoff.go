@@ -2,6 +2,7 @@ package restart
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -39,9 +40,9 @@ func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int
 		err := g.refuseReset(ctx, c.Units, ordinal)
 		if err == nil {
 			g.s.Log.Info("replacing pod " + unit.Pod.Name + " to reset the kubelet's restart back-off")
-			err = g.Replace(ctx, c.Units, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: unit.Revision, Deadline: g.Deadline(c.Taken)})
+			err = g.Stop(ctx, redialRequest(c.Units, ordinal, c.Taken))
 		}
-		if g.WasLate(err) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		if errors.Is(err, workload.ErrLate) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 			warn(remedy.New("pod %s stays in the kubelet's restart back-off: %s", unit.Pod.Name, step.Advice(err)))
 			return nil
 		}
@@ -68,9 +69,6 @@ func (g *Runner) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
 
 // refuseReset returns why a validator's pod would not return as it is, and without a private key.
 func (g *Runner) refuseReset(ctx context.Context, u *workload.Units, ordinal int) error {
-	if err := gate.RefuseSecondSigner(ctx, g.s, ordinal); err != nil {
-		return err
-	}
 	if err := g.refuseRedial(ctx, u, ordinal); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package restart
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/mesh"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -25,6 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -231,10 +232,25 @@ func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal in
 	case u.Unpins(ordinal, unit.Revision):
 		return fault.New(fault.Refused, "its StatefulSet would meanwhile give the previous revision to every lost pod")
 	}
-	if err := g.s.Checks(u).Refuse(ctx, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}); err != nil {
-		return err
+	return admission.Refuse(ctx, admission.Subject{
+		Session: g.s, Ordinal: ordinal, Purpose: admission.Redial, Action: admission.Replace, Units: u, Revision: unit.Revision,
+		Intended: cmp.Or(t, g.plainRestart(unit)),
+	})
+}
+
+// plainRestart returns the transition of a node that restarts only to reconnect.
+func (g *Runner) plainRestart(unit workload.Unit) *v1alpha1.Transition {
+	var height int64
+	if g.Last != nil {
+		height = g.Last.Height
 	}
-	return gate.IntendRecordedKey(ctx, g.s, u, ordinal, &v1alpha1.Transition{})
+	return gate.Start(v1alpha1.TransitionRestart, height, unit)
+}
+
+// redialRequest asks for a new pod with the same revision. decided is when the node was found unable to vote.
+func redialRequest(u *workload.Units, ordinal int, decided time.Time) gate.Request {
+	order := gate.Order{Ordinal: ordinal, Pod: u.Each[ordinal].Pod, Revision: u.Each[ordinal].Revision}
+	return gate.Request{Purpose: admission.Redial, Orders: []gate.Order{order}, Units: u, Decided: decided}
 }
 
 // editedDuringUpgrade reports whether a validator with a pending upgrade has a template that no pod runs.
@@ -251,9 +267,9 @@ func (g *Runner) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 
 // redialFor returns the effect that restarts a node on the current facts, and then calls report.
 func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(context.Context) error {
-	deadline := g.Deadline(time.Now())
+	decided := time.Now()
 	return func(ctx context.Context) error {
-		deleted, err := g.redial(ctx, u, ordinal, deadline)
+		deleted, err := g.redial(ctx, u, ordinal, decided)
 		if deleted {
 			report()
 		}
@@ -263,7 +279,7 @@ func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(c
 
 // redial restarts a node that cannot vote, and keeps its revision. A pending transition stays as it is,
 // and the new pod has to prove it.
-func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, deadline time.Time) (deleted bool, _ error) {
+func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, decided time.Time) (deleted bool, _ error) {
 	unit, one := u.Each[ordinal], roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
 		plans := g.Facts(u).Return(ordinal, unit.Revision)
@@ -273,17 +289,13 @@ func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, dea
 		gate.ReportReverted(ctx, g.s, u, plans)
 	}
 	if g.Pending(ordinal) == nil {
-		var height int64
-		if g.Last != nil {
-			height = g.Last.Height
-		}
-		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: gate.Start(v1alpha1.TransitionRestart, height, unit)}); err != nil {
+		if err := g.Begin(ctx, map[int]*v1alpha1.Transition{ordinal: g.plainRestart(unit)}); err != nil {
 			return false, err
 		}
 		g.links.pending = g.links.pending.And(one)
 	}
-	err := g.Replace(ctx, u, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: unit.Revision, Deadline: deadline})
-	if g.WasLate(err) {
+	err := g.Stop(ctx, redialRequest(u, ordinal, decided))
+	if errors.Is(err, workload.ErrLate) || gate.RefusalsIn(err) != nil { // the next poll decides again
 		dropped, err := g.DropUntouched(ctx, one)
 		g.links.pending = g.links.pending.Without(dropped)
 		return false, err

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -28,10 +29,10 @@ var ErrRolledBack = errors.New("was rolled back")
 // more may be nil.
 func (g *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
 	deleted, skipped, err := g.replacePods(ctx, batch)
-	if err != nil || len(deleted) == 0 {
+	if err != nil && gate.RefusalsIn(err) == nil || len(deleted) == 0 {
 		return skipped, err
 	}
-	return skipped, g.Conclude(ctx, deleted, more)
+	return skipped, cmp.Or(g.Conclude(ctx, deleted, more), err)
 }
 
 // MoreRestarts returns further transitions for a batch that began on a halted chain. Other nodes may
@@ -47,13 +48,16 @@ func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 		return nil, nil, err
 	}
 	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	err = g.ReplaceDecided(ctx, ordinals)
+	err = g.Stop(ctx, gate.Request{Purpose: admission.Restart, Nodes: ordinals, Decided: g.Last.Taken})
 	if advice := g.Baselines.Remedy(err); !advice.Empty() { // the first node of a batch has failed
 		skipped, dropErr := g.DropUntouched(ctx, ordinals)
 		return nil, nil, cmp.Or(dropErr, g.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", advice)))
 	}
-	if g.WasLate(err) {
+	if refused := gate.RefusalsIn(err); refused != nil || errors.Is(err, workload.ErrLate) {
 		skipped, err = g.DropUntouched(ctx, ordinals)
+		if !fault.Is(refused.Err(), fault.Transient) { // an unanswered check is repeated, like an outdated one
+			err = cmp.Or(err, refused.Err())
+		}
 	}
 	return ordinals.Without(skipped), skipped, err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -67,13 +69,11 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 		}
 	}
 	g.s.Log.Warn("rolling back "+all, "error", cause, step.Returned)
-	var proven roster.Ordinals
-	err := errWrongRevision
-	for attempt := 0; attempt < rollbackAttempts && errors.Is(err, errWrongRevision); attempt++ {
-		if err = g.revertPromptly(ctx, ordinals); err == nil {
-			proven, _, err = g.Prove(ctx, ordinals, ProofOptions{})
-		}
+	failed := ordinals
+	if faulty := slices.DeleteFunc(slices.Clone(ordinals), g.works); len(faulty) > 0 {
+		failed = faulty
 	}
+	proven, err := g.revertInTurn(ctx, ordinals)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
@@ -103,8 +103,41 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	} else if errors.As(cause, new(outOfTimeError)) {
 		hint = remedy.New("if the restart only needs longer, %s; otherwise %s", remedy.Field("raise", "spec.safety.restartSeconds"), hint)
 	}
-	return fault.New(fault.TimedOut, "%s %s with the new pod template and %w%s: %w", all, g.Symptom(ordinals, cause), ErrRolledBack, g.standing(ordinals[0]), cause).
+	and := " and"
+	if len(ordinals) > 1 {
+		and = ", and the batch of " + all
+	}
+	return fault.New(fault.TimedOut, "%s %s with the new pod template%s %w%s: %w",
+		g.Names(failed), g.Symptom(failed, cause), and, ErrRolledBack, g.standing(failed[0]), cause).
 		Hint("%s%s", hint, g.unjailHint(ordinals))
+}
+
+// works reports whether a node of a failed batch signs from a pod that has shown no fault.
+func (g *Runner) works(ordinal int) bool {
+	if g.Last == nil || g.Last.Get(ordinal) == nil {
+		return false
+	}
+	v := g.Last.Get(ordinal)
+	return g.Last.Signs(*v) && workload.Ready(v.Pod) && !gate.NeverSigned(g.Last, ordinal) && gate.Exits(v.Pod) <= g.working[ordinal].exits
+}
+
+// revertInTurn rolls nodes back and proves them: first those that the chain can spare now, and then the others.
+func (g *Runner) revertInTurn(ctx context.Context, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
+	for attempt := 1; len(nodes.Without(proven)) > 0; {
+		left := nodes.Without(proven)
+		err := g.revertPromptly(ctx, left)
+		refused := gate.RefusalsIn(err).Nodes()
+		if err != nil && (len(refused) == 0 || len(refused) == len(left)) {
+			return proven, err
+		}
+		signing, _, err := g.Prove(ctx, left.Without(refused), ProofOptions{})
+		if proven = proven.And(signing); errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
+			attempt++
+		} else if err != nil {
+			return proven, err
+		}
+	}
+	return proven, nil
 }
 
 // mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
@@ -117,6 +150,15 @@ func (g *Runner) mayStillSave(ordinals roster.Ordinals) bool {
 
 // stallRollback completes the proven rollbacks of a batch, and stalls the others. cause has made them necessary.
 func (g *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, failure, cause error) error {
+	// The chain cannot spare a node that still signs with the failed revision, and its transition would block the remedy.
+	spared := slices.DeleteFunc(batch.Without(proven), func(o int) bool { return !g.works(o) })
+	if len(spared) > 0 && len(batch.Without(proven.And(spared))) > 0 {
+		dropped, err := g.DropUntouched(ctx, spared)
+		if err != nil {
+			return err
+		}
+		batch = batch.Without(dropped)
+	}
 	if left := batch.Without(proven); len(left) > 0 && len(proven) > 0 {
 		if err := g.Complete(ctx, proven, false); err != nil {
 			return err
@@ -149,15 +191,19 @@ func (g *Runner) revertPromptly(ctx context.Context, ordinals roster.Ordinals) e
 	})
 }
 
-// Revert deletes the pods that lack the revision of their Rollback transition.
+// Revert deletes the pods that lack the revision of their Rollback transition. Its error is that of gate.Stop.
 func (g *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
+	refused := gate.Refusals{}
 	for _, o := range ordinals {
 		u, err := g.Pause(ctx)
 		if err != nil {
 			return err
 		}
 		t, unit := g.Pending(o), u.Each[o]
-		if t.ToRevision, err = g.reach(ctx, u, o, t.ToRevision); err != nil {
+		if t.ToRevision, err = g.reach(ctx, u, o, t.ToRevision); fault.Is(err, fault.Config) || fault.Is(err, fault.Refused) {
+			refused[o] = err
+			continue
+		} else if err != nil {
 			return err
 		}
 		if unit.Pod != nil && unit.Revision != t.ToRevision {
@@ -169,7 +215,12 @@ func (g *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 			return err
 		}
 	}
-	return g.Recreate(ctx, ordinals)
+	err := g.Stop(ctx, gate.Request{Purpose: admission.Rollback, Nodes: ordinals.Without(refused.Nodes())})
+	if err != nil && gate.RefusalsIn(err) == nil {
+		return err
+	}
+	maps.Copy(refused, gate.RefusalsIn(err))
+	return refused.Err()
 }
 
 // reach lets a node's StatefulSet create pods of an earlier revision, and returns the name that the revision has then.

@@ -3,7 +3,6 @@ package restart
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
@@ -13,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -38,19 +38,16 @@ func (g *Runner) Strayed(ordinal int, unit workload.Unit) bool {
 // RestoreRevision replaces a strayed pod, which does not sign, with a pod of the revision from
 // before the transition. It does so once for each transition, which stays pending.
 func (g *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
-	var unit workload.Unit
-	var revision string
-	err := g.WhileSpare(ctx, roster.Ordinals{ordinal}, g.NotReady, func(deadline time.Time) error {
-		u, err := g.Pause(ctx)
-		if err != nil {
-			return err
-		}
-		unit = u.Each[ordinal]
-		if revision, err = g.reach(ctx, u, ordinal, g.Pending(ordinal).FromRevision); err != nil || unit.Pod == nil {
-			return err
-		}
-		return g.Replace(ctx, u, gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: revision, Deadline: deadline})
-	})
+	u, err := g.Pause(ctx)
+	if err != nil {
+		return err
+	}
+	unit := u.Each[ordinal]
+	revision, err := g.reach(ctx, u, ordinal, g.Pending(ordinal).FromRevision)
+	if err == nil && unit.Pod != nil {
+		order := gate.Order{Ordinal: ordinal, Pod: unit.Pod, Revision: revision}
+		err = g.Stop(ctx, gate.Request{Purpose: admission.Rollback, Orders: []gate.Order{order}, Units: u})
+	}
 	if err != nil {
 		return err
 	}

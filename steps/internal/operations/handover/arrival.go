@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 )
@@ -27,7 +28,7 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 	}
 	// The plan has recorded the transition, together with the key.
 	if m.s.Order.Named() { // reconcile stops a source to which the key returns before this run
-		if err := m.s.Workload.SetRunning(ctx, m.Ordinal, true, m.s.Change()); err != nil {
+		if err := gate.StartNode(ctx, m.s, admission.Move, m.Ordinal); err != nil {
 			return step.Result{}, err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -15,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -176,25 +176,11 @@ func specifyCluster(ctx context.Context, s *step.Session, ordinal int) error {
 // stop scales the validator's StatefulSet in a session's cluster to zero once the chain can spare it, and
 // waits until its pod is gone.
 func (m move) stop(ctx context.Context, s *step.Session) error {
-	unready := func(ctx context.Context) bool {
-		u, err := s.Workload.List(ctx)
-		return err == nil && !(u.Each[m.ordinal].Asked && workload.Ready(u.Each[m.ordinal].Pod))
-	}
-	where := s.Order.Name(m.ordinal) + " in cluster " + s.Order.Cluster(m.ordinal)
-	err := gate.New(s, m.Patience).WhileSpare(ctx, roster.Ordinals{m.ordinal}, func(int) gate.SkipCheck { return unready }, func(deadline time.Time) error {
-		switch u, err := s.Workload.List(ctx); {
-		case err != nil || !u.Each[m.ordinal].Asked:
-			return err
-		case !deadline.IsZero() && time.Now().After(deadline):
-			return workload.ErrLate
-		}
-		s.Log.Info("stopping " + where)
-		return s.Workload.SetRunning(ctx, m.ordinal, false, s.Change())
-	})
+	err := gate.New(s, m.Patience).Stop(ctx, gate.Request{Purpose: admission.Move, Nodes: roster.Ordinals{m.ordinal}, ScaleToZero: true})
 	if err != nil {
 		return err
 	}
-	return s.Wait(ctx, "the pod of "+where+" to be gone", restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
+	return s.Wait(ctx, "the pod of "+gate.Locate(s, m.ordinal)+" to be gone", restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
 		u, err := s.Workload.List(ctx)
 		if err != nil && m.Pending(m.ordinal).RemoteSigner {
 			return step.Done(), nil // the validator may be silent, so its signatures must be checked now

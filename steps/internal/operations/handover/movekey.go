@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -82,7 +83,7 @@ func (m move) stopKeylessSource(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
-	err := workload.Fence(ctx, m.s.Clients.In(t.FromCluster), m.s.Order.StatefulSet(m.ordinal), m.s.Change())
+	err := gate.Fence(ctx, m.s, m.ordinal, t.FromCluster)
 	if err != nil {
 		m.s.Log.Warn("failed to stop and fence the node without a key", "cluster", t.FromCluster, "error", err)
 	}
@@ -123,7 +124,7 @@ func (m move) takeKey(ctx context.Context, limit step.Limit) error {
 		return err
 	}
 	if !unit.Asked {
-		if err := m.s.Workload.SetRunning(ctx, m.ordinal, true, m.s.Change()); err != nil {
+		if err := gate.StartNode(ctx, m.s, admission.Move, m.ordinal); err != nil {
 			return err
 		}
 	}
@@ -138,7 +139,7 @@ func (m move) awaitKey(ctx context.Context) error {
 	}
 	var unread error
 	err := m.s.WaitBlocks(ctx, "the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-		address, remote, err := gate.SecretKey(ctx, m.s, m.ordinal)
+		address, remote, err := admission.SecretKey(ctx, m.s, m.ordinal)
 		if unread = err; err == nil && !remote && address == m.Pending(m.ordinal).ToKey {
 			return step.Done(), nil
 		}
@@ -174,7 +175,7 @@ func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.
 		switch {
 		case runsWith(v, t.ToKey), t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no silent block can come
 			return step.Done(), nil
-		case !gate.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
+		case !admission.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
 			return step.Waitingf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
 		}
 		if refusal := plan.RefuseRelay(c, *v); refusal != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -83,12 +84,9 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 
 // restartSource starts the node of a move that was called off.
 func (m move) restartSource(ctx context.Context) error {
-	err := gate.RefuseSecondSigner(ctx, m.s, m.ordinal)
+	err := gate.StartNode(ctx, m.s, admission.Move, m.ordinal)
 	if fault.Is(err, fault.Refused) {
 		return m.stall(ctx, err, remedy.RemovePrivateKey.As("replace the private key with its public key").Advice())
 	}
-	if err != nil {
-		return err
-	}
-	return m.s.Workload.SetRunning(ctx, m.ordinal, true, m.s.Change())
+	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -175,7 +176,7 @@ func mayContinue(ctx context.Context, s *step.Session, c *census.Census, m plan.
 		return v != nil
 	}
 	since := sinceFloor(c, m.Floor)
-	return since <= freshBlocks && gate.Silent(ctx, s, c, v.Identity.Address, since)
+	return since <= freshBlocks && admission.Silent(ctx, s, c, v.Identity.Address, since)
 }
 
 // sinceFloor is how many commits there are above a height.

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -202,7 +203,7 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 		return m, err
 	}
 	// A release ends with a silence of its own, so a key that has voted more recently was not released.
-	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !gate.Silent(ctx, s, c, id.Address, since) {
+	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !admission.Silent(ctx, s, c, id.Address, since) {
 		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
 			Hint("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
 				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
@@ -70,7 +71,7 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
 	one := roster.Ordinals{ordinal}
 	h.s.Log.Info("restarting " + h.Names(one) + " without its private key")
-	err := h.Recreate(ctx, one)
+	err := h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: one})
 	if fault.Is(err, fault.Refused) { // the validator still signs
 		_, dropped := h.DropUntouched(ctx, one)
 		err = errors.Join(err, dropped)
@@ -170,7 +171,7 @@ func (h *Handover) giveKey(ctx context.Context, ordinal int) error {
 		return nil
 	}
 	h.s.Log.Info("restarting " + h.s.Order.Name(ordinal) + ", which gets the key")
-	return h.Recreate(ctx, roster.Ordinals{ordinal})
+	return h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: roster.Ordinals{ordinal}})
 }
 
 // proveSigner waits until the new signer of a Handover transition signs, and completes it.

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -66,7 +67,7 @@ func deployerAdvice(secret *corev1.Secret) string {
 
 // holdsKey reports whether a validator's Secret has the private key of its roster entry.
 func holdsKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
-	address, remote, err := gate.SecretKey(ctx, s, ordinal)
+	address, remote, err := admission.SecretKey(ctx, s, ordinal)
 	return err == nil && !remote && address == network.Entry(s.Network, ordinal).Address, err
 }
 
@@ -110,7 +111,7 @@ func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 	case s.Network.Spec.Workload.Template != "":
 		err = errors.New("spec.workload.template is set, so Rollcall copies and starts the StatefulSets")
 	default:
-		err = workload.Fence(ctx, s.ClientsOf(ordinal), set.Name, s.Change())
+		err = gate.Fence(ctx, s, ordinal, s.Order.Cluster(ordinal))
 	}
 	if err != nil {
 		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest", "error", err)
@@ -131,7 +132,7 @@ func unfenceArrival(ctx context.Context, s *step.Session, u *workload.Units, ord
 	}
 	removed, err := unfence(ctx, s, ordinal)
 	if err == nil && removed && temporary {
-		err = s.Workload.SetRunning(ctx, ordinal, true, s.Change())
+		err = gate.StartNode(ctx, s, admission.Move, ordinal)
 	}
 	if err != nil || !removed {
 		return u, err

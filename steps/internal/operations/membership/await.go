@@ -329,7 +329,11 @@ func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 	if err != nil || p.Replicas <= len(s.Wanted) {
 		return errors.Join(halt.Hint("check which validators are not signing: %s", remedy.Status()), err)
 	}
-	if _, err := s.Workload.Run(ctx, before, s.Change()); err != nil {
+	u, err := s.Workload.List(ctx)
+	if err == nil {
+		_, err = gate.Scale(ctx, s, u, before)
+	}
+	if err != nil {
 		return errors.Join(halt.Hint("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
 	}
 	halt = halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s", remedy.Status(), remedy.Scale(len(s.Wanted)))
@@ -382,7 +386,7 @@ func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError)
 	if left < int(s.Network.Spec.Safety.MinValidators) {
 		return nil
 	}
-	changed, err := s.Workload.Run(ctx, pods, s.Change())
+	changed, err := gate.Scale(ctx, s, c.Units, pods)
 	if err != nil || !changed {
 		return err
 	}

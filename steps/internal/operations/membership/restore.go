@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 )
 
@@ -60,7 +60,7 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) e
 func unchanged(ctx context.Context, s *step.Session, u *workload.Units) (pods roster.Ordinals) {
 	for _, o := range plan.MissingPods(s.Network, u, s.Wanted) {
 		e := network.Entry(s.Network, o)
-		if e != nil && (e.Transition == nil || e.Transition.Kind == v1alpha1.TransitionRecover) && gate.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
+		if e != nil && (e.Transition == nil || e.Transition.Kind == v1alpha1.TransitionRecover) && admission.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
 			pods = append(pods, o)
 		} else if u.Set != nil {
 			break

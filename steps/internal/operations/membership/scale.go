@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -115,22 +114,10 @@ func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster
 	if err := plan.RefuseCopy(n, c.Units, pods); err != nil {
 		return false, err
 	}
-	// mayStart has checked the roster's keys, but a pod gets the key in its Secret. The pods that do
-	// not depend on a refused one still start, because their validators may be missing blocks.
-	var refusal error
-	for _, o := range pods.Without(c.Units.Asked()) {
-		if err := gate.RefuseSecondSigner(ctx, s, o); err != nil {
-			refusal = cmp.Or(refusal, err)
-			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && c.Units.Set != nil })
-		}
-	}
 	if err := gate.DeleteSurplus(ctx, s, c, c.Units.Asked().Without(pods)); err != nil {
 		return false, err
 	}
-	change := s.Change()
-	change.CopyImage = c.Units.CopyImage
-	changed, err = s.Workload.Run(ctx, pods, change)
-	return changed, cmp.Or(err, refusal)
+	return gate.Scale(ctx, s, c.Units, pods)
 }
 
 // mayStop refuses to take away a pod that consensus still counts on.

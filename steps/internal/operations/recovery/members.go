@@ -27,9 +27,7 @@ func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
 		return nil, err
 	}
 	r.s.Log.Info("starting " + r.Names(missing))
-	change := r.s.Change()
-	change.CopyImage = u.CopyImage
-	_, err = r.s.Workload.Run(ctx, missing.And(u.Asked()), change)
+	_, err = gate.Scale(ctx, r.s, u, missing.And(u.Asked()))
 	return missing, err
 }
 

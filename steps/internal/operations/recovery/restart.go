@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,7 +11,6 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -38,7 +39,7 @@ func planTransitions(ctx context.Context, s *step.Session, u *workload.Units, he
 	for _, o := range ordinals.And(followers) {
 		t := gate.Supersede(s.Network, u, o, v1alpha1.TransitionRecover, height)
 		t.Image = image
-		if err := gate.IntendRecordedKey(ctx, s, u, o, t); err != nil {
+		if err := admission.IntendRecordedKey(ctx, s, u, o, t); err != nil {
 			return nil, err
 		}
 		batch[o] = t
@@ -56,7 +57,7 @@ func recovered(ctx context.Context, s *step.Session, u *workload.Units) roster.O
 		if !leaving && !jailed {
 			return false
 		}
-		_, remote, err := gate.SecretKey(ctx, s, o)
+		_, remote, err := admission.SecretKey(ctx, s, o)
 		keyless := leaving && fault.Is(err, fault.Config) || jailed && err == nil && remote
 		if keyless {
 			s.Log.Warn(s.Order.Name(o) + " is not restarted, because its Secret has no private key")
@@ -162,16 +163,26 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, halted bo
 		}
 	}
 	r.s.Log.Info("restarting " + r.Names(batch))
-	// These pods contribute to no block, so they need no quorum. After a delay, the next attempt proves the halt again.
-	if err := r.Replace(ctx, u, r.Orders(u, batch, r.Deadline(time.Now()))...); err != nil {
-		return r.stallOnLoss(ctx, batch, err)
+	// After a delay, the next attempt proves the halt again.
+	refusal := r.Stop(ctx, gate.Request{Purpose: admission.Recovery, Nodes: batch, Units: u, Decided: time.Now()})
+	if refusal != nil {
+		refused := gate.RefusalsIn(refusal).Nodes()
+		if len(refused) == 0 || fault.Is(refusal, fault.Transient) {
+			return r.stallOnLoss(ctx, batch, refusal)
+		}
+		// The run that finds this may be of any operation, so "the command" would be the wrong one.
+		again := remedy.RecoverWith(r.Pending(refused[0]).Image)
+		refusal = r.Stall(ctx, refused, fault.MapHints(refusal, func(hint remedy.Advice) remedy.Advice { return hint.Repeating(again) }))
+		if batch = batch.Without(refused); plan.HoldAThird(r.s.Network, refused, r.s.Wanted) { // no block can prove the others
+			return r.Stall(ctx, batch, refusal)
+		}
 	}
 	if halted { // last, so that they cannot resume the chain before the others are stopped
 		if _, err := r.startMissing(ctx); err != nil {
 			return err
 		}
 	}
-	return r.proveOrStall(ctx, batch)
+	return cmp.Or(r.proveOrStall(ctx, batch), refusal)
 }
 
 // prepare writes the pod templates, makes the previous revision unreachable, and records
@@ -182,8 +193,9 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 		return err
 	}
 	t := r.Pending(batch[0])
-	if err := r.recheck(ctx, u, batch); err != nil {
-		return err
+	// A pod template may have been edited since the plan of an earlier run.
+	if err := plan.RefuseRecovery(r.s.Network, u, batch, t.Image); err != nil && r.Inherited {
+		return r.Stall(ctx, batch, err)
 	}
 	d := rollout.Deployment{Image: t.Image, Halted: batch}
 	if d.Bases, err = upgrade.Bases(ctx, r.s, u, batch, t.Image, upgrade.AtHalt); err != nil {
@@ -210,32 +222,6 @@ func (r *recovery) prepare(ctx context.Context, batch roster.Ordinals) error {
 			network.SetTransition(n, o, t)
 		}
 	})
-}
-
-// recheck stalls the recovery of an earlier run if a pod template or a Secret has been edited since its plan,
-// so that a new plan would be refused.
-func (r *recovery) recheck(ctx context.Context, u *workload.Units, batch roster.Ordinals) error {
-	if !r.Inherited {
-		return nil
-	}
-	if err := plan.RefuseRecovery(r.s.Network, u, batch, r.Pending(batch[0]).Image); err != nil {
-		return r.Stall(ctx, batch, err)
-	}
-	for _, o := range batch {
-		if !gate.Due(u.Each[o], r.Pending(o)) || control.Disabled("resumed-recovery-key") {
-			continue
-		}
-		switch err := gate.IntendRecordedKey(ctx, r.s, u, o, r.Pending(o)); {
-		case fault.Is(err, fault.Refused), fault.Is(err, fault.Config):
-			// The run that finds this may be of any operation, so "the command" would be the wrong one.
-			return r.Stall(ctx, batch, fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
-				return hint.Repeating(remedy.RecoverWith(r.Pending(o).Image))
-			}))
-		case err != nil:
-			return err
-		}
-	}
-	return nil
 }
 
 // spareRunning ends a recovery for the validators that a chain which has resumed may depend on, and

@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
@@ -116,7 +117,7 @@ func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census
 	if err := rs.s.Checks(c.Units).Refuse(ctx, gate.RestartOf(v.Ordinal, t, restartcheck.Scheduling)); err != nil {
 		return nil, err
 	}
-	return t, gate.IntendKey(ctx, rs.s, c, v, t)
+	return t, admission.IntendKey(ctx, rs.s, c, v, t)
 }
 
 // siblings returns the pods of the other synced nodes.
@@ -155,7 +156,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		if err != nil {
 			return step.Outcome{}, err
 		}
-		silent := !c.Halted() && (roster.IsFollower(ordinal) || gate.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
+		silent := !c.Halted() && (roster.IsFollower(ordinal) || admission.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
 		pauses, refused := plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause())
 		if refused != nil {
 			return step.Outcome{Refusal: refused}, nil
@@ -166,7 +167,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 		if passesHaltHeight(c, ordinal, t) {
 			return step.Waiting("a pod template without the halt height"), rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, HaltHeight: new(int64(0))}})
 		}
-		rs.Permit(ordinal, c.Taken)
+		rs.decided = c.Taken
 		t.Pause = pauses
 		setLimits(t, c, *v, mayMiss, silent)
 		return step.Done(), nil

@@ -29,6 +29,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -186,16 +187,9 @@ func (r *jobReplacer) refuseOvertaken(ctx context.Context) error {
 
 // stop removes the validator's pod once the chain can spare it.
 func (r *jobReplacer) stop(ctx context.Context) error {
-	err := r.WhileSpare(ctx, roster.Ordinals{r.ordinal}, r.NotReady, func(deadline time.Time) error {
-		if err := r.StopPromptly(ctx, r.ordinal, deadline); err != nil {
-			return err
-		}
-		if !deadline.IsZero() && time.Now().After(deadline) {
-			return workload.ErrLate
-		}
-		r.s.Log.Info("stopping " + r.s.Order.Name(r.ordinal))
-		return r.s.Workload.SetRunning(ctx, r.ordinal, false, r.s.Change())
-	})
+	request := r.stopRequest(r.ordinal)
+	request.ScaleToZero = true
+	err := r.Stop(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -292,7 +286,7 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 	if err := r.revertStagedImage(ctx); err != nil {
 		return err
 	}
-	return r.s.Workload.SetRunning(ctx, r.ordinal, true, r.s.Change())
+	return gate.StartNode(ctx, r.s, admission.Resync, r.ordinal)
 }
 
 // revertStagedImage restores the node's revision if its pod template has got the image of a future upgrade. Without a

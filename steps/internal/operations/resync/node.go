@@ -95,7 +95,7 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 		if err := r.write(ctx, new(r.request(r.ordinal).Encode())); err != nil {
 			return nil, err
 		}
-		if err := r.Recreate(ctx, roster.Ordinals{r.ordinal}); fault.Is(err, fault.Refused) && attempt == 1 {
+		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); fault.Is(err, fault.Refused) && attempt == 1 {
 			return nil, intactError{err}
 		} else if err != nil {
 			return nil, err
@@ -183,7 +183,7 @@ func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 		return nil, err
 	}
 	for attempt := 1; ; attempt++ {
-		if err := r.Recreate(ctx, roster.Ordinals{r.ordinal}); err != nil {
+		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); err != nil {
 			return nil, err
 		}
 		report, err := r.followPod(ctx, "the previous chain data of "+r.s.Order.Title(r.ordinal), r.pollRevert)

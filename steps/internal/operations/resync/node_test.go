@@ -33,7 +33,7 @@ func TestAPodThatHasStartedWithoutTheRequestEndsTheWait(t *testing.T) {
 				return a.GetSubresource() == "log", &runtime.Unknown{Raw: log}, nil
 			})
 			s := f.Session(t)
-			r := &nodeReplacer{resyncer: &resyncer{restart.New(s, steptest.Patience), s}}
+			r := &nodeReplacer{resyncer: &resyncer{Runner: restart.New(s, steptest.Patience), s: s}}
 			p, err := r.poll(t.Context(), f.Validators[0].Pod)
 			require.NoError(t, err)
 			require.ErrorIs(t, p.Failure, c.want)

@@ -31,7 +31,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	if s.Held != nil && plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID) {
 		return step.Result{Message: "an earlier attempt of this run has replaced the data"}, nil
 	}
-	rs := &resyncer{restart.New(s, opts.Patience), s}
+	rs := &resyncer{Runner: restart.New(s, opts.Patience), s: s}
 	if _, err := rs.Units(ctx); err != nil {
 		return step.Result{}, err
 	}

@@ -103,7 +103,7 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 		if err := r.concludeData(ctx, r.ordinal, ""); err != nil {
 			return false, err
 		}
-		if err := r.Recreate(ctx, one); err != nil {
+		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); err != nil {
 			return false, err
 		}
 	}

@@ -166,7 +166,7 @@ func (rs *resyncer) replacerOf(ordinal int) replacer {
 // Finish continues the resync of an earlier run. It leaves alone a ready pod that the run has
 // not deleted: the checks that the chain can spare it are out of date.
 func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
-	rs, ordinal := &resyncer{g, s}, batch[0]
+	rs, ordinal := &resyncer{Runner: g, s: s}, batch[0]
 	unit, t := u.Each[ordinal], g.Pending(ordinal)
 	if hasBegun(unit, t) || !workload.Ready(unit.Pod) {
 		return rs.replaceData(ctx, ordinal)

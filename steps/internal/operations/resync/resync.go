@@ -3,12 +3,15 @@ package resync
 
 import (
 	"context"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/unjail"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -18,6 +21,15 @@ import (
 type resyncer struct {
 	*restart.Runner
 	s *step.Session
+	// decided is when begin found that the chain can spare the node; zero once the node was stopped.
+	decided time.Time
+}
+
+// stopRequest asks the gate to stop the node. Only the first stop rests on the decision of begin.
+func (rs *resyncer) stopRequest(ordinal int) gate.Request {
+	r := gate.Request{Purpose: admission.Resync, Nodes: roster.Ordinals{ordinal}, Decided: rs.decided}
+	rs.decided = time.Time{}
+	return r
 }
 
 // Run carries out the recorded plan.
@@ -29,7 +41,7 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 	if p.Resyncing == nil {
 		return step.Result{Message: "the plan has no data to replace"}, nil
 	}
-	o, rs := p.Subject(s.Order), &resyncer{restart.New(s, patience), s}
+	o, rs := p.Subject(s.Order), &resyncer{Runner: restart.New(s, patience), s: s}
 	if !p.Resyncing.Synced {
 		if err := replace(ctx, rs, o, source); err != nil {
 			return step.Result{}, err

@@ -27,7 +27,7 @@ func TestWhichTemplateANodeGetsThatHasMissedAnUpgrade(t *testing.T) {
 			f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Applied: true, PreviousImages: []string{"chain:v1"}}}
 			f.Validators[0].Template, f.Validators[0].Image, f.Network.Status.FailedRevisions = "next", c.image, c.failed
 			s := f.Session(t)
-			rs := &resyncer{restart.New(s, steptest.Patience), s}
+			rs := &resyncer{Runner: restart.New(s, steptest.Patience), s: s}
 			found, err := rs.Census(t.Context())
 			require.NoError(t, err)
 			transition, err := rs.planRevision(t.Context(), found, *found.Get(0))

@@ -71,7 +71,8 @@ func refuseFailedMigration(s *step.Session, c *census.Census, r plan.Rolling, le
 
 // preview adds the warnings and the trial to a plan. A dry run also gets the check that a run makes
 // right before its first restart.
-func preview(ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
+func preview(ctx context.Context, pace *pace, g *restart.Runner, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
+	s := pace.s
 	if s.Common.Resume || len(p.Changes) == 0 {
 		return nil
 	}
@@ -79,7 +80,7 @@ func preview(ctx context.Context, s *step.Session, g *restart.Runner, c *census.
 	for _, o := range slices.Sorted(maps.Keys(transitions)) {
 		restarts = append(restarts, gate.RestartOf(o, transitions[o]))
 	}
-	p.Warnings = s.Checks(c.Units).Warnings(ctx, restarts, restartcheck.Liveness, restartcheck.Digests)
+	p.Warnings = append(p.Warnings, s.Checks(c.Units).Warnings(ctx, restarts, restartcheck.Liveness, restartcheck.Digests)...)
 	if !p.Rolling.NoRollback && slices.ContainsFunc(slices.Collect(maps.Values(transitions)), network.Migrates) {
 		p.Warnings = append(p.Warnings, remedy.Text("the pod template was requested with --no-rollback before, so this roll does not roll it back either"))
 	}
@@ -91,8 +92,7 @@ func preview(ctx context.Context, s *step.Session, g *restart.Runner, c *census.
 	if t == nil || c.Halted() {
 		return nil
 	}
-	err := restart.SetTrial(ctx, s, c.Units, first, t, true)
-	if p.TrialSeconds = t.TrialSeconds; err != nil || s.Held != nil {
+	if err := pace.preview(ctx, c, p, transitions); err != nil || s.Held != nil {
 		return err
 	}
 	return g.PreviewJailRisk(ctx, c, *c.Get(first), t)

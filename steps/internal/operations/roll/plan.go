@@ -74,9 +74,10 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		return step.Result{}, err
 	}
 	planning.ReadZones(ctx, s, c, request.AtOnce)
-	p, err := plan.MakeRoll(s.Network, c, r, request.AtOnce)
+	pace := newPace(ctx, s, request.AtOnce)
+	p, err := plan.MakeRoll(s.Network, c, r, pace.Pace)
 	if err == nil {
-		err = preview(ctx, s, restart.New(s, opts.Patience), c, p, transitions)
+		err = preview(ctx, pace, restart.New(s, opts.Patience), c, p, transitions)
 	}
 	if err != nil {
 		return step.Result{}, err

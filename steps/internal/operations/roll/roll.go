@@ -13,7 +13,6 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -36,7 +35,10 @@ type Limits struct {
 
 // Run restarts the validators of a plan.
 func Run(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Rolling, limits Limits) (step.Result, error) {
-	r := roller{s: s, limits: limits, gate: g, Rolling: p, times: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{}}
+	r := roller{
+		s: s, limits: limits, gate: g, Rolling: p, pace: newPace(ctx, s, limits.AtOnce),
+		times: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{},
+	}
 	return r.run(ctx)
 }
 
@@ -55,12 +57,12 @@ type roller struct {
 	s      *step.Session
 	limits Limits
 	gate   *restart.Runner
+	pace   *pace
 	plan.Rolling
 	times    map[int]int     // how often this run has restarted a validator
 	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
 	signed   roster.Ordinals // those that this run has seen sign
 	jailed   []string        // restarted validators that cannot sign until they are unjailed
-	tried    bool            // a restarted member has signed
 	pulled   bool            // the new images were pulled in advance
 	halted   bool            // the last batch was chosen on a halted chain
 
@@ -73,7 +75,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	}
 	warnings := settingsWarnings{}
 	for {
-		batch, members, err := r.next(ctx)
+		batch, nodes, err := r.next(ctx)
 		if errors.Is(err, errRedial) {
 			if err = r.redial(ctx, batch); err == nil {
 				continue
@@ -109,7 +111,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 			}
 		}
 		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
-		r.tried = r.tried || members && len(skipped) == 0
+		r.pace.pass(slices.DeleteFunc(nodes, func(v census.Validator) bool { return skipped.Has(v.Ordinal) }))
 	}
 	return r.result(), r.gate.Settle(ctx)
 }
@@ -135,9 +137,8 @@ const attempts = 3
 // proofLife is how long a proof shows that the chain runs. The repair of a cut-off may follow the proof.
 const proofLife = 5 * time.Second
 
-// next waits until validators may be restarted, and returns their transitions; none when all are
-// done. members is true when they are in the consensus set.
-func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, members bool, err error) {
+// next waits until validators may be restarted, and returns them with their transitions; none when all are done.
+func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, nodes []census.Validator, err error) {
 	t := &turn{roller: r, afterProof: len(r.times) > 0 && time.Since(r.gate.Last.Taken) < proofLife}
 	if r.gate.Last == nil {
 		t.first = r.s.PassedHeight(time.Now())
@@ -146,7 +147,7 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 	if err == nil && t.redials {
 		err = errRedial
 	}
-	return t.batch, t.members, err
+	return t.batch, t.nodes, err
 }
 
 // turn is one wait for the next batch.
@@ -154,8 +155,8 @@ type turn struct {
 	*roller
 	first   int64 // the height of the plan, or at the first poll
 	batch   map[int]*v1alpha1.Transition
-	members bool // the batch is in the consensus set
-	redials bool // the batch only reconnects a node
+	nodes   []census.Validator // of the batch
+	redials bool               // the batch only reconnects a node
 	// afterProof is true if the proof of the previous restart has just seen blocks.
 	afterProof bool
 }
@@ -251,8 +252,8 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 	if err != nil {
 		return step.Outcome{}, err
 	}
+	t.nodes = chosen
 	for _, v := range chosen {
-		t.members = t.members || v.Member != nil && !v.SharesSigner // another node may give the signatures
 		if refusal == nil && !t.halted {
 			refusal = t.gate.CheckJailRisk(ctx, c, v, t.batch[v.Ordinal])
 		}
@@ -279,20 +280,12 @@ func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition,
 	return batch, err
 }
 
-// choose returns the next batch on a running chain. The first member goes alone, as a trial.
+// choose returns the next batch on a running chain.
 func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
-	atOnce := operation.AtOnce(1)
-	mayLoseData := func(o int) bool {
-		result, err := r.s.Checks(c.Units).Check(ctx, restartcheck.Data, restartcheck.Restart{Ordinal: o, Revision: c.Units.Each[o].Template})
-		return err != nil || result.Verdict != restartcheck.OK
-	}
-	if r.tried && r.limits.AtOnce != 1 && !slices.ContainsFunc(left, mayLoseData) {
-		atOnce = r.limits.AtOnce
-	}
-	if atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
+	if atOnce := r.pace.Size(c, left); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
 		r.s.ReadZones(ctx, c)
 	}
-	batch, waitFor, err := r.Next(r.s.Network, c, r.trialFirst(c, left), atOnce)
+	batch, waitFor, err := r.pace.Next(r.s.Network, c, r.Rolling, left)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).
 			Hint("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))
@@ -326,7 +319,7 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 		}
 		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
 		if err == nil && r.hasTime(c) {
-			err = restart.SetTrial(ctx, r.s, c.Units, v.Ordinal, t, r.isTrial(c, v))
+			err = r.pace.setTrial(ctx, c, v, t)
 		}
 		if err != nil {
 			return nil, err

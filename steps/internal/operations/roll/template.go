@@ -12,8 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // templateChanged reports whether the validators' template differs from the one that the roll was
@@ -36,24 +34,4 @@ func (r *roller) refuseTemplate(ctx context.Context) error {
 	}
 	return fault.New(fault.Refused, "the pod template was changed during the roll by %s, so no further validator is restarted",
 		cmp.Or(fieldmanager.LastWithin(fields, "spec", "template"), "an unknown field manager")).Hint("to deploy the changed template, run: %s", remedy.Roll())
-}
-
-// isTrial reports whether a node is the first of the roll to try its template. Followers have other templates than validators.
-func (r *roller) isTrial(c *census.Census, v census.Validator) bool {
-	if !v.Follower() {
-		return !r.tried
-	}
-	return !slices.ContainsFunc(r.Ordinals, func(o int) bool { return r.times[o] > 0 && c.Units.SameSet(o, v.Ordinal) })
-}
-
-// trialFirst leaves out the working nodes of arriving validators until a member has signed with the template.
-// No rollback would reach their own StatefulSets, and their handover cannot be undone.
-func (r *roller) trialFirst(c *census.Census, left roster.Ordinals) roster.Ordinals {
-	member := func(o int) bool { return c.Get(o) != nil && c.Get(o).Member != nil }
-	if !r.Fresh || r.tried || !slices.ContainsFunc(left, member) {
-		return left
-	}
-	return slices.DeleteFunc(slices.Clone(left), func(o int) bool {
-		return gate.Arriving(r.s, o) && !member(o) && !c.Units.Shared(o) && workload.Ready(c.Units.Each[o].Pod)
-	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
@@ -115,7 +116,7 @@ const inFlight = 10
 func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, error) {
 	t := rot.Pending(ordinal)
 	_, ok := rot.s.Adapter.(chain.Rotator)
-	key, remote, err := gate.SecretKey(ctx, rot.s, ordinal)
+	key, remote, err := admission.SecretKey(ctx, rot.s, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}

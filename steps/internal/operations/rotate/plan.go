@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -86,7 +87,7 @@ func refuseStopped(s *step.Session, c *census.Census, ordinal int, key string) e
 // nothingToRotate ends a run whose validator has the address in its Secret. That is no success if the
 // Secret is prepared for another signer, or if the run is the retry of a rotation that has ended with a jailing.
 func nothingToRotate(ctx context.Context, s *step.Session, c *census.Census, v census.Validator) (step.Result, error) {
-	if err := cmp.Or(gate.IntendKey(ctx, s, c, v, &v1alpha1.Transition{}), plan.RequireUnjailed(c, v.Ordinal, "is the one in its Secret")); err != nil {
+	if err := cmp.Or(admission.IntendKey(ctx, s, c, v, &v1alpha1.Transition{}), plan.RequireUnjailed(c, v.Ordinal, "is the one in its Secret")); err != nil {
 		return step.Result{}, err
 	}
 	return planning.NothingToDo(ctx, s, c.Title(v.Ordinal)+" already uses the key in its Secret; put a new key in the Secret first")

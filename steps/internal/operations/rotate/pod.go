@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/roll"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -33,7 +34,7 @@ func Restart(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Pla
 // restartPod restarts a validator whose new key the chain has, and waits until that key signs.
 func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 	t, one := rot.Pending(ordinal), roster.Ordinals{ordinal}
-	key, _, err := gate.SecretKey(ctx, rot.s, ordinal)
+	key, _, err := admission.SecretKey(ctx, rot.s, ordinal)
 	if err == nil && key != t.ToKey {
 		err = fault.New(fault.Refused, "the chain has consensus key %s for %s, but its Secret holds %s", t.ToKey, rot.s.Order.Title(ordinal), key).
 			Hint("%s, then run: %s", remedy.SupplyNewKey.As("put the new key into the Secret"), remedy.Rotate(rot.s.Order.Name(ordinal)))
@@ -41,18 +42,15 @@ func (rot *rotation) restartPod(ctx context.Context, ordinal int) error {
 	if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 		return rot.Stall(ctx, one, err)
 	}
-	if err == nil {
-		// The gate shortens the grace period only with a census. The restart must not wait for one.
-		if _, err := rot.Census(ctx, ordinal); err != nil {
-			rot.s.Log.Warn("the pod keeps its grace period", "validator", rot.s.ID(ordinal), "error", err)
-		}
-		err = rot.AwaitSpare(ctx, ordinal, rot.NotServing(ordinal))
-	}
 	if err != nil {
 		return err
 	}
+	// The gate shortens the grace period only with a census. The restart must not wait for one.
+	if _, err := rot.Census(ctx, ordinal); err != nil {
+		rot.s.Log.Warn("the pod keeps its grace period", "validator", rot.s.ID(ordinal), "error", err)
+	}
 	rot.s.Log.Info("restarting "+rot.Names(one), "key", t.ToKey)
-	if err := rot.Recreate(ctx, one); err != nil {
+	if err := rot.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: one}); err != nil {
 		return err
 	}
 	return rot.Conclude(ctx, one, nil)

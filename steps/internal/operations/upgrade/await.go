@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
@@ -273,7 +274,7 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 		case leaving:
 		case w.retries(ctx, f, o):
 			w.next.halted = append(w.next.halted, o)
-		case w.needs(o, unit) && w.withhold(ctx, f, o):
+		case (w.needs(o, unit) || w.needsPrevious(ctx, f, o)) && w.withhold(ctx, f, o):
 			behind = append(behind, o)
 		case w.needsPrevious(ctx, f, o):
 			w.next.early = append(w.next.early, o)
@@ -287,9 +288,14 @@ func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals)
 // withhold reports whether a halted node keeps its pod, and notes why.
 func (w *waiter) withhold(ctx context.Context, f *Facts, ordinal int) bool {
 	delete(w.withheld, ordinal)
-	if holdsSignersKey(ctx, w.s, ordinal) {
-		w.withheld[ordinal] = "to have a Secret without the private key of its remote signer or of another network"
-	} else if err := refuseHalted(ctx, w.s, f.Units, ordinal, w.record.Image); err != nil {
+	err := refuseStart(ctx, w.s, ordinal)
+	if last := w.refused[ordinal]; time.Since(last.at) < warnEvery && !fault.Is(last.cause, fault.Transient) {
+		err = last.cause
+	}
+	if err == nil && w.needs(ordinal, f.Units.Each[ordinal]) {
+		err = refuseHalted(ctx, w.s, f.Units, ordinal, w.record.Image)
+	}
+	if err != nil {
 		w.withheld[ordinal] = "to pass the restart checks: " + step.Quote(ctx, err)
 	}
 	return w.withheld[ordinal] != ""
@@ -310,7 +316,7 @@ func (w *waiter) belowHeight(ctx context.Context, f *Facts, ordinal int) bool {
 func (w *waiter) retries(ctx context.Context, f *Facts, ordinal int) bool {
 	unit := f.Units.Each[ordinal]
 	fails := w.retry && w.pending(ordinal) && w.onTarget(unit) && (workload.CrashLooping(unit.Pod) || w.lacksRestoredKey(ctx, f, ordinal))
-	return fails && !f.early(ctx, ordinal, w.upgrade()) && !holdsSignersKey(ctx, w.s, ordinal)
+	return fails && !f.early(ctx, ordinal, w.upgrade())
 }
 
 // lacksRestoredKey reports whether a node has started without the staked key, which its Secret has again.
@@ -323,7 +329,7 @@ func (w *waiter) lacksRestoredKey(ctx context.Context, f *Facts, ordinal int) bo
 	if responds && node.Runs(e.Address) || !responds && gate.KeyReport(ctx, w.s, f.Units.Each[ordinal].Pod) != gate.NoKey {
 		return false
 	}
-	address, remote, err := gate.SecretKey(ctx, w.s, ordinal)
+	address, remote, err := admission.SecretKey(ctx, w.s, ordinal)
 	return err == nil && !remote && address == e.Address
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -49,7 +50,8 @@ func deploy(ctx context.Context, s *step.Session, g *restart.Runner, handovers H
 	}
 	d := &deployment{
 		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units).And(units.Unknown()),
-		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, reported: map[string]bool{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
+		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, refused: map[int]refusedStop{},
+		reported: map[string]bool{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
 	}
 	d.reachable = d.scope
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
@@ -100,6 +102,7 @@ type deployment struct {
 	head     int64 // the highest block seen
 	deadline time.Time
 	replaced map[int]int // how often, by validator
+	refused  map[int]refusedStop
 	// following are the validators whose ready nodes follow a running chain above the height.
 	following roster.Ordinals
 	halted    roster.Ordinals // whose nodes this run has seen halt
@@ -113,6 +116,12 @@ type deployment struct {
 	doubleSignCheck bool
 	// haltCause is the last diagnosis of the current halt; zero if there is none.
 	haltCause census.Diagnosis
+}
+
+// refusedStop is the gate's last refusal to replace the pod of a node.
+type refusedStop struct {
+	cause error
+	at    time.Time
 }
 
 func (d *deployment) upgrade() chain.Upgrade {
@@ -266,7 +275,7 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		if d.replaced[o]++; d.replaced[o] > replacements {
 			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w %s", u.Order.Title(o), replacements, errReverted, u.Order.Workload(o))
 		}
-		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision, ByUpgrade: true})
+		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision})
 	}
 	d.retry = false
 	return d.replace(ctx, u, pods)
@@ -279,8 +288,17 @@ func (d *deployment) replace(ctx context.Context, u *workload.Units, pods []gate
 	}
 	d.s.Log.Info(fmt.Sprintf("replacing %s at height %d", plan.Count(len(pods), "pod"), d.record.Height))
 	began := time.Now()
-	err := d.gate.Replace(ctx, u, pods...)
-	d.deadline = d.deadline.Add(time.Since(began)) // a slow stop must not use up the time for the start
+	err := d.gate.Stop(ctx, gate.Request{Purpose: admission.Upgrade, Orders: pods, Units: u})
+	d.deadline = d.deadline.Add(time.Since(began))       // a slow stop must not use up the time for the start
+	if refused := gate.RefusalsIn(err); refused != nil { // the other nodes continue, and the next poll reports the cause
+		for o, refusal := range refused {
+			d.refused[o] = refusedStop{refusal, time.Now()}
+			if d.replaced[o]--; d.replaced[o] == 0 {
+				delete(d.replaced, o)
+			}
+		}
+		return nil
+	}
 	if !fault.Is(err, fault.Refused) {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -120,20 +121,20 @@ func finishPrevious(ctx context.Context, s *step.Session, g *restart.Runner, han
 // one, so that no block can prove them. They then halt for that upgrade, whose run proves them.
 func replaceUnproven(ctx context.Context, s *step.Session, g *restart.Runner, u *workload.Units, late roster.Ordinals) error {
 	late = slices.DeleteFunc(late, func(o int) bool {
-		return rollout.NextPredates(s.Network, u.Each[o]) != nil || holdsSignersKey(ctx, s, o)
+		return rollout.NextPredates(s.Network, u.Each[o]) != nil || refuseStart(ctx, s, o) != nil
 	})
 	var pods []gate.Order
 	batch := map[int]*v1alpha1.Transition{}
 	for _, o := range late {
-		takes := takesTransition(s, s.Network, u, o)
-		if pods = append(pods, gate.Order{Ordinal: o, Pod: u.Each[o].Pod, Revision: u.Each[o].Next, ByUpgrade: !takes}); takes {
+		pods = append(pods, gate.Order{Ordinal: o, Pod: u.Each[o].Pod, Revision: u.Each[o].Next})
+		if takesTransition(s, s.Network, u, o) {
 			batch[o] = gate.Supersede(s.Network, u, o, v1alpha1.TransitionUpgrade, s.Network.Status.Upgrades[0].Height)
 		}
 	}
 	if err := g.Begin(ctx, batch); err != nil {
 		return err
 	}
-	if err := g.Replace(ctx, u, pods...); err != nil {
+	if err := g.Stop(ctx, gate.Request{Purpose: admission.Upgrade, Orders: pods, Units: u}); err != nil {
 		return err
 	}
 	return awaitRevisions(ctx, s, g, late, func(o int) string { return u.Each[o].Next })

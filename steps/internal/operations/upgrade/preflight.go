@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
 // preflight checks what would make an upgrade fail at its height: the permission to delete every
@@ -30,7 +30,7 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
 			}
 		}
 		if s.Order.SharesSigner(o) {
-			if err := gate.RefuseSecondSigner(ctx, s, o); err != nil {
+			if err := admission.RefuseSecondSigner(ctx, s, o); err != nil {
 				return err
 			}
 		}
@@ -77,9 +77,10 @@ func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
 		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"), remedy.Handover(s.Order.Name(ordinal)), remedy.Rotate(s.Order.Name(ordinal)))
 }
 
-// holdsSignersKey reports whether a validator's new pod would be a second signer. Unknown counts as yes.
-func holdsSignersKey(ctx context.Context, s *step.Session, ordinal int) bool {
-	return gate.RefuseSecondSigner(ctx, s, ordinal) != nil
+// refuseStart returns why the gate would give a node no new pod. Such a node must keep its pod template too, because a
+// lost pod would otherwise pass the height with the refused key.
+func refuseStart(ctx context.Context, s *step.Session, ordinal int) error {
+	return admission.Refuse(ctx, admission.Subject{Session: s, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start})
 }
 
 // warnEvery is how often a run that holds the lock checks the Secrets and the Kubernetes nodes again.
@@ -120,10 +121,10 @@ func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, or
 		Hint("make the node schedulable before the height, for example with %s", remedy.Kubectl("uncordon %s", u.Each[ordinal].Pod.Spec.NodeName))
 }
 
-// keyHint returns the remedy for upgraded validators if one of them lacks its key; otherwise it is empty.
+// keyHint returns the remedy for validators if one of them lacks its key; otherwise it is empty.
 func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
-	for _, o := range d.stallable(ordinals) {
-		if fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
+	for _, o := range ordinals.Without(d.unknown) {
+		if otherWork := d.gate.Pending(o) != nil && !d.pending(o); !otherWork && fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
 			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"), d.s.Order.Name(o), remedy.Upgrade())
 		}
 	}

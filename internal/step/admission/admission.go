@@ -1,0 +1,91 @@
+// Package admission decides whether a run may stop or start a node.
+//
+// Package gate makes every stop and start, and passes each through Checks. A check applies to every purpose unless
+// it has a waiver with a reason, so a new check reaches all operations, and a new purpose gets all checks.
+package admission
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// Purpose is why a node is stopped or started.
+type Purpose string
+
+// The purposes.
+const (
+	Restart   Purpose = "restart"    // a batch of a roll
+	Rollback  Purpose = "rollback"   // the return to the previous revision
+	Redial    Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
+	KeyChange Purpose = "key change" // a rotation or a handover
+	Move      Purpose = "move"       // a node whose validator moves between clusters or networks
+	Resync    Purpose = "resync"     // the replacement of the chain data
+	Upgrade   Purpose = "upgrade"    // the new binary at the height, or the previous binary below it
+	Recovery  Purpose = "recovery"   // the restart of a halted chain
+	Surplus   Purpose = "surplus"    // the deletion of a pod right before a scale-down removes it
+	Scaling   Purpose = "scaling"    // a change of the number of validator pods
+)
+
+// Purposes lists all purposes.
+var Purposes = []Purpose{Restart, Rollback, Redial, KeyChange, Move, Resync, Upgrade, Recovery, Surplus, Scaling}
+
+// Action is what happens to a node's pod.
+type Action int
+
+// The actions.
+const (
+	Stop Action = 1 << iota
+	Start
+	// Replace is the deletion of a pod that its controller recreates.
+	Replace = Stop | Start
+)
+
+// Subject is one stop or start.
+type Subject struct {
+	Session *step.Session
+	Ordinal int
+	Purpose Purpose
+	Action  Action
+	// Units are the workloads, and Revision is that of the next pod. Only Replace needs them.
+	Units    *workload.Units
+	Revision string
+	// Intended is the transition that a run would record; nil for the recorded one.
+	Intended *v1alpha1.Transition
+}
+
+func (x Subject) transition() *v1alpha1.Transition {
+	return cmp.Or(x.Intended, network.Transition(x.Session.Network, x.Ordinal))
+}
+
+// Waivers has the reason for each purpose that skips a check.
+type Waivers map[Purpose]string
+
+// Requires reports whether a purpose has no waiver.
+func (w Waivers) Requires(p Purpose) bool { return w[p] == "" }
+
+// Check is one precondition of a stop or a start.
+type Check struct {
+	// Of selects the actions that include it. The zero value selects every action.
+	Of Action
+	// Refuse returns a fault.Refused with the remedy, or a fault.Transient if the answer is unknown.
+	Refuse  func(context.Context, Subject) error
+	Waivers Waivers
+}
+
+// Refuse returns the error of the first check that a stop or a start fails.
+func Refuse(ctx context.Context, x Subject) error {
+	for _, check := range Checks {
+		if x.Action&check.Of != check.Of || !check.Waivers.Requires(x.Purpose) {
+			continue
+		}
+		if err := check.Refuse(ctx, x); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package gate
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// Refusals has the cause for each node that was not stopped.
+type Refusals map[int]error
+
+// Add records a cause for some nodes, unless it is nil.
+func (r Refusals) Add(nodes roster.Ordinals, cause error) {
+	for _, o := range nodes {
+		if cause != nil {
+			r[o] = cause
+		}
+	}
+}
+
+// Nodes returns the refused nodes.
+func (r Refusals) Nodes() roster.Ordinals { return slices.Sorted(maps.Keys(r)) }
+
+// Err returns the cause for the first node; nil if no node was refused.
+func (r Refusals) Err() error {
+	if len(r) == 0 {
+		return nil
+	}
+	return &refusalsError{r[r.Nodes()[0]], r}
+}
+
+// RefusalsIn returns the refusals of an error of Stop. With any, all other nodes of the request were stopped.
+func RefusalsIn(err error) Refusals {
+	if e := new(refusalsError); errors.As(err, &e) {
+		return e.all
+	}
+	return nil
+}
+
+type refusalsError struct {
+	error
+	all Refusals
+}
+
+func (e *refusalsError) Unwrap() error { return e.error }

@@ -1,0 +1,90 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
+)
+
+// This file has the stops and starts that change the replicas of a workload.
+
+func admit(ctx context.Context, s *step.Session, purpose admission.Purpose, action admission.Action, ordinal int) error {
+	return admission.Refuse(ctx, admission.Subject{Session: s, Ordinal: ordinal, Purpose: purpose, Action: action})
+}
+
+// Scale makes pods the running validator pods. The pods that do not depend on a refused start still start, because
+// their validators may be missing blocks. A refused stop changes nothing.
+func Scale(ctx context.Context, s *step.Session, u *workload.Units, pods roster.Ordinals) (changed bool, err error) {
+	for _, o := range u.Asked().Without(pods) {
+		if err := admit(ctx, s, admission.Scaling, admission.Stop, o); err != nil {
+			return false, err
+		}
+	}
+	var refusal error
+	for _, o := range pods.Without(u.Asked()) {
+		if err := admit(ctx, s, admission.Scaling, admission.Start, o); err != nil {
+			refusal = cmp.Or(refusal, err)
+			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && u.Set != nil })
+		}
+	}
+	change := s.Change()
+	change.CopyImage = u.CopyImage
+	changed, err = s.Workload.Run(ctx, pods, change)
+	return changed, cmp.Or(err, refusal)
+}
+
+// StartNode starts a node whose own workload is scaled to zero.
+func StartNode(ctx context.Context, s *step.Session, purpose admission.Purpose, ordinal int) error {
+	if refusal := admit(ctx, s, purpose, admission.Start, ordinal); refusal != nil {
+		if u, err := s.Workload.List(ctx); err != nil || !u.Each[ordinal].Asked {
+			return refusal
+		}
+		return nil // it runs already
+	}
+	return s.Workload.SetRunning(ctx, ordinal, true, s.Change())
+}
+
+// Fence stops the node in a cluster that its key has left, and keeps its StatefulSet from starting another pod.
+func Fence(ctx context.Context, s *step.Session, ordinal int, cluster string) error {
+	if err := admit(ctx, s, admission.Move, admission.Stop, ordinal); err != nil {
+		return err
+	}
+	return workload.Fence(ctx, s.Clients.In(cluster), s.Order.StatefulSet(ordinal), s.Change())
+}
+
+// DeleteSurplus precedes a scale-down, and deletes the pods that it removes if the chain could not afford as many
+// evictions. Kubernetes subtracts a surplus pod from those that a PodDisruptionBudget expects, but counts it as
+// healthy until it terminates, so each one would allow the eviction of another validator.
+func DeleteSurplus(ctx context.Context, s *step.Session, c *census.Census, surplus roster.Ordinals) error {
+	if len(surplus) == 0 || plan.AffordsSurplus(s.Network, c, surplus) || control.Disabled("surplus-pods") {
+		return nil
+	}
+	var orders []Order
+	for _, o := range surplus {
+		// The pod is recreated if the run ends before the scale-down. A Deployment would start the successor beside it.
+		pod, e := c.Units.Each[o].Pod, network.Entry(s.Network, o)
+		if workload.Ready(pod) && workload.OwnerOf(pod).Kind == roster.StatefulSet && e != nil && e.Transition == nil {
+			orders = append(orders, Order{Ordinal: o, Pod: pod})
+		}
+	}
+	err := New(s, readiness.Patience{}).Stop(ctx, Request{Purpose: admission.Surplus, Orders: orders, Units: c.Units})
+	if RefusalsIn(err) != nil { // the scale-down stops those pods without a successor
+		return nil
+	}
+	if fault.Is(err, fault.Config) { // a Role that only scales
+		s.Log.Warn("a node drain can evict a validator until the removed pods terminate", "error", err)
+		return nil
+	}
+	return err
+}

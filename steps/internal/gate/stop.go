@@ -1,0 +1,108 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
+)
+
+// Request asks for the stop of some nodes.
+type Request struct {
+	Purpose admission.Purpose
+	// Nodes lose the pods that their transitions replace, if those still exist.
+	Nodes roster.Ordinals
+	// Orders, in place of Nodes, name the pods and the revisions of their successors.
+	Orders []Order
+	// ScaleToZero stops the workloads of the Nodes, so that no new pod follows.
+	ScaleToZero bool
+	// Units are the paused workloads; nil to list them.
+	Units *workload.Units
+	// Decided is the time of the facts by which the chain can spare the nodes; zero if there are none, or they do not age.
+	Decided time.Time
+}
+
+func (r Request) nodes() roster.Ordinals {
+	all := r.Nodes
+	for _, order := range r.Orders {
+		all = all.And(roster.Ordinals{order.Ordinal})
+	}
+	return all
+}
+
+// Stop stops the nodes that pass the admission, and reports the others in its error: see RefusalsIn.
+//
+// If the purpose requires the quorum check, Stop waits until the chain can spare the nodes. Once it has stopped a
+// node, it does not wait for those that sign, so that the caller can prove the first ones. For any other purpose it
+// returns workload.ErrLate once the facts are too old.
+func (g *Gate) Stop(ctx context.Context, r Request) error {
+	refused, left := Refusals{}, r.nodes()
+	if !admission.Quorum.Requires(r.Purpose) {
+		return cmp.Or(g.stopAdmitted(ctx, r, left, refused), refused.Err())
+	}
+	for len(left) > 0 {
+		spare, err := spareNodes{decided: r.Decided}, error(nil)
+		if time.Since(r.Decided) > DecisionLife/3 {
+			spare, err = g.awaitQuorum(ctx, left, func(ctx context.Context, o int) bool { return g.idle(ctx, r, o) })
+		}
+		if refused.Add(left, err); err != nil {
+			break
+		}
+		r.Decided = spare.decided
+		err = g.stopAdmitted(ctx, r, left.Without(spare.refused.Nodes()), refused)
+		if r.Decided = (time.Time{}); errors.Is(err, workload.ErrLate) {
+			g.s.Log.Info("checking again before the restart of " + g.Names(left) + ", which was delayed")
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for _, o := range spare.signing {
+			refused.Add(roster.Ordinals{o}, spare.refused[o])
+		}
+		left = spare.refused.Nodes().Without(spare.signing)
+	}
+	return refused.Err()
+}
+
+// stopAdmitted stops those of the nodes that pass the checks, and adds the others to refused.
+func (g *Gate) stopAdmitted(ctx context.Context, r Request, nodes roster.Ordinals, refused Refusals) error {
+	u, err := g.unitsFor(ctx, r)
+	if err != nil {
+		return err
+	}
+	d := deletion{g: g, units: u, purpose: r.Purpose}
+	if !r.Decided.IsZero() && !control.Disabled("outdated-restart") {
+		d.deadline = r.Decided.Add(DecisionLife + g.late)
+	}
+	switch {
+	case r.ScaleToZero:
+		err = d.scaleToZero(ctx, nodes, refused)
+	case r.Orders != nil:
+		err = d.replace(ctx, slices.DeleteFunc(slices.Clone(r.Orders), func(o Order) bool { return !nodes.Has(o.Ordinal) }), refused)
+	default:
+		err = d.replace(ctx, d.dueOrders(nodes), refused)
+	}
+	if errors.Is(err, workload.ErrLate) { // a cluster that is always this slow must not prevent every restart
+		g.late += DecisionLife
+	}
+	return err
+}
+
+func (g *Gate) unitsFor(ctx context.Context, r Request) (*workload.Units, error) {
+	switch {
+	case r.Units != nil:
+		return r.Units, nil
+	case r.Purpose == admission.Restart && g.mayReuseLast(): // the deletion reads the StatefulSet again, and applies only to the pod's UID
+		return g.Last.Units, nil
+	case r.Purpose == admission.Move: // the session may be a view of the source cluster, whose strategy no longer matters
+		return g.s.Workload.List(ctx)
+	}
+	return g.Pause(ctx)
+}
