@@ -11,11 +11,6 @@ import (
 // clusterOf returns a node's member cluster; empty unless the network assigns clusters.
 func (f *Facts) clusterOf(ordinal int) string { return roster.OrderOf(f.Network).Cluster(ordinal) }
 
-// kubectlFor returns a command for the cluster of a node.
-func (f *Facts) kubectlFor(ordinal int, args string) string {
-	return f.Caller.Line(remedy.Kubectl("%s", args).InCluster(plain(f.clusterOf(ordinal))))
-}
-
 // unknownClusters returns the members that could not be read.
 func (f *Facts) unknownClusters() (names []string) {
 	for _, o := range f.Unknown {

@@ -42,6 +42,8 @@ type Facts struct {
 	Chain Chain
 	// Followers has the problem of each queried follower by name; empty for one that follows the chain.
 	Followers map[string]string
+	// Findings are those of a recent census, by ordinal; nil while all validators sign, or without the permissions.
+	Findings map[int]census.Finding
 	// Diagnosis is nil unless the chain is halted or no node responds.
 	Diagnosis *census.Diagnosis
 	// Caller renders the commands that the page shows.

@@ -27,7 +27,6 @@ const (
 // member is one of this deployment's validators.
 type member struct {
 	name    string
-	pod     string
 	ordinal int
 	address string
 	place   place
@@ -63,10 +62,7 @@ func call(f *Facts) *roll {
 		e := &f.Network.Status.Roster[i]
 		o := int(e.Ordinal)
 		ours[e.Address], ready[e.Address] = true, slices.ContainsFunc(order.NodesOf(roster.Ordinals{o}), func(node int) bool { return workload.Ready(f.Pods[node]) })
-		m := member{name: order.Name(o), pod: order.Pod(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
-		if p := f.Pods[o]; p != nil && order.PodNameVaries(o) {
-			m.pod = p.Name
-		}
+		m := member{name: order.Name(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
 		m.place, m.power = r.place(e, order.IsRetired(o))
 		if halted && m.power > 0 {
 			m.place = map[bool]place{true: signs, false: silent}[ready[e.Address]]

@@ -35,14 +35,14 @@ type Source struct {
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
+	// Findings takes a census. It may be nil, or return no findings.
+	Findings func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]census.Finding, error)
 }
 
 // Inside is the source of a process in the cluster, which reaches the nodes themselves.
 func Inside(s *step.Session) Source {
 	all := from(s)
-	all.Diagnose = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
-		return diagnoseInside(ctx, s, n)
-	}
+	all.queryWith(s, takerInside)
 	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		var es []chain.Endpoint
 		for _, o := range ordinals {
@@ -60,9 +60,7 @@ func Inside(s *step.Session) Source {
 // server's proxy to their pods, and the witnesses only as kube.FromOutside allows.
 func Outside(s *step.Session) Source {
 	all := from(s)
-	all.Diagnose = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
-		return diagnoseOutside(ctx, s, n)
-	}
+	all.queryWith(s, takerOutside)
 	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		if kind := n.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil

@@ -45,6 +45,10 @@ func Say(f *Facts) Picture {
 	case blocksCome:
 		p.Severity, p.Headline, p.Detail = r.margin()
 	}
+	if found, halted := census.UpgradeFinding(n, f.Chain.Height); halted && (s == blocksCome || s == standsStill) {
+		p.Severity, p.Headline = Bad, capitalize(plain(found.Message))
+		p.Detail = "It resumes once more than two thirds of the voting power run the new binary."
+	}
 	if p.Aloud == "" {
 		p.Aloud = p.Headline
 	}
@@ -58,7 +62,8 @@ func Say(f *Facts) Picture {
 // Of makes the picture of a census, for a caller that shows more of the same census beside it.
 func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
 	return Say(&Facts{
-		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(), Followers: followersOf(c),
+		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(),
+		Followers: followersOf(c), Findings: c.Findings(n),
 		Chain: Chain{
 			HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Interval: c.Interval,
 			Stands: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,
@@ -171,6 +176,8 @@ func (r *roll) danger(vital int) string {
 		return "Until " + list(names, "and") + " are verified to be signing, no other validator may fail."
 	}
 	switch {
+	case len(r.live) == 1 && r.heard == 1:
+		return "The chain continues unless its external validator fails."
 	case len(r.live) == 1:
 		return "If it fails, the chain halts."
 	case vital == len(r.live) && len(r.silent) > 0:

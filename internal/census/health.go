@@ -142,48 +142,29 @@ func standing(v Validator) (Reason, string) {
 
 // silence is why a member with a ready pod does not sign, as far as its node shows.
 func (c *Census) silence(v Validator) (Reason, string) {
-	switch synced, why := c.Synced(&v); {
-	case v.NodeErr != nil:
-		return ReasonNodeUnreachable, "the pod is ready, but its RPC endpoint does not respond"
-	case v.Node == nil || synced:
-		return ReasonSilent, "the pod is ready"
-	case !v.Follower() && !v.Node.Runs(v.Identity.Address):
-		return ReasonWrongKey, "the node " + why
-	case c.isolated(&v):
-		return ReasonNoPeers, "the pod is ready, but the node has no peers" + c.whyIsolated(v)
+	for _, rule := range Rules {
+		if rule.InNode == nil {
+			continue
+		}
+		if message := rule.InNode(c, v); message != "" {
+			return rule.Reason, message
+		}
 	}
-	return ReasonNotSynced, "the pod is ready, but the node is not synced"
+	return ReasonSilent, podIsReady
 }
-
-// deletionSlack is how long a kubelet may take to remove a pod after its grace period.
-const deletionSlack = 30 * time.Second
 
 // PodProblem is what is wrong with a validator's pod at a time; no reason for a ready pod.
 func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 	if p == nil {
 		return ReasonPodMissing, "the validator has no pod"
 	}
-	where := ""
-	if p.Spec.NodeName != "" {
-		where = " on Kubernetes node " + p.Spec.NodeName
-	}
-	switch trouble := workload.Trouble(p); {
-	case p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) > deletionSlack:
-		message := fmt.Sprintf("pod %s%s is past its deletion time %s", p.Name, where, p.DeletionTimestamp.UTC().Format(time.RFC3339))
-		if workload.NodeLost(p) {
-			message += ", and that node does not respond"
+	for _, rule := range Rules {
+		if rule.InPod == nil {
+			continue
 		}
-		return ReasonPodOverdue, message
-	case workload.NodeLost(p):
-		return ReasonNodeLost, fmt.Sprintf("Kubernetes node %s of pod %s does not respond", p.Spec.NodeName, p.Name)
-	case trouble != "" && workload.CrashLooping(p):
-		return ReasonPodCrashing, trouble
-	case trouble != "":
-		return ReasonPodStuck, trouble
-	case p.DeletionTimestamp != nil:
-		return ReasonPodTerminating, fmt.Sprintf("pod %s%s is terminating", p.Name, where)
-	case !workload.Ready(p):
-		return ReasonPodNotReady, fmt.Sprintf("pod %s%s is not ready", p.Name, where)
+		if message := rule.InPod(p, now); message != "" {
+			return rule.Reason, message
+		}
 	}
 	return "", ""
 }

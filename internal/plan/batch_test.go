@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -72,4 +73,13 @@ func TestAutomaticBatchesAreLargestAndKeepTheFaultBudget(t *testing.T) {
 		}
 		require.Len(t, f.Validators, restarted)
 	}
+}
+
+func TestThePlanHasSingleRestartsWhileDataMightBeLost(t *testing.T) {
+	t.Parallel()
+	pace := plan.Pace{AtOnce: 2, DataUnknown: func(*census.Census, int) bool { return true }}
+	p, err := plan.MakeRoll(network(budget(0)), running(7).serving().Census, plan.Rolling{Ordinals: first(t, 7)}, pace)
+	require.NoError(t, err)
+	require.Len(t, p.Batches, 7)
+	require.Contains(t, p.Warnings[0].String(), "one at a time")
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
-	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -32,12 +31,7 @@ func RefuseMisfit(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Valid
 	if reason == "" {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not restarted", c.Title(v.Ordinal)).Because("%s", why).Hint("%s", MisfitAdvice(n))
-}
-
-// MisfitAdvice is the remedy for census.Misfit.
-func MisfitAdvice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
-	return remedy.New("remove its entry from spec.workload.followers: %s; then run: %s", edit.Network(n), remedy.Adopt())
+	return fault.New(fault.Refused, "%s is not restarted", c.Title(v.Ordinal)).Because("%s", why).Hint("%s", c.Finding(n, v).Next())
 }
 
 // nextFollower is NextRestart once only followers are left. They go one at a time: first those that have failed,

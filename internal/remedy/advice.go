@@ -143,6 +143,14 @@ func (a Advice) Commands() (commands []Command) {
 // HasCommandLine reports whether the advice contains a command that a user can paste.
 func (a Advice) HasCommandLine() bool { return slices.ContainsFunc(a.Commands(), Command.hasLine) }
 
+// OnlyCommandLine returns the command that a user can paste, if that is all that the advice asks for; otherwise it is empty.
+func (a Advice) OnlyCommandLine() Command {
+	if all := slices.CompactFunc(a.Commands(), Command.Equal); len(all) == 1 && all[0].hasLine() {
+		return all[0]
+	}
+	return Command{}
+}
+
 // Map returns the advice with each command replaced.
 func (a Advice) Map(replace func(Command) Advice) Advice {
 	var parts []part

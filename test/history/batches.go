@@ -8,10 +8,14 @@ import (
 // LargeValidators is the most validators that a Large network can have. Three of them may restart together.
 const LargeValidators = 13
 
+// RollCrashingOne passes its first trial, and fails in the batch of one validator.
+const RollCrashingOne Kind = "set a template that crashes only in NAME; roll"
+
 func init() { Families["batches"] = Batches }
 
 // Batches returns a random history of a network that grows until validators may restart together,
-// and then rolls with --at-once auto. The roll may be interrupted, and a fault or another command may follow.
+// and then rolls in batches, with or without minReadySeconds. The roll may be interrupted, and a fault
+// or another command may follow.
 func Batches(seed uint64) History {
 	r := rand.New(rand.NewPCG(seed, 44))
 	oneIn := dice{r}.oneIn
@@ -21,6 +25,11 @@ func Batches(seed uint64) History {
 	roll := Action{Kind: pick(r, []Kind{Roll, Roll, RollTemplate, RollTemplate, RollTemplate, RollSilent})}
 	if !oneIn(4) {
 		roll.Interruption, roll.At = pick(r, interruptions), 1+r.IntN(effects)
+	}
+	batches := rand.New(rand.NewPCG(seed, 45))
+	h.Setup.MinReadySeconds, h.Setup.AtOnce = pick(batches, []int{0, 0, 10, 70}), pick(batches, []int{0, 0, 2, 3})
+	if roll.Kind == RollTemplate && batches.IntN(3) == 0 {
+		roll.Kind, roll.Validator = RollCrashingOne, batches.IntN(InitialValidators)
 	}
 	h.Actions = []Action{{Kind: Scale, N: pick(r, []int{10, LargeValidators, LargeValidators})}, roll}
 	if oneIn(3) {

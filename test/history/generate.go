@@ -23,7 +23,8 @@ var (
 
 // IsCommand reports whether the kind runs an operation.
 func (k Kind) IsCommand() bool {
-	return k == Move || k == UpgradeProposed || slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || slices.Contains(worldCommands, k)
+	return k == Move || k == UpgradeProposed || k == RollCrashingOne ||
+		slices.Contains(commands, k) || slices.Contains(operatorCommands, k) || slices.Contains(recoveryCommands, k) || slices.Contains(worldCommands, k)
 }
 
 // IsFault reports whether the kind is a fault, and not an action of the user.

@@ -122,7 +122,7 @@ var (
 			"CLUSTER", `(?P<cluster>[a-z])`, "OTHER", `(?P<other>[a-z])`,
 		)
 		texts := map[Kind]*regexp.Regexp{}
-		for _, k := range append(Kinds(), UpgradeProposed, RollOneKept, ReorderAndForget, BreakImage, ResetManagers, SetWrongProbe) {
+		for _, k := range append(Kinds(), UpgradeProposed, RollCrashingOne, RollOneKept, ReorderAndForget, BreakImage, ResetManagers, SetWrongProbe) {
 			pattern := placeholders.Replace(regexp.QuoteMeta(string(k)))
 			if strings.Contains(string(k), "NAME") {
 				pattern += `(?P<next> validator-\d+)?`

@@ -25,6 +25,9 @@ const (
 
 // World holds the quantities of a Setup. A field with the zero value is as in the demo.
 type World struct {
+	MinReadySeconds int // of the StatefulSets
+	AtOnce          int // the --at-once of each roll
+
 	Stakes    Stakes // five times 100 by default
 	Topology  Topology
 	Sentries  Sentries
@@ -76,6 +79,7 @@ type Quantity struct {
 // Quantities returns the numbers of a world with their names.
 func (w *World) Quantities() []Quantity {
 	return []Quantity{
+		{"min-ready-seconds", &w.MinReadySeconds}, {"at-once", &w.AtOnce},
 		{"start-seconds", &w.StartSeconds}, {"restart-seconds", &w.RestartSeconds}, {"window", &w.Window}, {"block-seconds", &w.BlockSeconds},
 		{"attach-seconds", &w.AttachSeconds}, {"failed-reads", &w.FailedReads}, {"failed-queries", &w.FailedQueries},
 		{"slow-queries", &w.SlowQueries}, {"missed-votes", &w.MissedVotes}, {"slow-reads", &w.SlowReads}, {"zones", &w.Zones},

@@ -79,17 +79,6 @@ func plainImage(t *testing.T, s *adoptSite, tag string, env ...string) string {
 	return loadImage(t, s.namespace+"-"+tag, binary(t, "demo-chain"), flags...)
 }
 
-func busyboxPath(t *testing.T) string {
-	t.Helper()
-	return strings.TrimSpace(execute(t, "", "../tool.sh", "busybox"))
-}
-
-// withBusybox returns the flag that adds a shell to an image.
-func withBusybox(t *testing.T) string {
-	t.Helper()
-	return "--file=" + busyboxPath(t) + ":/usr/bin/busybox"
-}
-
 // withQuickVotes lets one validator pass a proposal within the voting period.
 func withQuickVotes(t *testing.T, document, period string) []byte {
 	t.Helper()

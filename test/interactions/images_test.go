@@ -69,3 +69,14 @@ func (n *network) imageWith(t *testing.T, upgrades ...string) string {
 	}
 	return loadImage(t, strings.Join(tag, "-"), path, "--env", "DEMO_CHAIN_UPGRADES="+strings.Join(upgrades, " "))
 }
+
+// withBusybox returns the flag that adds a shell to an image.
+func withBusybox(t *testing.T) string {
+	t.Helper()
+	return "--file=" + busyboxPath(t) + ":/usr/bin/busybox"
+}
+
+func busyboxPath(t *testing.T) string {
+	t.Helper()
+	return strings.TrimSpace(execute(t, "", "../tool.sh", "busybox"))
+}

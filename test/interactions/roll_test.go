@@ -127,3 +127,20 @@ func jailedValidator(t *testing.T, n *network) {
 	n.rollcall(t, "scale", "4", "--lock-wait=0s")
 	require.Contains(t, n.validatorSet(t), address)
 }
+
+// A template passes its first trial. In the next batch, one pod fails while the other signs on trial.
+func failedBatch(t *testing.T, n *network) {
+	good, image := revisionOf(n.pod(t, 0)), loadImage(t, "with-shell", binary(t, "demo-chain"), withBusybox(t))
+	n.patchResource(t, `{"spec": {"safety": {"faultBudget": 0}}}`)
+	n.kubectl(t, "patch", "statefulset", "validator", "-p", `{"spec": {"minReadySeconds": 70, "template": {"spec": {"initContainers": [{
+		"name": "check", "image": "`+image+`", "command": ["busybox", "test", "$(POD)", "!=", "validator-2"],
+		"env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+		"securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}}]}}}}`)
+
+	n.requireExit(t, n.submit(t, "roll", "--at-once=2"), fault.TimedOut) // the audit fails on a jailing
+	require.Contains(t, n.resource(t).Status.LastOperation.Message,
+		"validator-2 did not sign with the new pod template, and the batch of validator-1, validator-2 was rolled back")
+	for i := 1; i < n.validators; i++ {
+		require.Equal(t, good, revisionOf(n.pod(t, i)), validator(i))
+	}
+}

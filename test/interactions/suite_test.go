@@ -23,6 +23,12 @@ func TestRestarts(t *testing.T) {
 	)
 }
 
+func TestBatches(t *testing.T) {
+	runGroup(t, options{name: "batches", validators: 7, candidates: 7, jailAfter: 90},
+		scenario{"failed-batch", failedBatch},
+	)
+}
+
 func TestMembers(t *testing.T) {
 	// The fault budget refuses any removal from four validators, which would hide a wrong one.
 	runGroup(t, options{name: "members", validators: 5},

@@ -176,6 +176,7 @@ func (w *world) statefulSet(i int, t template) *appsv1.StatefulSet {
 	}
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.setName(i)}, Spec: appsv1.StatefulSetSpec{
 		ServiceName: sharedSet, PodManagementPolicy: appsv1.ParallelPodManagement, Selector: &metav1.LabelSelector{MatchLabels: labels},
+		MinReadySeconds: int32(w.MinReadySeconds),
 		UpdateStrategy: appsv1.StatefulSetUpdateStrategy{
 			Type: appsv1.RollingUpdateStatefulSetStrategyType, RollingUpdate: &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1000))},
 		},

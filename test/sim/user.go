@@ -137,6 +137,8 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.editTemplate("", "")
 	case history.RollCrashing, history.RollNoRollback, history.BreakTemplate:
 		w.editTemplate(crashes, "")
+	case history.RollCrashingOne:
+		w.editTemplate(crashesIn(v), "")
 	case history.RollMigrating:
 		w.editTemplate(migrates, "")
 	case history.RollSilent:
@@ -370,7 +372,9 @@ func (w *world) rollCommand(j *job, a history.Action) {
 	if w.lastRollIsKept {
 		j.variables["NoRollback"], w.noRollback = true, append(w.noRollback, w.template.edits)
 	}
-	if w.Large {
+	if w.AtOnce > 0 {
+		j.variables["AtOnce"] = operation.AtOnce(w.AtOnce)
+	} else if w.Large {
 		j.variables["AtOnce"] = operation.Auto
 	}
 }

@@ -160,6 +160,9 @@ func describe(p *corev1.PodSpec) string {
 	return text
 }
 
+// crashesIn is the behavior of a template that works for all other validators.
+func crashesIn(v *validator) string { return crashes + " in " + v.name }
+
 // broken reports whether no validator signs with a pod template, at any height.
 func broken(p *corev1.PodSpec) bool {
 	return behavior(p) == crashes || behavior(p) == staysSilent || strings.HasSuffix(cluster.Main(p).Image, missingTag)
@@ -231,7 +234,7 @@ func (c *container) launch(private bool, fields string) {
 		c.log = fmt.Sprintf(`{"level":"INFO","msg":"node prepared","address":%q,"remoteSigner":%t,"previousSettings":%t%s}`+"\n", c.key, !private, c.fellBack, fields)
 	}
 	switch {
-	case behavior(&c.pod.Spec) == crashes:
+	case behavior(&c.pod.Spec) == crashes, behavior(&c.pod.Spec) == crashesIn(c.v):
 		c.exit(exitFailure, "unknown flag: --no-such-flag")
 	case !c.migrate():
 		c.exit(exitFailure, "unknown database version")

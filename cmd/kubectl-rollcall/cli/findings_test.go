@@ -1,53 +1,51 @@
 package cli
 
 import (
-	"strings"
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
-	"github.com/rollcall-dev/rollcall/internal/adopt"
+	"github.com/rollcall-dev/rollcall/internal/board"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-func TestDoctorGroupsItsFindingsAndPutsProblemsFirst(t *testing.T) {
-	t.Parallel()
-	r := doctorResult{Checks: []doctor.Check{
-		{Name: "CRDs", Result: doctor.OK, Message: "served"},
-		{Name: "Argo", Result: doctor.Absent, Message: "not installed"},
-		{Name: "pods", Result: doctor.Warning, Message: "the request is 24Mi", Fix: "change the LimitRange"},
-		{Name: "pods", Result: doctor.Warning, Message: "the request is 32Mi", Fix: "change the LimitRange"},
-		{Name: "strategy", Result: doctor.Failed, Message: "StatefulSet v0 is not paused", Fix: "patch v0"},
-		{Name: "strategy", Result: doctor.Failed, Message: "StatefulSet v1 is not paused", Fix: "patch v1"},
-	}}
-	var out strings.Builder
-	require.NoError(t, r.writeText(&out))
-	require.Equal(t, `CHECK     RESULT   MESSAGE
-strategy  failed   StatefulSet v0 is not paused (likewise v1)
-                     fix: patch v0
-                     fix: patch v1
-pods      warning  the request is 24Mi
-pods      warning  the request is 32Mi
-                     fix: change the LimitRange
-Argo      info     not installed
-CRDs      ok       served
-`, out.String())
-	require.ErrorContains(t, r.err(), "1 of 4 checks failed: strategy; ")
-}
+// The test is not parallel, because it changes the rules.
+func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
+	const message, advice = "clock is ahead of the chain", "ntpd on its host"
+	rules := census.Rules
+	t.Cleanup(func() { census.Rules = rules })
+	census.Rules = append([]census.Rule{{
+		Reason: "ClockSkew",
+		InNode: func(*census.Census, census.Validator) string { return "its " + message },
+		Fix: func(s census.Subject) census.Fix {
+			return census.Fix{Remedy: remedy.Text("start " + advice), Command: remedy.Roll(s.Order.Name(s.Ordinal))}
+		},
+	}}, rules...)
 
-func TestAdoptPrintsAHazardOfSeveralNodesOnce(t *testing.T) {
-	t.Parallel()
-	var hazards []adopt.Hazard
-	for _, message := range []string{"a deletes a-data", "bob deletes bob-data", "carol deletes shared-data", "dave deletes dave-data"} {
-		hazards = append(hazards, adopt.Hazard{Message: "helm uninstall " + message, Fix: remedy.Text("retain the volume")})
+	n := recorded()
+	c := inZones(n, "a", "b")
+	c.Taken, c.Height, c.Commits[0].Votes["1"] = time.Now(), 42, chain.Absent
+	for o := range c.Validators {
+		v := &c.Validators[o]
+		v.Record.Status, v.Member.Address, n.Status.Roster[o].Address = chain.Bonded, v.Identity.Address, v.Identity.Address
+		v.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		c.Set.Members, c.Units.Each[o] = append(c.Set.Members, *v.Member), workload.Unit{Asked: true, Pod: v.Pod}
 	}
-	var out strings.Builder
-	writeHazards(&out, remedy.Caller{}, hazards)
-	require.Equal(t, `
-Hazards:
-- helm uninstall a deletes a-data (likewise bob, dave)
-  helm uninstall carol deletes shared-data
-  fix: retain the volume
-`, out.String())
+	check := doctor.Consensus(n, c, []int{0, 1})
+	for view, text := range map[string]string{
+		"status":  statusText(t, picture{Network: n, census: c}),
+		"doctor":  check.Message + check.Fix,
+		"board":   fmt.Sprint(board.Of(n, c, nil).Advice),
+		"Drifted": drift.Find(n, c, drift.Options{}).Summary(),
+	} {
+		require.Regexp(t, "(?s)"+message+".*"+advice+": kubectl rollcall .*roll validator-1", text, view)
+	}
 }

@@ -41,9 +41,11 @@ func (p picture) liveFollowers() (all []liveFollower) {
 
 // followerRows lists the followers that need attention.
 func (p picture) followerRows(w io.Writer, row func(label, text string)) {
-	for _, f := range p.liveFollowers() {
+	for i, f := range p.liveFollowers() {
 		if f.Health.State != census.Healthy {
+			v := p.census.Followers()[i]
 			row("Follower", paint(w, yellow, f.Name+": "+f.Health.Message))
+			p.fixRow(v.Ordinal, p.census.Subject(p.Network, v).Finding(f.Health), row)
 		}
 	}
 }

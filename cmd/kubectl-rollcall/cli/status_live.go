@@ -78,7 +78,7 @@ func (p picture) withLiveValues() picture {
 		p.NotLive = p.whyNotLive()
 		return p
 	}
-	p.Live = &liveStatus{Height: c.Height, Halted: c.Halted(), Health: c.ChainHealth(), Validators: []liveValidator{}, Followers: p.liveFollowers()}
+	p.Live = &liveStatus{Height: c.Height, Halted: c.Halted(), Health: c.ChainFinding(p.Network).Verdict, Validators: []liveValidator{}, Followers: p.liveFollowers()}
 	order := roster.OrderOf(p.shown())
 	for _, v := range c.Validators {
 		p.Live.Validators = append(p.Live.Validators, liveValidator{

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -131,12 +130,18 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		if v.SharesSigner {
 			signerRows(w, p.census, v, row)
 		}
-		if h := p.census.Health(p.census.Serving(v)); live.NeedsAttention(h) && !slices.Contains(retired, name) {
-			row("Not signing", paint(w, yellow, name+": "+h.Message))
-			if advice := census.PodAdvice(v.Pod, p.census.Taken); !advice.Empty() {
-				row("", p.caller.Render(advice))
-			}
+		if f := p.census.Finding(n, p.census.Serving(v)); f.NeedsAttention() && !slices.Contains(retired, name) {
+			row("Not signing", paint(w, yellow, name+": "+f.Message))
+			p.fixRow(v.Ordinal, f, row)
 		}
+	}
+}
+
+// fixRow prints the remedy of a finding. A node in transition has the remedy of that transition instead.
+func (p picture) fixRow(ordinal int, f census.Finding, row func(label, text string)) {
+	lost := f.Reason == census.ReasonNodeLost || f.Reason == census.ReasonPodOverdue
+	if !f.Next().Empty() && (lost || network.Transition(p.Network, ordinal) == nil) {
+		row("", p.caller.Render(f.Next()))
 	}
 }
 

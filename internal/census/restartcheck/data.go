@@ -108,7 +108,7 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 	case m.evident():
 		return Result{}, nil
 	default:
-		r = Result{Verdict: Unknown, Fix: remedy.Text("one node restarts alone until its data has survived"),
+		r = Result{Verdict: Unknown, Fix: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
 			Message: "the pod's spec does not show that the node keeps its data directory, and Rollcall has not seen its data survive a restart"}
 	}
 	if Consents(s.Network, name) {

@@ -48,8 +48,13 @@ func (s *search) peers(ctx context.Context) {
 		fix = remedy.New("list the peers as ID@POD-p2p:%s and run %s, after you have given each pod a ClusterIP Service: for pod in %s; do %s; done",
 			port, remedy.Roll(), strings.Join(pods, " "), expose)
 	}
+	verb := "are"
+	if !slices.ContainsFunc(s.serviceNames(host), func(name string) bool { return s.service(name) != nil }) {
+		verb, fix = "may be", remedy.New("its Service could not be read, so check that with: %s", remedy.Doctor())
+	}
 	s.add(Finding{Kind: PeersByPodName, Fix: fix, Message: fmt.Sprintf(
-		"the peers of %s are pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other", fault.Names(dialing), host)})
+		"the peers of %s %s pod DNS names, such as %s: CometBFT resolves them only at its start, so restarted nodes can lose each other",
+		fault.Names(dialing), verb, host)})
 }
 
 // podPeer returns the first peer in the sources whose name resolves to a pod's IP address.

@@ -146,7 +146,7 @@ func (f *finder) upgradeDue() {
 		if f.defersUpgrade() {
 			answer = retryNote
 		}
-		f.add(UpgradePending, u.Planned, "is due soon, and no run is waiting for it", answer)
+		f.add(UpgradePending, u.Planned, "is due soon", answer)
 	}
 }
 
@@ -164,7 +164,12 @@ func externalReported(n *v1alpha1.ValidatorNetwork) bool {
 }
 
 func (f *finder) add(k Kind, subject, found string, answer remedy.Advice) {
-	f.Differences = append(f.Differences, Difference{k, subject, found, answer})
+	f.Differences = append(f.Differences, Difference{Kind: k, Subject: subject, Found: found, Answer: answer})
+}
+
+// report adds a difference that only a user can remove, with the remedy of its finding.
+func (f *finder) report(k Kind, subject, found string, finding census.Finding) {
+	f.Differences = append(f.Differences, Difference{k, subject, found, remedy.New("not repaired: %s", finding.Next()), finding.Next()})
 }
 
 // answer is what is done, by the policy.

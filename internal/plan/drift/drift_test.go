@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
@@ -352,7 +353,7 @@ func TestValidatorsOfOthersAreToldOnce(t *testing.T) {
 		r := drift.Find(s.n, s.c, s.o)
 		require.Nil(t, r.Repair)
 		drifted = len(r.Differences) > 0
-		return drifted, network.SetDrifted(s.n, drifted, r.Reason(), r.Summary())
+		return drifted, network.SetDrifted(s.n, drifted, r.Reason(), r.Message())
 	}
 	drifted, news := look()
 	require.True(t, drifted && news, "the first look tells")
@@ -376,7 +377,7 @@ func TestExternalValidatorsAreReportedOnceAcrossReleases(t *testing.T) {
 			t.Parallel()
 			s := settled(5)
 			s.c.Others = []chain.Member{{Address: "X", Power: power}}
-			network.SetDrifted(s.n, true, "AsWanted", stored)
+			network.SetDrifted(s.n, true, "AsWanted", remedy.Text(stored))
 			r := drift.Find(s.n, s.c, s.o)
 			require.Empty(t, r.Differences)
 			require.Equal(t, 1, r.Others)

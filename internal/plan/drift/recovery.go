@@ -24,7 +24,7 @@ func (f *finder) diverged(v *census.Validator, name string) bool {
 	if v.Divergence == "" {
 		return false
 	}
-	f.add(Diverged, name, "has diverged: "+v.Divergence, remedy.New("not repaired: compare its binary and settings with the other nodes', then run %s", remedy.Resync(name)))
+	f.report(Diverged, name, "has diverged: "+v.Divergence, f.c.Subject(f.n, *v).Finding(census.Verdict{Reason: census.ReasonDiverged}))
 	f.stops = append(f.stops, remedy.Text(name+" has diverged"))
 	return v.Member != nil
 }

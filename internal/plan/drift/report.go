@@ -18,10 +18,12 @@ type Difference struct {
 	Kind Kind
 	// Subject is what differs: a validator's pod, an address, or an object.
 	Subject string
-	// Found says what is there, and why as far as that is known.
+	// Found is what is there, and why as far as that is known.
 	Found string
-	// Answer says what is done about it.
+	// Answer is what reconcile does about it.
 	Answer remedy.Advice
+	// Next is the remedy of its finding, if it has one.
+	Next remedy.Advice
 }
 
 // Repair is the operation that brings the network to where it should be.
@@ -60,23 +62,42 @@ type Report struct {
 	// Others is how many validators of others are in consensus, if that was told before:
 	// it is no drift then.
 	Others int
-	// Blocked says why there is no repair although one is needed; empty otherwise.
+	// Blocked is why there is no repair although one is needed; empty otherwise.
 	Blocked remedy.Advice
 }
 
-// Summary tells the report in one line.
-func (r Report) Summary() string {
-	var all []string
+// Summary is the text of Message.
+func (r Report) Summary() string { return r.Message().String() }
+
+// Message is the report in one line, for the condition Drifted.
+func (r Report) Message() remedy.Advice {
+	var all []remedy.Advice
 	if len(r.Differences) == 0 {
-		all = append(all, fmt.Sprintf("no drift: %d validators are in the desired state at height %d", r.Target, r.Height))
+		all = append(all, remedy.New("no drift: %d validators are in the desired state at height %d", r.Target, r.Height))
 	}
 	if r.Others > 0 {
-		all = append(all, externalNote) // without their number, whose changes would cause writes
+		all = append(all, remedy.Text(externalNote)) // without their number, whose changes would cause writes
 	}
+	var distinct []Difference
+	subjects := map[Difference][]string{}
 	for _, d := range r.Differences {
-		all = append(all, fmt.Sprintf("%s: %s %s", d.Kind, d.Subject, d.Found))
+		same := Difference{Kind: d.Kind, Found: d.Found, Next: d.Next}
+		if subjects[same] = append(subjects[same], d.Subject); len(subjects[same]) == 1 {
+			distinct = append(distinct, same)
+		}
 	}
-	return strings.Join(all, "; ")
+	for _, d := range distinct {
+		subject := strings.Join(subjects[d], ", ")
+		if len(subjects[d]) > 1 {
+			subject = "each of " + subject
+		}
+		line := remedy.New("%s: %s %s", d.Kind, subject, d.Found)
+		if !d.Next.Empty() {
+			line = remedy.New("%s (%s)", line, d.Next)
+		}
+		all = append(all, line)
+	}
+	return remedy.Join("; ", all...)
 }
 
 // Write writes the differences as a table.

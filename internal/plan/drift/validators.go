@@ -18,8 +18,7 @@ const Halted = Kind(census.ReasonHalted)
 // chain reports a halted chain. Its members are then reported only for their pods.
 func (f *finder) chain() {
 	if h := f.c.ChainHealth(); h.State == census.Down {
-		f.add(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d",
-			f.c.Height), remedy.New("not repaired: find the cause with %s, which names the command that restarts the chain", remedy.Doctor()))
+		f.report(Halted, "chain "+f.n.Spec.Chain.ChainID, fmt.Sprintf("is halted at height %d", f.c.Height), f.c.ChainFinding(f.n))
 	}
 }
 
@@ -40,7 +39,7 @@ func (f *finder) validator(v *census.Validator) {
 	switch v.Record.Status {
 	case chain.Tombstoned:
 		const stop = "is tombstoned: its key double-signed and can never be used again"
-		f.add(Tombstoned, name, stop, remedy.New("not repaired: run %s", remedy.Replace(name)))
+		f.report(Tombstoned, name, stop, f.c.Finding(f.n, *v))
 		f.stops = append(f.stops, remedy.Text(name+" "+stop))
 	case chain.Jailed:
 		f.jailed(v, name)
@@ -65,39 +64,32 @@ func (f *finder) furtherNodes(v *census.Validator) {
 
 // silent reports a member that does not sign, whatever the state of its pod.
 func (f *finder) silent(v *census.Validator, name string) {
-	pod := f.order.Pod(v.Ordinal)
-	switch h := f.c.Health(*v); {
+	switch h := f.c.Finding(f.n, *v); {
 	case f.c.Redundant(*v):
-		f.add(Silent, name, "does not vote, while another node of its signer does: "+h.Message, remedy.New("not repaired: check the log (%s)",
-			remedy.Kubectl("logs %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
+		f.report(Silent, name, "does not vote, while another node of its signer does: "+h.Message, h)
 	case h.State != census.Down, h.Reason == census.ReasonHalted:
 	case h.Reason == census.ReasonSilent:
-		f.add(Silent, name, "is ready and in the consensus set, but is not signing", remedy.New("not repaired: check the log (%s)",
-			remedy.Kubectl("logs %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
-	case workload.Ready(v.Pod):
-		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, remedy.New("not repaired: check the log (%s)",
-			remedy.Kubectl("logs %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
+		f.report(Silent, name, "is ready and in the consensus set, but is not signing", h)
 	default:
-		f.add(Silent, name, "is in the consensus set, but is not signing: "+h.Message, remedy.New("not repaired: inspect the pod (%s)",
-			remedy.Kubectl("describe pod %s", pod).InCluster(f.order.Cluster(v.Ordinal))))
+		f.report(Silent, name, "is in the consensus set, but is not signing: "+h.Message, h)
 	}
 }
 
 func (f *finder) jailed(v *census.Validator, name string) {
-	found := "is jailed"
+	found, finding := "is jailed", f.c.Subject(f.n, *v).StakeFinding(chain.Jailed)
 	if e := v.Record.JailedUntil; !e.IsZero() {
 		found += " until " + e.UTC().Format("15:04:05")
 	}
 	switch {
 	case !f.n.Spec.Safety.Unjail:
-		f.add(Jailed, name, found, remedy.New("not repaired: fix the cause, then run %s, or set spec.safety.unjail", remedy.Unjail(name)))
+		f.report(Jailed, name, found+", and spec.safety.unjail is not set", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 		// Each jailing slashes the stake again.
 	case network.Failed(f.n, f.c.Units.Each[v.Ordinal].Revision):
-		f.add(Jailed, name, found, remedy.New("not repaired: its pod has a template that has failed; fix that template, or run %s", remedy.Unjail(name)))
+		f.report(Jailed, name, found+", and its pod has a template that has failed", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 	case plan.FailedJoins(f.n, f.c, v) >= maxFailedJoins:
-		f.add(Jailed, name, found, remedy.New("not repaired: it did not sign after it had joined; fix the cause, then run %s", remedy.Unjail(name)))
+		f.report(Jailed, name, found+", and did not sign after it had joined", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 	case v.Record.JailedUntil.After(f.c.BlockTime):
 		f.add(Jailed, name, found, remedy.Text("repair: unjail when the jail period ends"))
@@ -119,7 +111,8 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil && !roster.IsFurther(v.Ordinal) {
 		return true // the target says so already
 	}
-	switch reason, problem := census.PodProblem(v.Pod, f.c.Taken); {
+	finding := f.c.Subject(f.n, *v).PodFinding(f.c.Taken)
+	switch reason := finding.Reason; {
 	case reason == census.ReasonPodMissing && f.c.Units.Each[v.Ordinal].Lacks != "":
 		f.add(PodMissing, name, "has no pod: "+f.c.Units.Each[v.Ordinal].Lacks, remedy.Text("not repaired: another tool manages its workload"))
 	case reason == census.ReasonPodMissing && f.heldBack.Has(v.Ordinal):
@@ -127,13 +120,13 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 	case reason == census.ReasonPodMissing:
 		f.add(PodMissing, name, "has no pod", remedy.Text("none: Kubernetes recreates the pod"))
 	case workload.NodeLost(v.Pod):
-		f.add(NodeLost, name, "is on Kubernetes node "+v.Pod.Spec.NodeName+", which does not respond", remedy.New("not repaired: %s", workload.LostNodeAdvice(v.Pod)))
+		f.report(NodeLost, name, "is on Kubernetes node "+v.Pod.Spec.NodeName+", which does not respond", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is on a lost Kubernetes node"))
 	case reason == census.ReasonPodOverdue:
-		f.add(PodStuck, name, problem, remedy.New("not repaired: %s", workload.LostNodeAdvice(v.Pod)))
+		f.report(PodStuck, name, finding.Message, finding)
 		f.stops = append(f.stops, remedy.Text(name+" is stuck terminating"))
 	case reason == census.ReasonPodCrashing, reason == census.ReasonPodStuck:
-		f.add(PodStuck, name, problem, remedy.New("not repaired: fix the pod (%s)", remedy.Kubectl("describe pod %s", f.order.Pod(v.Ordinal)).InCluster(f.order.Cluster(v.Ordinal))))
+		f.report(PodStuck, name, finding.Message, finding)
 		f.stops = append(f.stops, remedy.Text(name+" failed to start"))
 	default:
 		return false

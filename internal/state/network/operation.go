@@ -194,15 +194,15 @@ func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string
 // SetDrifted sets the Drifted condition from a comparison; it returns false when
 // it says so already. A network as it should be isn't stalled either, however the
 // last operation ended.
-func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason, message string) bool {
-	message = clip(message)
+func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, report remedy.Advice) bool {
+	message := clip(report.String())
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
 	if drifted {
 		stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
 		if c != nil && c.Status == metav1.ConditionTrue && c.Reason == reason && c.Message == message {
 			return stalls
 		}
-		condition(n, v1alpha1.ConditionDrifted, true, reason, message)
+		advise(n, v1alpha1.ConditionDrifted, true, reason, report)
 		return true
 	}
 	was := c != nil && c.Status == metav1.ConditionTrue

@@ -53,7 +53,10 @@ func addRemedies(n *v1alpha1.ValidatorNetwork, conditionType, reason string, mes
 			all = append(all, r)
 		}
 	}
-	n.Status.Remedies = all
+	// The remedies of drift are the least urgent, and must not displace any other.
+	ofDrift := func(r v1alpha1.Remedy) bool { return r.Condition == v1alpha1.ConditionDrifted }
+	n.Status.Remedies = slices.Concat(
+		slices.DeleteFunc(slices.Clone(all), ofDrift), slices.DeleteFunc(all, func(r v1alpha1.Remedy) bool { return !ofDrift(r) }))
 	n.Status.Remedies = Remedies(n)
 }
 

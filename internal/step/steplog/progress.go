@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,8 +20,8 @@ type Progress struct {
 	terminal    Terminal // of out
 
 	mu     sync.Mutex
-	rows   int                  // that the current wait occupies on the terminal
-	waits  map[string]WaitState // in a pipe, the last printed state of each wait
+	rows   int                    // that the current wait occupies on the terminal
+	waits  map[string][]WaitState // in a pipe, the last printed states of each wait
 	closed bool
 }
 
@@ -43,7 +44,7 @@ func (Plain) Highlight(_ slog.Level, text string) string { return text }
 
 // NewProgress returns a Progress that prints to out, and its notices to errOut.
 func NewProgress(out, errOut io.Writer, terminal Terminal) *Progress {
-	return &Progress{out: out, errOut: errOut, terminal: terminal, waits: map[string]WaitState{}}
+	return &Progress{out: out, errOut: errOut, terminal: terminal, waits: map[string][]WaitState{}}
 }
 
 // Line formats a message of a step.
@@ -81,10 +82,24 @@ type WaitState struct {
 	Elapsed time.Duration
 }
 
-// repeats reports whether the state adds too little to the last printed state.
-func (s WaitState) repeats(last WaitState) bool {
-	return s.Text == last.Text ||
-		s.Elapsed-last.Elapsed < countersEvery && counters.ReplaceAllString(s.Text, "") == counters.ReplaceAllString(last.Text, "")
+// rememberedStates bounds the states of a wait that are compared with a new one.
+const rememberedStates = 32
+
+// repeats reports whether the state adds too little to the printed states. Busy nodes make a wait alternate between a few.
+func (s WaitState) repeats(printed []WaitState) bool {
+	for i, earlier := range slices.Backward(printed) {
+		if i == len(printed)-1 && s.Text == earlier.Text {
+			return true
+		}
+		otherWait := earlier.Elapsed > s.Elapsed && i < len(printed)-1
+		if otherWait || s.Elapsed-earlier.Elapsed >= countersEvery {
+			break
+		}
+		if counters.ReplaceAllString(s.Text, "") == counters.ReplaceAllString(earlier.Text, "") {
+			return true
+		}
+	}
+	return false
 }
 
 // Wait shows the state of the wait with the given subject. line is the text to print, and a terminal
@@ -97,8 +112,8 @@ func (p *Progress) Wait(subject string, state WaitState, line string) {
 	}
 	width := p.terminal.Width()
 	if width == 0 {
-		if last, printed := p.waits[subject]; !printed || !state.repeats(last) {
-			p.waits[subject] = state
+		if printed := p.waits[subject]; !state.repeats(printed) {
+			p.waits[subject] = append(printed[max(0, len(printed)-rememberedStates):], state)
 			fmt.Fprintln(p.out, line)
 		}
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
@@ -116,7 +117,7 @@ func TestNoEventClaimsTheDesiredStateBesideAReturnedKey(t *testing.T) {
 	for want, returned := range map[string]bool{v1alpha1.EventKeyReturned: true, v1alpha1.EventAsWanted: false} {
 		steptest.Run(t, want, func(t *testing.T, f *steptest.Fake) {
 			network.Entry(f.Network, 0).RemoteSigner = returned
-			network.SetDrifted(f.Network, true, string(drift.PodMissing), "has no pod")
+			network.SetDrifted(f.Network, true, string(drift.PodMissing), remedy.Text("has no pod"))
 			s := f.Session(t)
 			require.NoError(t, checkKeys(t.Context(), s, false))
 			found, err := s.Take(t.Context(), census.Options{Wanted: s.Wanted})

@@ -22,7 +22,7 @@ import (
 func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r drift.Report, lock int64) error {
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
-	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Summary())
+	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Message())
 	review := func(n *v1alpha1.ValidatorNetwork) bool { // of the last operation's failure
 		gaveUp := network.GiveUpRetry(n, s.Now())
 		return upgrade.ClearWithdrawn(n, found) || gaveUp
@@ -34,7 +34,7 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
 	n, err := s.Store.Settle(ctx, token, facts, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := review(n)
-		changed = network.SetDrifted(n, drifted, r.Reason(), r.Summary()) || changed
+		changed = network.SetDrifted(n, drifted, r.Reason(), r.Message()) || changed
 		changed = changed || n.Status.ObservedGeneration != n.Generation || network.Changes(n, found)
 		network.Record(n, found)
 		return changed

@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 )
 
@@ -47,11 +48,12 @@ func (s *setController) decide(stored *appsv1.StatefulSet, pods []*corev1.Pod) (
 	return s.last, err
 }
 
-// fingerprint identifies the input of a sync. It omits times, which matter only with minReadySeconds.
+// fingerprint identifies the input of a sync. Times matter only for whether a pod is available.
 func (s *setController) fingerprint(set *appsv1.StatefulSet, pods []*corev1.Pod) ([sha256.Size]byte, error) {
 	state, err := set.Marshal()
 	for _, p := range pods {
-		state = fmt.Appendln(state, p.Name, p.Labels[appsv1.ControllerRevisionHashLabelKey], p.Status.Phase, podutil.IsPodReady(p), p.DeletionTimestamp != nil)
+		state = fmt.Appendln(state, p.Name, p.Labels[appsv1.ControllerRevisionHashLabelKey], p.Status.Phase,
+			podutil.IsPodReady(p), podutil.IsPodAvailable(p, set.Spec.MinReadySeconds, metav1.Now()), p.DeletionTimestamp != nil)
 	}
 	revisions, listErr := s.ListControllerRevisions(set, kinds[StatefulSets], nil)
 	for _, r := range revisions {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -75,7 +77,7 @@ func (x *examination) nodes(ctx context.Context) {
 	x.addProblems(checkNodes, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), fix, problems)
 	x.followers(c)
 	x.witnesses(c)
-	x.consensus(c)
+	x.checks = append(x.checks, Consensus(x.n, c, x.ordinals()))
 	x.readyButFailing(ctx, c)
 	x.halt(ctx, c, nil)
 	t.ReadZones(ctx, c)
@@ -117,24 +119,24 @@ func (x *examination) unanswered(t *census.Taker, ordinal int, err error) string
 	return fmt.Sprintf("%s does not respond on port %s: %s", x.order.Pod(ordinal), at.Port(), step.Line(err))
 }
 
-// consensus reports the health verdicts on the chain and on the desired validators.
-func (x *examination) consensus(c *census.Census) {
+// Consensus reports the findings for the chain and for the desired validators.
+func Consensus(n *v1alpha1.ValidatorNetwork, c *census.Census, desired []int) Check {
+	const mostFixes = 3
+	x, ofChain, ofNodes := &examination{n: n}, c.ChainFinding(n), c.Findings(n)
 	var problems []string
-	health := c.ChainHealth()
-	if health.State == census.Down {
-		problems = append(problems, health.Message)
+	var fixes []remedy.Advice
+	if ofChain.State == census.Down {
+		problems = append(problems, ofChain.Message)
 	}
-	fix := remedy.New("%s, and read the logs of the validators that are not signing", x.plugin(remedy.Status()))
-	for _, v := range c.Validators {
-		h, name := c.Health(c.Serving(v)), x.order.Name(v.Ordinal)
-		if !slices.Contains(x.ordinals(), v.Ordinal) || !live.NeedsAttention(h) {
-			continue
-		}
-		problems = append(problems, name+" is not signing: "+h.Message)
-		// On a halted chain no block shows which side is right, and the diagnosis has the remedy.
-		if h.Reason == census.ReasonDiverged && !c.Halted() {
-			fix = remedy.New("compare its binary and settings with the other nodes', then replace its data: %s", x.plugin(remedy.Resync(name)))
+	for _, o := range desired {
+		if f := ofNodes[o]; f.NeedsAttention() {
+			if problems = append(problems, c.Units.Order.Name(o)+" is not signing: "+f.Message); !f.Command.Is(remedy.Doctor()) {
+				fixes = append(fixes, x.fix(f))
+			}
 		}
 	}
-	x.addProblems(checkConsensus, health.Message, fix, problems)
+	// The check of the halt has the remedy for the chain.
+	fix := cmp.Or(remedy.Join("; ", fixes[:min(len(fixes), mostFixes)]...), x.plugin(remedy.Status()))
+	x.addProblems(checkConsensus, ofChain.Message, fix, problems)
+	return x.checks[0]
 }

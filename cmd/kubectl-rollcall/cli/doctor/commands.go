@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 	"github.com/rollcall-dev/rollcall/internal/version"
@@ -20,6 +21,16 @@ func (x *examination) kubectl(format string, args ...any) remedy.Advice {
 // plugin returns a command of the plugin for the examined network.
 func (x *examination) plugin(c remedy.Command) remedy.Advice {
 	return c.Of(x.n.Namespace, x.n.Name).Advice()
+}
+
+// fix returns the remedy of a finding, with commands for the examined network.
+func (x *examination) fix(f census.Finding) remedy.Advice { return f.Next().Map(x.qualified) }
+
+func (x *examination) qualified(c remedy.Command) remedy.Advice {
+	if c.Type == remedy.TypeKubectl || c.Type == remedy.TypeEdit {
+		return c.In(x.n.Namespace).Advice()
+	}
+	return x.plugin(c)
 }
 
 func (x *examination) editNetwork() remedy.Advice {

@@ -19,17 +19,16 @@ const checkFollowers = "followers"
 func (x *examination) followers(c *census.Census) {
 	before := len(x.checks)
 	for _, v := range c.Followers() {
-		h, name := c.Health(v), x.order.Name(v.Ordinal)
+		f, result := c.Finding(x.n, v), Warning
 		switch {
-		case h.Reason == census.ReasonHasStake:
-			x.add(checkFollowers, Failed, remedy.New("if another node has that key, stop this node now; otherwise make it a validator: %s", x.plugin(remedy.Adopt())), "%s: %s", name, h.Message)
-		case h.Reason == census.ReasonClusterUnknown:
-			x.note(checkFollowers, Unknown, "%s: %s", name, h.Message)
-		case h.Reason == census.ReasonOtherChain, v.Pod == nil:
-			x.add(checkFollowers, Warning, remedy.New("restore it, or remove it from spec.workload.followers and spec.chain.witnesses: %s", x.editNetwork()), "%s: %s", name, h.Message)
-		case h.State != census.Healthy:
-			x.add(checkFollowers, Warning, x.kubectlFor(v.Ordinal, "describe pod"), "%s: %s", name, h.Message)
+		case f.State == census.Healthy:
+			continue
+		case f.Reason == census.ReasonHasStake:
+			result = Failed
+		case f.Reason == census.ReasonClusterUnknown:
+			result = Unknown
 		}
+		x.add(checkFollowers, result, x.fix(f), "%s: %s", f.Node, f.Message)
 	}
 	if count := len(c.Followers()); count > 0 && len(x.checks) == before {
 		x.note(checkFollowers, OK, "the chain is followed by %s", plan.Count(count, "follower"))

@@ -77,24 +77,26 @@ func (x *examination) workload(ctx context.Context) {
 			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", kind, r, x.wanted()))
 		}
 	}
-	var lostNode remedy.Advice // the advice on the first one
-	known, inspect := roster.Ordinals(x.readable(check)).Without(plan.StoppedSources(x.n, units)), remedy.None
-	refused := x.refusedPods(ctx, check)
+	var fix remedy.Advice
+	if len(problems) > 0 {
+		fix = remedy.New("to change the count, run %s", x.plugin(remedy.ScaleN()))
+	}
+	known, refused := roster.Ordinals(x.readable(check)).Without(plan.StoppedSources(x.n, units)), x.refusedPods(ctx, check)
+	var findings []census.Finding
 	for _, o := range known.Without(refused) {
-		lostNode = cmp.Or(lostNode, census.PodAdvice(units.Each[o].Pod, time.Now()))
-		switch reason, message := census.PodProblem(units.Each[o].Pod, time.Now()); reason {
-		case "":
-			continue
-		case census.ReasonPodMissing:
-			problems = append(problems, cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" does not exist"))
-		default:
-			problems = append(problems, message)
+		f := census.Subject{Network: x.n, Order: x.order, Ordinal: o, Pod: units.Each[o].Pod}.PodFinding(time.Now())
+		if f.Reason == census.ReasonPodMissing {
+			f.Message = cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" does not exist")
 		}
-		inspect = cmp.Or(inspect, x.kubectlFor(o, "describe pod"))
+		if f.Reason != census.ReasonSilent {
+			findings, problems = append(findings, f), append(problems, f.Message)
+		}
+	}
+	if len(findings) > 0 {
+		fix = remedy.Join("; ", x.fix(census.Foremost(findings)), fix)
 	}
 	if len(problems) > 0 || len(refused) == 0 {
-		x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind),
-			cmp.Or(lostNode, remedy.New("%s; to change the count, run %s", cmp.Or(inspect, x.kubectl("describe pod")), x.plugin(remedy.ScaleN()))), problems)
+		x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind), fix, problems)
 	}
 	x.containerFailures(ctx)
 }
@@ -131,5 +133,17 @@ func (x *examination) conditions() {
 		x.note(check, OK, "neither stalled nor drifted")
 		return
 	}
-	x.add(check, Failed, remedy.New("%s, then run the operation again", x.plugin(remedy.Status())), "%s", remedy.Join("; ", problems...))
+	x.add(check, Failed, x.storedFix(problems), "%s", remedy.Join("; ", problems...))
+}
+
+// storedFix returns the command of the stored messages if they have exactly one. A choice needs their whole text.
+func (x *examination) storedFix(messages []remedy.Advice) remedy.Advice {
+	all := remedy.Join("; ", messages...)
+	if command := all.OnlyCommandLine(); !command.Empty() {
+		return x.qualified(command)
+	}
+	if len(all.Commands()) > 0 {
+		return remedy.New("follow the advice of the condition, and check the result: %s", x.plugin(remedy.Status()))
+	}
+	return remedy.New("remove the cause, and check the result: %s", x.plugin(remedy.Status()))
 }

@@ -175,7 +175,8 @@ func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods 
 		}
 		seen.grew = c.Height > first || pulse.Blocks() > 0
 		seen.halted = pulse.HaltSuspected()
-		if waiting, err = mayStart(ctx, s, c, pods, seen); waiting == "" && err == nil {
+		waiting, err := mayStart(ctx, s, c, pods, seen)
+		if waiting == "" && err == nil {
 			return step.Done(), nil
 		}
 		c = nil // the next poll takes a new census

@@ -125,8 +125,8 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	switch {
 	case t != nil && t.Kind == v1alpha1.TransitionUpgrade && !wouldLoseBinary(n, record, unit): // stalled
 	case awaitsSuccessor(n, unit):
-	case rollout.PodPredates(n, unit) != nil && holdsSignersKey(ctx, f.s, o):
-		what = title + " is not restarted while its Secret holds the private key of its remote signer or of another network"
+	case rollout.PodPredates(n, unit) != nil && refuseStart(ctx, f.s, o) != nil:
+		what = title + " is not restarted while its Secret holds another private key, or that of a remote signer or of another network"
 	case rollout.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
 		if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
 			return what, true

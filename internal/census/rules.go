@@ -1,0 +1,151 @@
+package census
+
+import (
+	"cmp"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// Rule has all that belongs to one reason for which a node does not work: how it is detected, and its remedy.
+type Rule struct {
+	Reason Reason
+	// InPod returns the message if a pod shows the reason. It is nil for a reason that no pod shows.
+	InPod func(p *corev1.Pod, now time.Time) string
+	// InNode is InPod for the chain node in a ready pod.
+	InNode func(*Census, Validator) string
+	Fix    func(Subject) Fix
+}
+
+// Rules are in the order of precedence: the first reason that is detected explains most. Health itself detects those
+// without InPod and InNode.
+var Rules = []Rule{
+	{Reason: ReasonPodOverdue, InPod: overdue, Fix: fenceLostNode},
+	{Reason: ReasonNodeLost, Fix: fenceLostNode, InPod: func(p *corev1.Pod, _ time.Time) string {
+		return when(workload.NodeLost(p), "Kubernetes node "+p.Spec.NodeName+" of pod "+p.Name+" does not respond")
+	}},
+	{Reason: ReasonPodCrashing, Fix: readCrashLog, InPod: func(p *corev1.Pod, _ time.Time) string {
+		return when(workload.CrashLooping(p), workload.Trouble(p))
+	}},
+	{Reason: ReasonPodStuck, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string { return workload.Trouble(p) }},
+	{Reason: ReasonPodMissing, Fix: inspectWorkload},
+	{Reason: ReasonPodTerminating, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
+		return when(p.DeletionTimestamp != nil, placedPod(p)+" is terminating")
+	}},
+	{Reason: ReasonPodNotReady, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
+		return when(!workload.Ready(p), placedPod(p)+" is not ready")
+	}},
+	{Reason: ReasonClusterUnknown, Fix: func(s Subject) Fix { return s.kubectl("check the cluster's API server", "get --raw /readyz") }},
+
+	{Reason: ReasonDiverged, Fix: replaceData},
+	{Reason: ReasonStuck, Fix: readLog},
+	{Reason: ReasonNodeUnreachable, Fix: readLog, InNode: func(_ *Census, v Validator) string {
+		return when(v.NodeErr != nil, podIsReady+", but its RPC endpoint does not respond")
+	}},
+	{Reason: ReasonWrongKey, Fix: readLog, InNode: func(c *Census, v Validator) string {
+		why := c.unsynced(v)
+		return when(why != "" && !v.Follower() && !v.Node.Runs(v.Identity.Address), "the node "+why)
+	}},
+	{Reason: ReasonNoPeers, Fix: readLog, InNode: func(c *Census, v Validator) string {
+		if c.unsynced(v) == "" || !c.isolated(&v) {
+			return ""
+		}
+		return podIsReady + ", but the node has no peers" + c.whyIsolated(v)
+	}},
+	{Reason: ReasonNotSynced, Fix: readLog, InNode: func(c *Census, v Validator) string {
+		return when(c.unsynced(v) != "", podIsReady+", but the node is not synced")
+	}},
+	{Reason: ReasonSilent, Fix: readLog},
+
+	{Reason: ReasonJailed, Fix: func(s Subject) Fix {
+		return Fix{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
+	}},
+	{Reason: ReasonTombstoned, Fix: func(s Subject) Fix {
+		return Fix{remedy.Text("stop the other signer, then run"), remedy.Replace(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}
+	}},
+	{Reason: ReasonOtherChain, Fix: func(s Subject) Fix { return removeFollower(s, "correct its RPC address") }},
+	{Reason: ReasonHasStake, Fix: func(s Subject) Fix {
+		const advice = "if another node has that key, stop this node now; otherwise remove its entry from spec.workload.followers (%s), then run"
+		return Fix{remedy.New(advice, edit.Network(s.Network)), remedy.Adopt()}
+	}},
+}
+
+const podIsReady = "the pod is ready"
+
+func when(condition bool, message string) string {
+	if !condition {
+		return ""
+	}
+	return message
+}
+
+func placedPod(p *corev1.Pod) string {
+	return "pod " + p.Name + when(p.Spec.NodeName != "", " on Kubernetes node "+p.Spec.NodeName)
+}
+
+// deletionSlack is how long a kubelet may take to remove a pod after its grace period.
+const deletionSlack = 30 * time.Second
+
+func overdue(p *corev1.Pod, now time.Time) string {
+	if p.DeletionTimestamp == nil || now.Sub(p.DeletionTimestamp.Time) <= deletionSlack {
+		return ""
+	}
+	return placedPod(p) + " is past its deletion time " + p.DeletionTimestamp.UTC().Format(time.RFC3339) +
+		when(workload.NodeLost(p), ", and that node does not respond")
+}
+
+// unsynced returns why a node that responds is not synced; otherwise it is empty.
+func (c *Census) unsynced(v Validator) string {
+	synced, why := c.Synced(&v)
+	return when(v.Node != nil && !synced, why)
+}
+
+func fenceLostNode(s Subject) Fix { return Fix{Remedy: workload.LostNodeAdvice(s.Pod)} }
+
+func inspectPod(s Subject) Fix { return s.kubectl("inspect the pod", "describe pod "+s.podName()) }
+
+func readLog(s Subject) Fix { return orResync(s, s.kubectl("check the log", "logs "+s.podName())) }
+
+func readCrashLog(s Subject) Fix {
+	container := ""
+	for _, c := range s.Pod.Status.InitContainerStatuses {
+		container = cmp.Or(container, when(!c.Ready && c.RestartCount > 0, " -c "+c.Name))
+	}
+	return orResync(s, s.kubectl("check the log", "logs "+s.podName()+container+" --previous"))
+}
+
+// orResync adds a resync for a follower, which has no signing state to lose.
+func orResync(s Subject, first Fix) Fix {
+	if !roster.IsFollower(s.Ordinal) {
+		return first
+	}
+	return Fix{remedy.New("%s (%s); if the data is damaged, run", first.Remedy, first.Command), remedy.Resync(s.name())}
+}
+
+func inspectWorkload(s Subject) Fix {
+	const purpose = "if Kubernetes does not recreate the pod, find the cause"
+	switch w := s.Order.Workload(s.Ordinal); {
+	case roster.IsFollower(s.Ordinal):
+		return removeFollower(s, "start it")
+	case s.Order.Uneditable(s.Ordinal):
+		return s.kubectl(purpose, "events --types=Warning")
+	default:
+		return s.kubectl(purpose, "describe "+w.Resource()+" "+w.Name)
+	}
+}
+
+func removeFollower(s Subject, alternative string) Fix {
+	return Fix{remedy.Text(alternative + ", or remove it from spec.workload.followers and spec.chain.witnesses"), edit.Network(s.Network)}
+}
+
+func replaceData(s Subject) Fix {
+	if s.Halted { // no block shows which side is right
+		return diagnoseHalt
+	}
+	return Fix{remedy.Text("compare its binary and settings with the other nodes', then replace its data"), remedy.Resync(s.name())}
+}
