@@ -63,7 +63,7 @@ type Diagnosis struct {
 }
 
 // Next is the remedy with its command.
-func (d *Diagnosis) Next() remedy.Advice { return remedy.Join(": ", d.Remedy, d.Command.Advice()) }
+func (d *Diagnosis) Next() remedy.Advice { return Fix{d.Remedy, d.Command}.Next() }
 
 // Group is the validators whose nodes report the same state.
 type Group struct {
@@ -178,17 +178,8 @@ type finding struct {
 
 // diagnose groups the nodes, and blames the problem that takes away the most voting power.
 func diagnose(reports []nodeReport, total int64) *Diagnosis {
-	d := &Diagnosis{Total: total}
+	d := &Diagnosis{Total: total, Groups: groupByState(reports)}
 	responding := countResponding(reports)
-	for _, r := range reports {
-		i := slices.IndexFunc(d.Groups, func(g Group) bool { return g.NodeState == r.state() })
-		if i < 0 {
-			i, d.Groups = len(d.Groups), append(d.Groups, Group{NodeState: r.state()})
-		}
-		d.Groups[i].Names, d.Groups[i].Power = append(d.Groups[i].Names, r.name), d.Groups[i].Power+r.power
-	}
-	slices.SortStableFunc(d.Groups, func(a, b Group) int { return cmp.Compare(b.Power, a.Power) })
-
 	findings, ours, able := map[Cause]finding{}, int64(0), quorum.Power{Total: total, Live: total}
 	for _, r := range reports {
 		ours += r.power
@@ -206,16 +197,14 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		causes = causes[:len(causes)-2]
 	}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
+	// No restart repairs a diverged node, and the other nodes may have no peer but that one.
+	divergedRelay := findings[CauseAppHash].power > 0 && (worst == CauseNoPeers || able.OK() && starting.power == 0 && ours == total)
+	if divergedRelay {
+		worst = CauseAppHash
+	}
 	switch f := findings[worst]; {
-	case f.power > 0 && (!able.OK() || ours < total):
-		switch d.explain(worst, f); worst {
-		case CauseAppHash:
-			d.adviseCopy(reports, f.names)
-		case CauseBinaryFails:
-			d.adviseRepair(reports, f.names)
-		case CauseNoPeers:
-			d.adviseHub(findings[CauseBinaryFails].names)
-		}
+	case f.power > 0 && (!able.OK() || ours < total), divergedRelay:
+		d.blame(worst, findings, reports)
 	case starting.power > 0 && (!(quorum.Power{Total: total, Live: able.Live - starting.power}).OK() || ours < total):
 		d.explain(CauseStarting, starting)
 	case findings[causeKeyless].power > 0 && !able.OK():
@@ -227,6 +216,32 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together", remedy.FixTemplate.As("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
+}
+
+// groupByState returns the groups, the strongest first.
+func groupByState(reports []nodeReport) (groups []Group) {
+	for _, r := range reports {
+		i := slices.IndexFunc(groups, func(g Group) bool { return g.NodeState == r.state() })
+		if i < 0 {
+			i, groups = len(groups), append(groups, Group{NodeState: r.state()})
+		}
+		groups[i].Names, groups[i].Power = append(groups[i].Names, r.name), groups[i].Power+r.power
+	}
+	slices.SortStableFunc(groups, func(a, b Group) int { return cmp.Compare(b.Power, a.Power) })
+	return groups
+}
+
+// blame explains the halt with one finding.
+func (d *Diagnosis) blame(cause Cause, findings map[Cause]finding, reports []nodeReport) {
+	f := findings[cause]
+	switch d.explain(cause, f); cause {
+	case CauseAppHash:
+		d.adviseCopy(reports, f.names)
+	case CauseBinaryFails:
+		d.adviseRepair(reports, f.names)
+	case CauseNoPeers:
+		d.adviseHub(findings[CauseBinaryFails].names)
+	}
 }
 
 func countResponding(reports []nodeReport) (count int) {

@@ -31,12 +31,7 @@ type Fix struct {
 }
 
 // Next returns the remedy with its command.
-func (f Fix) Next() remedy.Advice {
-	if f.Command.Empty() {
-		return f.Remedy
-	}
-	return remedy.New("%s: %s", f.Remedy, f.Command)
-}
+func (f Fix) Next() remedy.Advice { return remedy.Join(": ", f.Remedy, f.Command.Advice()) }
 
 // NeedsAttention reports whether a validator has stopped signing for a reason of its own.
 func (v Verdict) NeedsAttention() bool {

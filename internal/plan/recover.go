@@ -77,7 +77,7 @@ func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Uni
 	case transition.Of(t).ChangesKey:
 		return !KeyChanged(e, t) || unit.Pod == nil || string(unit.Pod.UID) == t.Pod
 	}
-	return transition.Of(t).ReplacesData
+	return transition.Of(t).ReplacesData && t.Stalled == "" // a stalled resync has withdrawn its request
 }
 
 // RefuseRecovery returns why the validators must not get their pod template with an image.

@@ -9,7 +9,7 @@ import (
 const LargeValidators = 13
 
 // RollCrashingOne passes its first trial, and fails in the batch of one validator.
-const RollCrashingOne Kind = "set a template that crashes only in NAME; roll"
+const RollCrashingOne Kind = "set a template that crashes only in pod N of the network; roll"
 
 func init() { Families["batches"] = Batches }
 
@@ -29,7 +29,7 @@ func Batches(seed uint64) History {
 	batches := rand.New(rand.NewPCG(seed, 45))
 	h.Setup.MinReadySeconds, h.Setup.AtOnce = pick(batches, []int{0, 0, 10, 70}), pick(batches, []int{0, 0, 2, 3})
 	if roll.Kind == RollTemplate && batches.IntN(3) == 0 {
-		roll.Kind, roll.Validator = RollCrashingOne, batches.IntN(InitialValidators)
+		roll.Kind, roll.N = RollCrashingOne, batches.IntN(InitialValidators)
 	}
 	h.Actions = []Action{{Kind: Scale, N: pick(r, []int{10, LargeValidators, LargeValidators})}, roll}
 	if oneIn(3) {

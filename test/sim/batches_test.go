@@ -47,7 +47,7 @@ func sevenInPairs(each bool) history.Setup {
 }
 
 func TestACrashedValidatorIsRolledBackBeforeTheRestOfItsBatch(t *testing.T) {
-	r := play(t, scenario(sevenInPairs(false), on(history.RollCrashingOne, 4)), true)
+	r := play(t, scenario(sevenInPairs(false), action{Kind: history.RollCrashingOne, N: 4}), true)
 	require.Nil(t, r.Violation, strings.Join(r.Trace, "\n"))
 	require.ErrorContains(t, r.LastErr, "validator-4 did not sign with the new pod template, and the batch of validator-3, validator-4 was rolled back")
 	require.NotContains(t, r.LastErr.Error(), "validator-3, validator-4 did not")

@@ -77,6 +77,9 @@ func (w *world) reviewCauses() {
 		if w.panics(v) {
 			v.recordWhile(panickingBlock, w.panics)
 		}
+		if w.haltedWithOtherKey(v) {
+			v.recordWhile(editedSecret, w.haltedWithOtherKey)
+		}
 		if w.withdrewNewKey(v) {
 			v.recordWhile(editedSecret, w.awaitsKey)
 		}
@@ -241,6 +244,16 @@ func (w *world) startedWithoutKey(v *validator) bool {
 // awaitsKey reports whether a node has started without its key, or is about to.
 func (w *world) awaitsKey(v *validator) bool {
 	return w.startedWithoutKey(v) || !v.container.running() && v.elsewhere == nil && !w.isFollower(v.index) && w.lacksKey(v)
+}
+
+// haltedWithOtherKey reports whether a node needs a new pod for an upgrade while the user keeps another private key in its
+// Secret. It cannot sign, whether or not its pod is replaced.
+func (w *world) haltedWithOtherKey(v *validator) bool {
+	if w.isFollower(v.index) || v.elsewhere != nil || v.started.pod == nil || version(v.started.pod) >= w.chain.Version(v.disk.Executed+1) {
+		return false
+	}
+	key, private := keyIn(v.cluster.Secret(secretName(v.index)))
+	return private && key.address != w.chain.Validator(v.operator).Key
 }
 
 // withdrewNewKey reports whether the user has changed a Secret after the chain was sent a rotation to its key.

@@ -138,7 +138,7 @@ func (w *world) edit(a history.Action, v *validator) {
 	case history.RollCrashing, history.RollNoRollback, history.BreakTemplate:
 		w.editTemplate(crashes, "")
 	case history.RollCrashingOne:
-		w.editTemplate(crashesIn(v), "")
+		w.editTemplate(crashesIn(w.validators[a.N]), "")
 	case history.RollMigrating:
 		w.editTemplate(migrates, "")
 	case history.RollSilent:

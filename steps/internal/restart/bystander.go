@@ -57,7 +57,8 @@ func (g *Runner) trial(batch roster.Ordinals) *v1alpha1.Transition {
 }
 
 // mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
-// bystanders, or it includes several validators and the pods that are down do not explain the halt.
+// bystanders, or the pods that are down do not explain the halt. A single node is suspected only if it has not
+// signed, and no other cause is known.
 func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if g.trial(batch) == nil {
 		return false, nil
@@ -67,10 +68,13 @@ func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool
 		return err == nil, err
 	}
 	u, err := g.Units(ctx)
-	if err != nil || len(batch) == 1 {
+	single := len(batch) == 1
+	if err != nil || single && (g.Last == nil || !g.Last.Halted() || !gate.NeverSigned(g.Last, batch[0])) {
 		return false, err
 	}
-	if d, err := g.s.Diagnose(ctx); err == nil && d.Cause == census.CauseMissedUpgrade {
+	d, err := g.s.Diagnose(ctx)
+	causedBy := func(cause census.Cause) bool { return err == nil && d.Cause == cause }
+	if causedBy(census.CauseMissedUpgrade) || single && !causedBy(census.CauseUnknown) {
 		return false, nil
 	}
 	started := g.NodesOf(ctx, nil, batch) // a pod need not become ready on a halted chain

@@ -277,7 +277,7 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome
 				return step.Failed(failure), nil
 			}
 		}
-		if transition.Of(t).RestartsOnly() && (p.awaitsUpgrade(unit.Pod) || p.straggles(unit)) {
+		if p.needsUpgrade(t, unit) {
 			return step.Failed(fault.New(fault.TimedOut, "%w: %s has halted for an upgrade", ErrInconclusive, u.Order.Title(o)).
 				Hint("%s", p.upgradeHint(unit))), nil
 		}
@@ -286,6 +286,12 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome
 		}
 	}
 	return step.Failed(cmp.Or(p.Watch(ctx, u, p.left), p.checkCrashes(ctx, u))), nil
+}
+
+// needsUpgrade reports whether only an upgrade, which needs the lock, can bring a new pod further.
+func (p *prover) needsUpgrade(t *v1alpha1.Transition, unit workload.Unit) bool {
+	kind := transition.Of(t)
+	return kind.RestartsOnly() && p.awaitsUpgrade(unit.Pod) || !kind.AtHalt && p.straggles(unit)
 }
 
 // lostPods returns the error of a pod on a lost Kubernetes node. A recovery first resumes the chain with
@@ -327,7 +333,7 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.links.active && len(p.halt.suspects()) == 0 || p.UpgradeWaits(ctx, pulse)) {
+		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.mayEndHalt() || p.UpgradeWaits(ctx, pulse)) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
 		}
 	case p.stuck.IsZero():
@@ -337,6 +343,12 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 		return fault.New(fault.TimedOut, "%s", trouble)
 	}
 	return nil
+}
+
+// mayEndHalt reports whether the run is reconnecting a node, may restart a stuck one, or waits for a rollback to start.
+func (p *prover) mayEndHalt() bool {
+	rollsBack := slices.ContainsFunc(p.left, func(o int) bool { return transition.Of(p.Pending(o)).Returns })
+	return p.links.active || len(p.halt.suspects()) > 0 || rollsBack && p.busy
 }
 
 func (p *prover) troubles() string {

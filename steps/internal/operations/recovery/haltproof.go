@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
@@ -144,7 +145,9 @@ func (p *haltProof) tooFewLeft(u *workload.Units) bool {
 func (p *haltProof) starting(u *workload.Units) string {
 	for _, o := range u.AskedNodes() {
 		pod, limit := u.Each[o].Pod, plan.Outage
-		if pod != nil && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
+		t := p.Pending(o)
+		stays := p.Inherited && transition.Of(t).AtHalt && !gate.Due(u.Each[o], t) // the recovery that is resumed has created it
+		if pod != nil && !stays && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
 			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would begin its start again
 		}
 		if pod != nil && p.s.Now().Sub(pod.CreationTimestamp.Time) < limit {

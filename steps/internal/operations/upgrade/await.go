@@ -308,7 +308,8 @@ func (w *waiter) needsPrevious(ctx context.Context, f *Facts, ordinal int) bool 
 
 // belowHeight reports whether a validator needs the new binary, and has not halted for it.
 func (w *waiter) belowHeight(ctx context.Context, f *Facts, ordinal int) bool {
-	return w.needs(ordinal, f.Units.Each[ordinal]) && !w.pending(ordinal) && !f.halted(ctx, ordinal, w.upgrade())
+	unit := f.Units.Each[ordinal]
+	return w.needs(ordinal, unit) && !w.awaitsProof(ordinal, unit) && !f.halted(ctx, ordinal, w.upgrade())
 }
 
 // retries reports whether an upgraded pod that cannot sign is replaced again. A user has repeated the command, so

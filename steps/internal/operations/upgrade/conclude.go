@@ -77,7 +77,8 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 		hint = cmp.Or(d.cutOffHint(ctx),
 			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s", remedy.Resync(d.s.Order.Name(first))))
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
-		hint = remedy.New("its node fails below the height; %s, and reconcile upgrades it, or replace its data: %s", remedy.FixNode.As("fix the cause"), remedy.Resync(d.s.Order.Name(first)))
+		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its node fails below the height; %s, and reconcile upgrades it, or replace its data: %s",
+			remedy.FixNode.As("fix the cause"), remedy.Resync(d.s.Order.Name(first))))
 	case d.pending(first):
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise %s, and run: %s",
 			remedy.Resync(d.s.Order.Name(first)), remedy.FixNode.As("fix the cause"), remedy.Upgrade()))

@@ -135,6 +135,13 @@ func (d *deployment) pending(ordinal int) bool {
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade && t.Height >= d.record.Height
 }
 
+// awaitsProof reports whether this upgrade has yet to prove a node that has reached the height. A transition that
+// outlives the upgrade takes the place of its own.
+func (d *deployment) awaitsProof(ordinal int, u workload.Unit) bool {
+	outlives := transition.Of(network.Transition(d.s.Network, ordinal)).KeepsRevision()
+	return d.pending(ordinal) || outlives && d.started && !d.record.Applied && rollout.PodPredates(d.s.Network, u) == nil
+}
+
 // stoppedForResync reports whether an interrupted resync has scaled a validator's StatefulSet to zero.
 func (d *deployment) stoppedForResync(ordinal int, u workload.Unit) bool {
 	t := d.gate.Pending(ordinal)
@@ -162,7 +169,7 @@ func (d *deployment) needs(ordinal int, u workload.Unit) bool {
 		return false
 	}
 	reverted := rollout.Predates(d.s.Network, u.Template, u.Image) != nil && !control.Disabled("upgrade-keeps-running-pods")
-	return d.pending(ordinal) && (d.retry && !reverted || d.record.Image != "" && image != d.record.Image)
+	return d.awaitsProof(ordinal, u) && (d.retry && !reverted || d.record.Image != "" && image != d.record.Image)
 }
 
 // notePrevious lists what has run up to the height. A pod with cosmovisor, or one whose node has

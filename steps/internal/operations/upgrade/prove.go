@@ -144,6 +144,8 @@ func (w *waiter) needsAnotherRun(c *census.Census, ordinal int) bool {
 	t, v, unit := w.gate.Pending(ordinal), c.Get(ordinal), c.Units.Each[ordinal]
 	switch {
 	case t.Stalled != "" || v == nil || v.Member == nil:
+	case t.ToCluster != "": // only the move may accept the key in the Secret
+		return w.withheld[ordinal] != ""
 	case t.Kind == v1alpha1.TransitionRotate:
 		return !t.RemoteSigner && v.Node != nil && v.Node.Address == t.ToKey && v.Identity.Address != t.ToKey
 	case transition.Of(t).Trial:
