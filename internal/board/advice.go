@@ -21,8 +21,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// advise says what to do, the most urgent first; nothing while all is well.
-func advise(f *Facts, r *roll, s state) (all []Advice) {
+// advise returns what to do, the most urgent first; nothing while all is well.
+func advise(f *Facts, r *signers, s state) (all []Advice) {
 	switch s {
 	case stale:
 		all = append(all, f.reconnect())
@@ -31,22 +31,22 @@ func advise(f *Facts, r *roll, s state) (all []Advice) {
 			f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
 	case unheard:
 		all = append(all, f.ask())
-	case standsStill:
+	case chainHalted:
 		all = append(all, r.bringBack(f))
-	case blocksCome:
+	case producing:
 		all = append(all, r.adviseMissing(f)...)
 		if vital := len(r.vital()); vital > 0 && vital < len(r.live) && len(r.newcomers()) == 0 {
 			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
 		}
 	}
 	all = slices.Concat(all, f.unreadable(), f.diagnosed(s))
-	if s == blocksCome || s == unheard || s == unasked {
+	if s == producing || s == unheard || s == unasked {
 		all = append(all, f.resume()...)
 	}
 	if apierrors.IsForbidden(f.LockErr) {
 		all = append(all, f.right("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
 	}
-	if apierrors.IsForbidden(f.PodsErr) && (s == standsStill || r.missed()) {
+	if apierrors.IsForbidden(f.PodsErr) && (s == chainHalted || r.missed()) {
 		all = append(all, f.right("Pod status cannot be shown", "list", "pods"))
 	}
 	return all
@@ -98,8 +98,8 @@ func (f *Facts) ask() Advice {
 	return Advice{what, why, f.Caller.Line(remedy.Doctor())}
 }
 
-// bringBack says who is enough to make blocks come again.
-func (r *roll) bringBack(f *Facts) Advice {
+// bringBack names the validators that are enough to resume the chain.
+func (r *signers) bringBack(f *Facts) Advice {
 	var missing []member
 	for _, m := range r.members {
 		if m.place == silent && m.power > 0 {
@@ -128,7 +128,7 @@ func (r *roll) bringBack(f *Facts) Advice {
 	return a
 }
 
-// resume is about a run that failed, if nobody is at work now.
+// resume returns the advice for a failed run, unless another run is in progress.
 func (f *Facts) resume() []Advice {
 	op, stalled := f.Network.Status.LastOperation, meta.FindStatusCondition(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
 	if op == nil || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Status != metav1.ConditionTrue || f.Lock != nil && f.Lock.Busy() {

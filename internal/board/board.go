@@ -128,9 +128,9 @@ func (b *Board) note(change func(*Facts)) {
 // troubled reports whether somebody is missing or on its way: then the pods tell more.
 func (f *Facts) troubled() bool {
 	switch f.state() {
-	case blocksCome:
-		return call(f).missed() || len(f.Unknown) > 0
-	case standsStill, unheard, stale:
+	case producing:
+		return signersOf(f).missed() || len(f.Unknown) > 0
+	case chainHalted, unheard, stale:
 		return true
 	}
 	return false

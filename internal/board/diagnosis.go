@@ -26,13 +26,13 @@ const findingsEvery = 5 * time.Second
 func (b *Board) diagnose(ctx context.Context) time.Duration {
 	f := b.now()
 	s := f.state()
-	if s == blocksCome && b.source.Findings != nil && len(call(f).adviseMissing(f)) > 0 {
+	if s == producing && b.source.Findings != nil && len(signersOf(f).adviseMissing(f)) > 0 {
 		findings, _ := b.source.Findings(ctx, f.Network) // without them, the pods are the evidence
 		b.note(func(f *Facts) { f.Diagnosis, f.Findings = nil, findings })
 		return findingsEvery
 	}
 	b.note(func(f *Facts) { f.Findings = nil })
-	if s != standsStill && s != unheard && s != stale || b.source.Diagnose == nil {
+	if s != chainHalted && s != unheard && s != stale || b.source.Diagnose == nil {
 		b.note(func(f *Facts) { f.Diagnosis = nil })
 		return time.Second
 	}
@@ -44,7 +44,7 @@ func (b *Board) diagnose(ctx context.Context) time.Duration {
 // diagnosed is the advice on the cause of a halt.
 func (f *Facts) diagnosed(s state) []Advice {
 	d := f.Diagnosis
-	if d == nil || s == blocksCome || s != standsStill && d.Cause == census.CauseUnknown {
+	if d == nil || s == producing || s != chainHalted && d.Cause == census.CauseUnknown {
 		return nil
 	}
 	why := []string{capitalize(sentence(d.Message))}
@@ -82,7 +82,8 @@ func (source *Source) queryWith(s *step.Session, open taker) {
 
 func takerInside(s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
 	witnesses, usable := census.WitnessesOf(n)
-	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...), append(census.AcrossClusters(s.Clients, n), comet.Witnesses(usable...))...)
+	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...),
+		append(census.AcrossClusters(s.Clients, n), comet.Witnesses(usable...))...)
 	if err != nil {
 		return nil, err
 	}

@@ -32,8 +32,8 @@ func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
 }
 
 // failureDomains describes the voting power by Kubernetes node, zone and cluster, while blocks are produced.
-func failureDomains(f *Facts, r *roll, s state) (all []Domains) {
-	if s != blocksCome {
+func failureDomains(f *Facts, r *signers, s state) (all []Domains) {
+	if s != producing {
 		return nil
 	}
 	set := domains.Set{Power: r.power}

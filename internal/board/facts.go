@@ -14,13 +14,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
-// old is how long nothing could be read until the picture says so.
+// old is how long nothing could be read until the page reports that.
 const old = 10 * time.Second
 
 // Facts is what the board knows at one moment. All its times are of this process's clock.
 type Facts struct {
 	Now time.Time
-	// Since is when somebody began to look: before that nothing was read, and nothing is old.
+	// Since is when the first viewer connected: before that nothing was read, and nothing is old.
 	Since time.Time
 
 	Network    *v1alpha1.ValidatorNetwork
@@ -30,7 +30,7 @@ type Facts struct {
 	Lock    *lock.Standing // nil when it can't be read
 	LockErr error
 
-	// Pods are those of the StatefulSet, by ordinal. They are looked at only while somebody
+	// Pods are those of the StatefulSet, by ordinal. They are read only while a validator
 	// is missing; PodsErr is why they can't be.
 	Pods    map[int]*corev1.Pod
 	PodsErr error
@@ -50,9 +50,9 @@ type Facts struct {
 	Caller remedy.Caller
 }
 
-// Chain is what the nodes have told.
+// Chain is what the nodes have reported.
 type Chain struct {
-	// Unasked says why this process can't ask the nodes at all.
+	// Unasked is why this process cannot query the nodes at all.
 	Unasked string
 	// HeardAt is when one last gave a sound answer, zero before the first. Errs are the
 	// answers of the others, or why there was none, once all have been asked.
@@ -73,8 +73,8 @@ type Chain struct {
 type state int
 
 const (
-	blocksCome state = iota
-	standsStill
+	producing state = iota
+	chainHalted
 	beginning // nothing is known yet, and nothing is wrong
 	stale     // nothing can be read any more
 	unheard   // no node has ever given a sound answer
@@ -100,12 +100,12 @@ func (f *Facts) state() state {
 	case c.HeardAt.Before(f.Since):
 		return beginning
 	case c.Stands && !c.Idle:
-		return standsStill
+		return chainHalted
 	}
-	return blocksCome
+	return producing
 }
 
-// silence is how long something wasn't read although somebody looked.
+// silence is how long something was not read while the page had a viewer.
 func (f *Facts) silence(last time.Time) time.Duration {
 	if last.Before(f.Since) {
 		last = f.Since

@@ -54,7 +54,7 @@ func (f *Facts) render(what string, members []member) Advice {
 }
 
 // adviseMissing returns one advice for the validators of each reason, on a running chain.
-func (r *roll) adviseMissing(f *Facts) (all []Advice) {
+func (r *signers) adviseMissing(f *Facts) (all []Advice) {
 	groups := map[census.Reason][]member{}
 	var order []census.Reason
 	for _, m := range r.members {

@@ -82,7 +82,7 @@ func (p *Picture) addFollowers(f *Facts, s state) {
 		}
 		p.Followers = append(p.Followers, row)
 	}
-	if len(failed) == 0 || s != blocksCome {
+	if len(failed) == 0 || s != producing {
 		return
 	}
 	what := "Follower " + failed[0] + " does not follow the chain"
@@ -99,11 +99,11 @@ func (f *Facts) followerNote(ordinal int, s state) (note string, wrong bool) {
 	switch t := network.Transition(f.Network, ordinal); {
 	case t != nil && t.Stalled == "":
 		return strings.ToLower(string(t.Kind)) + " in progress", false
-	case s != blocksCome && f.Diagnosis != nil && slices.Contains(f.Diagnosis.FailedFollowers, name):
+	case s != producing && f.Diagnosis != nil && slices.Contains(f.Diagnosis.FailedFollowers, name):
 		return cmp.Or(problem, "is stuck"), true
-	case queried && s == blocksCome:
+	case queried && s == producing:
 		return cmp.Or(problem, "following"), problem != ""
-	case queried && s == standsStill:
+	case queried && s == chainHalted:
 		return cmp.Or(problem, "has the last block"), problem != ""
 	case recorded == nil:
 		return "not checked yet", false

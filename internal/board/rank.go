@@ -12,7 +12,7 @@ const largeSet = 20
 
 // ranks states where the managed validators stand in a large set. The weakest member is the first
 // to be displaced from a full set.
-func (r *roll) ranks() string {
+func (r *signers) ranks() string {
 	var ranks []int
 	var each []string
 	set := r.census.Set.Members

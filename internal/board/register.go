@@ -10,7 +10,7 @@ import (
 )
 
 // register writes the row of each validator.
-func register(p *Picture, f *Facts, r *roll, s state) {
+func register(p *Picture, f *Facts, r *signers, s state) {
 	blocks := len(f.Chain.Commits)
 	p.Register = "Last recorded signing status"
 	if blocks > 0 {
@@ -28,7 +28,7 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 				v.Note = "was signing"
 			}
 		}
-		if f.Unknown.Has(m.ordinal) && s != standsStill {
+		if f.Unknown.Has(m.ordinal) && s != chainHalted {
 			v.Note = cmp.Or(v.Note, "signing") + ", pod unknown"
 		}
 		p.Validators = append(p.Validators, v)
@@ -51,7 +51,7 @@ func register(p *Picture, f *Facts, r *roll, s state) {
 }
 
 // strangers tells of the validators that aren't ours.
-func (r *roll) strangers() string {
+func (r *signers) strangers() string {
 	switch {
 	case r.others == 1 && r.heard == 1:
 		return "1 external validator is in the set and is signing."
@@ -64,8 +64,8 @@ func (r *roll) strangers() string {
 }
 
 // note is the news of a validator; of one that signs every block there is none.
-func (r *roll) note(f *Facts, m member, s state) (note string, wrong bool) {
-	if s == standsStill && f.Pods != nil && m.power > 0 {
+func (r *signers) note(f *Facts, m member, s state) (note string, wrong bool) {
+	if s == chainHalted && f.Pods != nil && m.power > 0 {
 		return f.podNote(m.ordinal)
 	}
 	blocks := len(m.votes) - strings.Count(m.votes, "-")

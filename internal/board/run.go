@@ -12,8 +12,8 @@ type running struct {
 	plan                plan.Plan
 }
 
-// atWork returns the operation at work. Of one whose run is gone the lock tells.
-func (f *Facts) atWork() running {
+// currentRun returns the operation at work. Of one whose run is gone the lock tells.
+func (f *Facts) currentRun() running {
 	op := f.Network.Status.LastOperation
 	if op == nil || op.Phase != v1alpha1.OperationRunning || f.Lock != nil && !f.Lock.Busy() {
 		return running{}

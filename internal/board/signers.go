@@ -35,8 +35,8 @@ type member struct {
 	entry   *v1alpha1.RosterEntry
 }
 
-// roll is who signs, by the rules with which Rollcall refuses a change.
-type roll struct {
+// signers are the validators that sign, by the rules with which Rollcall refuses a change.
+type signers struct {
 	members []member
 	run     running
 	proof   int // signatures in a row that prove a newcomer
@@ -48,11 +48,11 @@ type roll struct {
 	heard   int // of those, the ones that sign
 }
 
-// call calls the roll. While the chain stands still its last commits are complete, since
-// it stopped right after them: who is missing then is told by the pods.
-func call(f *Facts) *roll {
+// signersOf finds the validators that sign. The last commits of a halted chain are complete, because
+// it stopped right after them, so the pods show which validators are missing.
+func signersOf(f *Facts) *signers {
 	commits := f.Chain.Commits
-	r := &roll{run: f.atWork(), proof: census.ProofBlocks(f.Network), census: census.Census{Set: f.Chain.Set, Commits: commits[max(0, len(commits)-census.Window):]}}
+	r := &signers{run: f.currentRun(), proof: census.ProofBlocks(f.Network), census: census.Census{Set: f.Chain.Set, Commits: commits[max(0, len(commits)-census.Window):]}}
 	r.power.Total = f.Chain.Set.Power()
 	ready := map[string]bool{}
 	halted := f.Chain.Stands && !f.Chain.Idle && f.Pods != nil
@@ -61,7 +61,9 @@ func call(f *Facts) *roll {
 	for i := range f.Network.Status.Roster {
 		e := &f.Network.Status.Roster[i]
 		o := int(e.Ordinal)
-		ours[e.Address], ready[e.Address] = true, slices.ContainsFunc(order.NodesOf(roster.Ordinals{o}), func(node int) bool { return workload.Ready(f.Pods[node]) })
+		ours[e.Address], ready[e.Address] = true, slices.ContainsFunc(order.NodesOf(roster.Ordinals{o}), func(node int) bool {
+			return workload.Ready(f.Pods[node])
+		})
 		m := member{name: order.Name(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
 		m.place, m.power = r.place(e, order.IsRetired(o))
 		if halted && m.power > 0 {
@@ -83,7 +85,7 @@ func call(f *Facts) *roll {
 	return r
 }
 
-func (r *roll) count(m chain.Member, alive, own bool) {
+func (r *signers) count(m chain.Member, alive, own bool) {
 	if !own {
 		r.others++
 	}
@@ -100,7 +102,7 @@ func (r *roll) count(m chain.Member, alive, own bool) {
 
 // place finds where a validator stands, and its power in the set. Who was in it by the record
 // and isn't any more is missing, unless that was meant.
-func (r *roll) place(e *v1alpha1.RosterEntry, retired bool) (place, int64) {
+func (r *signers) place(e *v1alpha1.RosterEntry, retired bool) (place, int64) {
 	m, in := r.census.Set.Find(e.Address)
 	switch o := int(e.Ordinal); {
 	case in && r.unproven(e.Address):
@@ -117,10 +119,10 @@ func (r *roll) place(e *v1alpha1.RosterEntry, retired bool) (place, int64) {
 	return left, 0
 }
 
-func (r *roll) unproven(address string) bool { return r.census.Unproven(address, r.proof) }
+func (r *signers) unproven(address string) bool { return r.census.Unproven(address, r.proof) }
 
 // are counts the validators that stand somewhere.
-func (r *roll) are(p ...place) (n int) {
+func (r *signers) are(p ...place) (n int) {
 	for _, m := range r.members {
 		if slices.Contains(p, m.place) {
 			n++
@@ -129,8 +131,8 @@ func (r *roll) are(p ...place) (n int) {
 	return n
 }
 
-// faults is how many may fail, whoever they are.
-func (r *roll) faults() int {
+// faults is how many of the strongest validators may fail.
+func (r *signers) faults() int {
 	live := make([]int64, len(r.live))
 	for i, m := range r.live {
 		live[i] = m.Power
@@ -139,7 +141,7 @@ func (r *roll) faults() int {
 }
 
 // vital are those that must not fail, not even alone.
-func (r *roll) vital() []chain.Member {
+func (r *signers) vital() []chain.Member {
 	i := slices.IndexFunc(r.live, func(m chain.Member) bool { return !r.power.MayStop(m.Power) })
 	if i < 0 {
 		return nil
@@ -147,10 +149,10 @@ func (r *roll) vital() []chain.Member {
 	return r.live[i:]
 }
 
-// missed reports whether somebody is missing or on its way, so that the pods tell more.
-func (r *roll) missed() bool { return r.are(silent, joins, out) > 0 }
+// missed reports whether a validator is missing or joining, so that the pods are worth reading.
+func (r *signers) missed() bool { return r.are(silent, joins, out) > 0 }
 
-// letters says what a validator did in each block: S signed, N voted for none, A was
+// letters describes what a validator did in each block: S signed, N voted for none, A was
 // absent, - was not in the set.
 func letters(commits []chain.Commit, address string) string {
 	b := make([]byte, len(commits))

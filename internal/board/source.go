@@ -31,7 +31,7 @@ type Source struct {
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
 	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
-	// Nodes makes the way to the nodes of the ordinals, whose endpoints come first. If this process has none it says why.
+	// Nodes returns a client for the nodes of the ordinals, whose endpoints come first, or why this process cannot reach them.
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)

@@ -17,7 +17,7 @@ import (
 )
 
 // work says who is changing the network, and how far that has come.
-func work(f *Facts, r *roll) Work {
+func work(f *Facts, r *signers) Work {
 	switch {
 	case f.Lock == nil && f.LockErr == nil:
 		return Work{Said: "Loading.", At: -1}
@@ -43,7 +43,7 @@ func work(f *Facts, r *roll) Work {
 }
 
 // does says what the operation leads to. Its plan tells from where, and who is concerned.
-func (r *roll) does() string {
+func (r *signers) does() string {
 	var goes []string
 	for _, m := range r.members {
 		if r.run.takes(m.ordinal) {
@@ -65,7 +65,7 @@ func (r *roll) does() string {
 }
 
 // departed reports whether somebody whom the operation takes out has left the set.
-func (r *roll) departed() bool {
+func (r *signers) departed() bool {
 	for _, m := range r.members {
 		if r.run.takes(m.ordinal) && m.place == left {
 			return true

@@ -18,7 +18,7 @@ import (
 // Say makes the picture of the facts. It is pure: every sentence about a network comes
 // from here, whether a page or a terminal shows it.
 func Say(f *Facts) Picture {
-	n, r, s := f.Network, call(f), f.state()
+	n, r, s := f.Network, signersOf(f), f.state()
 	p := Picture{
 		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, plain(n.Spec.Chain.ChainID)),
 		Severity: Unsure, Block: block(f, s),
@@ -40,12 +40,12 @@ func Say(f *Facts) Picture {
 	case stale:
 		p.Headline, p.Detail = "This data is "+age(f.Now.Sub(f.readAt()))+" old", f.lost(r)
 		p.Aloud = "This data is stale"
-	case standsStill:
+	case chainHalted:
 		p.Severity, p.Headline, p.Detail = Bad, "The chain is halted", r.halt(f)
-	case blocksCome:
+	case producing:
 		p.Severity, p.Headline, p.Detail = r.margin()
 	}
-	if found, halted := census.UpgradeFinding(n, f.Chain.Height); halted && (s == blocksCome || s == standsStill) {
+	if found, halted := census.UpgradeFinding(n, f.Chain.Height); halted && (s == producing || s == chainHalted) {
 		p.Severity, p.Headline = Bad, capitalize(plain(found.Message))
 		p.Detail = "It resumes once more than two thirds of the voting power run the new binary."
 	}
@@ -71,7 +71,7 @@ func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Pictur
 	})
 }
 
-// block says where the chain is.
+// block describes where the chain is.
 func block(f *Facts, s state) string {
 	c, at := f.Chain, fmt.Sprintf("block %d", f.Chain.Height)
 	switch {
@@ -79,7 +79,7 @@ func block(f *Facts, s state) string {
 		return fmt.Sprintf("recorded at block %d", f.Network.Status.Height)
 	case c.Height == 0:
 		return ""
-	case s == standsStill || s == stale:
+	case s == chainHalted || s == stale:
 		return at + ", " + age(f.Now.Sub(c.GrewAt)) + " ago"
 	case c.Idle:
 		return at + ", waiting for a transaction"
@@ -97,8 +97,8 @@ var (
 	past    = tense{"were signing", "was signing", "was not signing"}
 )
 
-// signing says how many of our validators sign; joining ones aren't counted yet.
-func (r *roll) signing(v tense) string {
+// signing describes how many of our validators sign; joining ones aren't counted yet.
+func (r *signers) signing(v tense) string {
 	k, n := r.are(signs), r.are(signs, silent, out)
 	only, all, of := "The only validator", fmt.Sprintf("All %d validators", n), fmt.Sprintf("%d validators", n)
 	if r.others > 0 {
@@ -121,8 +121,8 @@ func (r *roll) signing(v tense) string {
 	return fmt.Sprintf("%d of %s %s", k, of, v.many)
 }
 
-// margin says who signs while blocks come, and how much may still fail.
-func (r *roll) margin() (Severity, string, string) {
+// margin describes who signs while blocks come, and how much may still fail.
+func (r *signers) margin() (Severity, string, string) {
 	headline, faults, vital := r.signing(present), r.faults(), len(r.vital())
 	newcomers := r.are(joins)
 	switch {
@@ -146,8 +146,8 @@ func (r *roll) margin() (Severity, string, string) {
 	return Thin, headline, r.danger(vital)
 }
 
-// spare says how many may fail.
-func (r *roll) spare(faults int) string {
+// spare describes how many may fail.
+func (r *signers) spare(faults int) string {
 	all, set := len(r.silent) == 0, ""
 	if r.others > 0 {
 		set = fmt.Sprintf(" of the %d in the set", len(r.live)+len(r.silent))
@@ -167,8 +167,8 @@ func (r *roll) spare(faults int) string {
 	return fmt.Sprintf("Any %d more%s", faults, set)
 }
 
-// danger says what must not happen while nobody may fail, or only some.
-func (r *roll) danger(vital int) string {
+// danger describes what must not happen while no validator may fail, or only some.
+func (r *signers) danger(vital int) string {
 	switch names := r.newcomers(); {
 	case len(names) == 1:
 		return "Until " + names[0] + " is verified to be signing, no other validator may fail."
@@ -189,8 +189,8 @@ func (r *roll) danger(vital int) string {
 }
 
 // newcomers are those whose power is all that the margin lacks.
-func (r *roll) newcomers() (names []string) {
-	with := roll{power: r.power, live: r.live}
+func (r *signers) newcomers() (names []string) {
+	with := signers{power: r.power, live: r.live}
 	for _, m := range r.members {
 		if m.place == joins && m.power > 0 {
 			names = append(names, m.name)
@@ -204,7 +204,7 @@ func (r *roll) newcomers() (names []string) {
 }
 
 // strong names those who can stop the chain alone.
-func (r *roll) strong() string {
+func (r *signers) strong() string {
 	var names []string
 	vital := r.vital()
 	for _, v := range vital {
@@ -227,8 +227,8 @@ func (r *roll) strong() string {
 	return "Each of these can halt the chain alone: " + strings.Join(names[:min(len(names), 3)], ", ") + "."
 }
 
-// halt says why no block comes, as far as the pods tell.
-func (r *roll) halt(f *Facts) string {
+// halt describes why no block comes, as far as the pods show.
+func (r *signers) halt(f *Facts) string {
 	said := "No new block for " + age(f.Now.Sub(f.Chain.GrewAt)) + "."
 	switch {
 	case f.Pods == nil:
@@ -243,8 +243,8 @@ func (r *roll) halt(f *Facts) string {
 	return said + " The ready pods have only " + share(r.power.Live, r.power.Total) + " of the voting power."
 }
 
-// lost says what can't be read any more, and how it was before.
-func (f *Facts) lost(r *roll) string {
+// lost describes what can't be read any more, and how it was before.
+func (f *Facts) lost(r *signers) string {
 	said := "The chain nodes are not responding."
 	if f.silence(f.NetworkAt) >= old {
 		said = "The API server is not responding."
@@ -260,8 +260,8 @@ func (f *Facts) lost(r *roll) string {
 }
 
 // bar is the voting power, if it is known who has it.
-func (r *roll) bar(f *Facts, s state) *Power {
-	known := s == blocksCome || s == stale && len(f.Chain.Commits) > 0 || s == standsStill && f.Pods != nil && len(f.Unknown) == 0 && !r.power.OK()
+func (r *signers) bar(f *Facts, s state) *Power {
+	known := s == producing || s == stale && len(f.Chain.Commits) > 0 || s == chainHalted && f.Pods != nil && len(f.Unknown) == 0 && !r.power.OK()
 	if !known || r.power.Total == 0 {
 		return nil
 	}
@@ -273,7 +273,7 @@ func (r *roll) bar(f *Facts, s state) *Power {
 	return p
 }
 
-// room says how much power may fail, or is missing.
+// room describes how much power may fail, or is missing.
 func room(p quorum.Power) string {
 	if p.OK() {
 		return fmt.Sprintf("%d %% to spare", 100*p.Margin()/p.Total)

@@ -213,7 +213,8 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 		d.explainMinority(reports, ours)
 	default:
 		d.Cause, d.Message = CauseUnknown, "the nodes with more than two thirds of the voting power show no fault"
-		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together", remedy.FixTemplate.As("revert a pod template that has not produced a block yet")), remedy.Recover()
+		d.Remedy, d.Command = remedy.New("read the nodes' logs, %s, then restart the nodes together",
+			remedy.FixTemplate.As("revert a pod template that has not produced a block yet")), remedy.Recover()
 	}
 	return d
 }
@@ -281,10 +282,12 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.Text("find out which side is right, give all nodes its binary, and replace the data of the other side"), remedy.Resync("NAME")
 	case CauseBinaryFails:
 		what = "the chain binary fails"
-		d.Remedy, d.Command = remedy.New("%s, and restart all nodes with a fixed image", remedy.FixTemplate.As("correct the pod template")), remedy.RecoverWith("IMAGE")
+		d.Remedy, d.Command = remedy.New("%s, and restart all nodes with a fixed image",
+			remedy.FixTemplate.As("correct the pod template")), remedy.RecoverWith("IMAGE")
 	case CauseProbeFailed:
 		what = "a failing probe restarts the container"
-		d.Remedy, d.Command = remedy.New("%s, then restart the nodes", remedy.FixTemplate.As("correct or remove the probe in the pod template")), remedy.Recover()
+		d.Remedy, d.Command = remedy.New("%s, then restart the nodes",
+			remedy.FixTemplate.As("correct or remove the probe in the pod template")), remedy.Recover()
 	case CauseOOMKilled:
 		what = "the container runs out of memory"
 		d.Remedy, d.Command = remedy.Text("give the container more memory in the pod template, then restart the nodes"), remedy.Recover()
@@ -302,7 +305,8 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()
 	case CauseStarting:
 		what = "the node runs without RPC, so it is starting or migrating"
-		d.Remedy = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s", remedy.Kubectl("logs -f POD"), remedy.Kubectl("delete pod POD"))
+		d.Remedy = remedy.New("wait, and follow the logs with %s; only if a node makes no progress, restart it with %s",
+			remedy.Kubectl("logs -f POD"), remedy.Kubectl("delete pod POD"))
 	case CauseStuckRound:
 		what = "consensus does not leave the prevote step"
 		d.Remedy, d.Command = remedy.Text("restart the nodes"), remedy.Recover()

@@ -60,7 +60,7 @@ func (c *Census) SignedLately(address string) bool {
 }
 
 // ProofBlocks returns the number of consecutive signatures that prove a validator. A census has no more
-// commits than Window, whatever spec.safety.signedBlocks says.
+// commits than Window, whatever spec.safety.signedBlocks specifies.
 func ProofBlocks(n *v1alpha1.ValidatorNetwork) int {
 	return min(int(n.Spec.Safety.SignedBlocks), Window)
 }
@@ -83,7 +83,7 @@ func (c *Census) SignedSince(address string, height int64) (n int) {
 
 // Proven reports whether a member really signs, and has signed n of the last commits since its
 // process began. One that began before all of them has no more to prove; nor has one of a chain
-// that tells no times.
+// that reports no times.
 func (c *Census) Proven(address string, began time.Time, n int) bool {
 	if !c.Alive(address) {
 		return false

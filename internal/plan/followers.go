@@ -76,7 +76,8 @@ func refuseLastSentry(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.V
 	case !staysConnected(c, v):
 		return "", refuseDisconnect(c, v)
 	case mayStop(n, c, behind) < len(behind):
-		return "", fault.New(fault.Refused, "%s is not restarted, because the chain cannot spare %s, which have no other connection", c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(dependents))).
+		return "", fault.New(fault.Refused, "%s is not restarted, because the chain cannot spare %s, which have no other connection",
+			c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(dependents))).
 			Hint("%s", anotherSentry(c, dependents))
 	}
 	return "", nil
@@ -88,7 +89,8 @@ func pausesChain(c *census.Census, v census.Validator) bool {
 }
 
 func anotherSentry(c *census.Census, dependents roster.Ordinals) remedy.Advice {
-	return remedy.New("repair or add another sentry, list it in the validators' p2p.persistent_peers, and restart them first: %s", remedy.Roll(c.Units.Order.Names(dependents)...))
+	return remedy.New("repair or add another sentry, list it in the validators' p2p.persistent_peers, and restart them first: %s",
+		remedy.Roll(c.Units.Order.Names(dependents)...))
 }
 
 // RefuseLongOutage refuses to stop a follower for an unknown time while validators depend on it.

@@ -73,7 +73,7 @@ type Plan struct {
 	Resyncing *Resyncing `json:"resyncing,omitempty"`
 	// Recovering is the restart of a halted chain.
 	Recovering *Recovering `json:"recovering,omitempty"`
-	// Asked is what a roll or an upgrade was told, on record from before its plan is made.
+	// Asked is what a roll or an upgrade was asked to do, recorded before its plan is made.
 	Asked *Request `json:"asked,omitempty"`
 	// Key is the address of the new consensus key that a rotation brings.
 	Key string `json:"key,omitempty"`
@@ -85,7 +85,7 @@ type Plan struct {
 	LaterTrialSeconds int32 `json:"laterTrialSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
-	// Takes says how long the changes of the set take on a slow chain.
+	// Takes is how long the changes of the set take on a slow chain.
 	Takes string `json:"takes,omitempty"`
 }
 
@@ -111,7 +111,7 @@ func JoinPower(v census.Validator, stake int64) int64 {
 	if v.Record.Status != chain.Jailed {
 		return stake + v.Record.Power
 	}
-	if v.Record.Power == 0 { // not told by every chain
+	if v.Record.Power == 0 { // not reported by every chain
 		return stake
 	}
 	return v.Record.Power
@@ -277,7 +277,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 }
 
 // listed refuses a network that has taken a validator with a stake out of its list of names:
-// nobody would look after it any more.
+// no network would manage it any more.
 func listed(c *census.Census) error {
 	for _, v := range c.Validators {
 		if c.Units.Order.Unlisted(v.Ordinal) && v.Staked() {
@@ -288,7 +288,7 @@ func listed(c *census.Census) error {
 	return nil
 }
 
-// pods says which pods start and stop, and which ones run on without a stake.
+// pods describes which pods start and stop, and which ones run on without a stake.
 func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
 	order, asked, after := c.Units.Order, c.Units.Asked(), c.Units.After(wanted)
 	for _, o := range after.Without(asked) {
@@ -325,7 +325,7 @@ func (p *Plan) change(c *census.Census, v census.Validator, tx string, power int
 // slow is from which block time on people want to know how long an operation takes.
 const slow = 5 * time.Second
 
-// estimate says how long the batches take at best: a block to be included in, two until
+// estimate describes how long the batches take at best: a block to be included in, two until
 // that is effective, three signatures before the next batch, and the whole proof at last.
 func (p *Plan) estimate(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	if c.Interval < slow || len(p.Batches) == 0 {
@@ -335,7 +335,7 @@ func (p *Plan) estimate(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	p.Takes = census.Blocks(batch*len(p.Batches)+max(0, census.ProofBlocks(n)-3), c.Interval)
 }
 
-// Admit says which transaction brings a validator in, or why none may.
+// Admit describes which transaction brings a validator in, or why none may.
 func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	title := roster.OrderOf(n).Title(v.Ordinal)
 	switch v.Record.Status {
@@ -343,11 +343,13 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 		return "", refuseTombstoned(roster.OrderOf(n), v.Ordinal)
 	case chain.Jailed:
 		if !n.Spec.Safety.Unjail && v.Pod == nil { // the command unjail starts no pod
-			return "", fault.New(fault.Refused, "%s is jailed", title).Hint("to start its pod and unjail it, %s: true, and %s", remedy.Field("set", "spec.safety.unjail"), remedy.CommandAgain)
+			return "", fault.New(fault.Refused, "%s is jailed", title).
+				Hint("to start its pod and unjail it, %s: true, and %s", remedy.Field("set", "spec.safety.unjail"), remedy.CommandAgain)
 		}
 		if !n.Spec.Safety.Unjail {
 			return "", fault.New(fault.Refused, "%s is jailed", title).
-				Hint("%s, then run %s, or %s: true", remedy.FixNode.As("fix the cause"), remedy.Unjail(roster.OrderOf(n).Name(v.Ordinal)), remedy.Field("set", "spec.safety.unjail"))
+				Hint("%s, then run %s, or %s: true", remedy.FixNode.As("fix the cause"), remedy.Unjail(roster.OrderOf(n).Name(v.Ordinal)),
+					remedy.Field("set", "spec.safety.unjail"))
 		}
 		return "unjail", nil
 	case chain.Waiting:

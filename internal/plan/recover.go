@@ -61,7 +61,8 @@ func LacksPods(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ord
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
 	for _, o := range u.AskedNodes().And(MissingPods(n, u, wanted)) {
 		e := network.Entry(n, o)
-		if e != nil && (u.AmongValidators(o) || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) && rollout.PodPredates(n, u.Each[o]) == nil {
+		if e != nil && (u.AmongValidators(o) || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) &&
+			rollout.PodPredates(n, u.Each[o]) == nil {
 			all = append(all, o)
 		}
 	}

@@ -77,11 +77,11 @@ func (r Rolling) Plain() Rolling {
 	return r
 }
 
-// Rest is what is left of a roll whose run died: nobody else is restarted.
+// Rest is what is left of a roll whose run died: no other node is restarted.
 func (r Rolling) Rest(c *census.Census) Rolling {
 	if r.Fresh {
 		r.Ordinals = r.Left(c)
-		r.Template = c.Units.Templates(r.Ordinals) // it may have been mended since
+		r.Template = c.Units.Templates(r.Ordinals) // it may have been fixed since
 	}
 	return r
 }
@@ -93,7 +93,8 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, v := range c.Validators {
-		if unit := c.Units.Each[v.Ordinal]; unit.Asked && (c.Units.AmongValidators(v.Ordinal) && rollout.PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
+		if unit := c.Units.Each[v.Ordinal]; unit.Asked &&
+			(c.Units.AmongValidators(v.Ordinal) && rollout.PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
 			others = append(others, v.Ordinal)
 		}
 	}
@@ -137,14 +138,18 @@ func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named ros
 // those that joined first: later ones often know the network through them. No validator that
 // signs is restarted while another member of this deployment is not Available. Followers go last, so that
 // their failure holds up no validator.
-func NextRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
+func NextRestart(
+	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce,
+) (batch []census.Validator, waitFor string, refusal error) {
 	if batch, waitFor, refusal = nextValidators(n, c, left, atOnce); len(batch) > 0 || waitFor != "" || refusal != nil {
 		return batch, waitFor, refusal
 	}
 	return nextFollower(n, c, left)
 }
 
-func nextValidators(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
+func nextValidators(
+	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce,
+) (batch []census.Validator, waitFor string, refusal error) {
 	var silent, outside, signing, unavailable []census.Validator
 	for _, v := range oneNodeEach(c, left) {
 		switch {
@@ -296,7 +301,8 @@ func refuseStop(c *census.Census, v census.Validator) error {
 			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s", 3*v.Power(), remedy.ScaleN())
 	}
 	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silent(c)).
-		Hint("%s and %s, or add validators: four of equal power tolerate one restart", remedy.FixNode.As("fix the validators that are not signing"), remedy.Again)
+		Hint("%s and %s, or add validators: four of equal power tolerate one restart",
+			remedy.FixNode.As("fix the validators that are not signing"), remedy.Again)
 }
 
 // MakeRoll plans a roll: the batches as they come if each one signs again.

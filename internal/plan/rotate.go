@@ -14,9 +14,9 @@ import (
 const Outage = 15 * time.Second
 
 // MakeRotation plans a new consensus key for one validator: the chain takes it first, then the
-// pod is restarted. r is that restart, remote says that people start a signer with the key, which
+// pod is restarted. r is that restart, remote is true if a user starts a signer with the key, which
 // takes them as long as a handover, and mayMiss is how many blocks the validator may miss
-// before it is jailed; negative when nobody tells.
+// before it is jailed; negative if that is unknown.
 func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key string, remote bool, mayMiss int64) (*Plan, error) {
 	v := c.Get(r.Ordinals[0])
 	if err := RefuseInactiveKey(c, r.Ordinals[0], key); err != nil {
@@ -54,7 +54,8 @@ func RefuseInactiveKey(c *census.Census, ordinal int, key string) error {
 	}
 	refusal := fault.New(fault.Refused, "%s is not in consensus, so it has no active key to rotate", c.Title(ordinal))
 	if v != nil && v.Staked() {
-		return refusal.Hint("%s, and rotate it after the validator has returned; if it is jailed, run: %s", remedy.RestoreKey.As("restore the staked key"), remedy.Unjail(name))
+		return refusal.Hint("%s, and rotate it after the validator has returned; if it is jailed, run: %s",
+			remedy.RestoreKey.As("restore the staked key"), remedy.Unjail(name))
 	}
 	return refusal.Hint("a validator without a stake joins with the key in its Secret: %s", remedy.ScaleN())
 }

@@ -189,7 +189,8 @@ func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, e
 		case inTransition(e, id) && e.Transition.Side == string(step.In):
 		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
 			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
-				Hint("%s; to move the validator back: %s", remedy.RemovePrivateKey.As("remove the private key from the Secret"), remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
+				Hint("%s; to move the validator back: %s",
+					remedy.RemovePrivateKey.As("remove the private key from the Secret"), remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
 		case id.Operator != e.Operator && s.Wanted.Has(o):
 			successors = append(successors, o)
 		}
@@ -317,7 +318,8 @@ func identify(a chain.Adapter, order roster.Order, ks map[int]keys.Validator) (m
 			return nil, sameKey(order, other, o, id.Address)
 		}
 		if other, ok := operators[id.Operator]; ok && id.Operator != "" {
-			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator", order.Title(other), order.Title(o), id.Operator).
+			return nil, fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator",
+				order.Title(other), order.Title(o), id.Operator).
 				Hint("give each validator its own operator key")
 		}
 		signers[id.Address], operators[id.Operator], ids[o] = o, o, id
@@ -346,8 +348,10 @@ func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.Ro
 	if err == nil && r.Address != "" {
 		staked = r.Address
 	}
-	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s %w (%s): %s instead of %s", s.Order.Title(ordinal), errOtherKey, e.State, id.Address, staked).
-		Hint("%s, or register the new key with: %s; losing the staked key loses its stake", remedy.RestoreKey.As("restore the staked key"), remedy.Rotate(s.Order.Name(ordinal)))
+	refusal := fault.New(fault.Refused, "the consensus key in the Secret of %s %w (%s): %s instead of %s",
+		s.Order.Title(ordinal), errOtherKey, e.State, id.Address, staked).
+		Hint("%s, or register the new key with: %s; losing the staked key loses its stake",
+			remedy.RestoreKey.As("restore the staked key"), remedy.Rotate(s.Order.Name(ordinal)))
 	if err != nil {
 		refusal.Err = fmt.Errorf("%w; failed to query the chain for a key rotation: %w", refusal.Err, err)
 	}

@@ -112,14 +112,15 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	if c.Height-since[v.Ordinal] < effective {
 		return nil
 	}
-	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
+	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set",
+		c.Title(v.Ordinal), v.Record.Status, c.Height-since[v.Ordinal])
 	if v.Record.Status == chain.Tombstoned {
 		return err.Hint("its key double-signed and can never be used again: stop the other signer, then run %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	}
 	return err.Hint("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.As("find the cause"))
 }
 
-// missing says what a validator's proof lacks, and how many blocks that takes at best;
+// missing describes what a validator's proof lacks, and how many blocks that takes at best;
 // empty when it is complete.
 func missing(c *census.Census, v *census.Validator, wanted roster.Ordinals, n int) (what string, blocks int) {
 	a, in := v.Identity.Address, wanted.Has(v.Ordinal)

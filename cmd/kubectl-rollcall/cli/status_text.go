@@ -67,7 +67,8 @@ func (p picture) writeText(w io.Writer) error {
 	p.pendingRows(w, n, row)
 	row("Lock", p.lock())
 	if op := n.Status.LastOperation; op != nil {
-		row("Last operation", fmt.Sprintf("%s by %s (%s %s, token %d): %s in step %s%s", plan.Title(op), op.User, op.Run.Kind, op.Run.Name, op.Token, lastPhase(n), op.Step, ago(op)))
+		row("Last operation", fmt.Sprintf("%s by %s (%s %s, token %d): %s in step %s%s",
+			plan.Title(op), op.User, op.Run.Kind, op.Run.Name, op.Token, lastPhase(n), op.Step, ago(op)))
 		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
 			row("", paint(w, red, p.stored(op.Message)))
 		}
@@ -150,7 +151,8 @@ func unknownRows(w io.Writer, units *workload.Units, row func(label, text string
 	groups := units.Order.ByCluster(units.Unknown())
 	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
 		nodes := groups[cluster]
-		row("Unknown", paint(w, yellow, fmt.Sprintf("cluster %s cannot be read, so the pods of %s are unknown and may still run", cluster, strings.Join(units.Order.Names(nodes), ", "))))
+		row("Unknown", paint(w, yellow, fmt.Sprintf("cluster %s cannot be read, so the pods of %s are unknown and may still run",
+			cluster, strings.Join(units.Order.Names(nodes), ", "))))
 		if cause := fault.Describe(units.Each[nodes[0]].Unknown).Cause; cause != "" {
 			row("", cause)
 		}

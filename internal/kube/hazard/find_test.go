@@ -126,10 +126,13 @@ func TestPeersByPodName(t *testing.T) {
 	} {
 		for command, handled := range map[string]bool{"sh": false, "rollcall-node": true} {
 			nodes := nodesOf(parallelSet(t, `{containers: [{name: node, command: [`+command+`], env: [{name: PEERS, value: "ab12@`+host+`:26656"}]}]}`))
-			for _, c := range []*kube.Clients{fakeCluster(services), fakeCluster(services, "list services")} {
+			for text, c := range map[string]*kube.Clients{
+				"are pod DNS names.*for pod in val-0 val-1; do kubectl -n ns expose pod": fakeCluster(services),
+				"may be pod DNS names.*kubectl rollcall doctor$":                         fakeCluster(services, "list services"),
+			} {
 				r := Find(t.Context(), c, nodes)
 				if require.Equal(t, want && !handled, len(r.Findings) == 1, "%s with %s", host, command); len(r.Findings) == 1 {
-					require.Contains(t, r.Findings[0].Fix.String(), "for pod in val-0 val-1; do kubectl -n ns expose pod")
+					require.Regexp(t, text, r.Findings[0].Message+r.Findings[0].Fix.String())
 				}
 			}
 		}

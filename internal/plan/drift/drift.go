@@ -37,7 +37,7 @@ type Kind string
 // The kinds of differences.
 const (
 	Wish          Kind = "WishChanged"     // the desired count differs from that of the last operation
-	Replicas      Kind = "ReplicasChanged" // the StatefulSet was scaled by somebody else
+	Replicas      Kind = "ReplicasChanged" // the StatefulSet was scaled by another client
 	OutOfBounds   Kind = "OutOfBounds"     // the StatefulSet has fewer or more pods than safety allows
 	Unstaked      Kind = "NotStaked"       // runs, but has no stake
 	Staked        Kind = "StakedButGone"   // has a stake, but is not wanted any more
@@ -72,7 +72,7 @@ type Options struct {
 	// Budget is the largest number of validators that one repair may change. A roll has none:
 	// it restarts one after another.
 	Budget int
-	// Dead says how the run that holds the lock ended; empty when nobody holds it.
+	// Dead is how the run that holds the lock ended; empty if the lock is free.
 	Dead string
 	// Token is the highest one that the lock remembers.
 	Token    int64
@@ -104,7 +104,7 @@ type finder struct {
 }
 
 // Find compares the network with the facts. The caller has made sure that no run
-// is at work.
+// is in progress.
 func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f := &finder{n: n, c: c, o: o, order: c.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
 	f.Height, f.Interval, f.Power = c.Height, c.Interval, c.Power
@@ -120,7 +120,8 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Others = len(c.Others)
 	}
 	for _, m := range c.Others[f.Others:] {
-		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network", m.Power, c.Power.Total), remedy.Text("none: external validator"))
+		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network",
+			m.Power, c.Power.Total), remedy.Text("none: external validator"))
 	}
 	f.record()
 	f.transactions()
@@ -192,7 +193,8 @@ func (f *finder) record() {
 	adopted := f.n.Spec.Drift.Policy == v1alpha1.DriftReport && f.o.Token == 0 && len(f.n.Status.Roster) == 0
 	if len(lost) > 0 && !adopted {
 		f.needed = true
-		f.add(StateLost, f.n.Kind+" "+f.n.Name, "has no status for these members of the consensus set: "+strings.Join(lost, ", "), f.answer("repair: rebuild the status from the chain"))
+		f.add(StateLost, f.n.Kind+" "+f.n.Name, "has no status for these members of the consensus set: "+strings.Join(lost, ", "),
+			f.answer("repair: rebuild the status from the chain"))
 	}
 	if op := f.n.Status.LastOperation; resumes(op) || op != nil && op.Phase == v1alpha1.OperationRunning {
 		f.died(op)
@@ -235,7 +237,7 @@ func rest(op *v1alpha1.Operation) *Repair {
 	return &Repair{Operation: op.Type, Wanted: int(op.Validators), Resume: true}
 }
 
-// decide picks the one operation: whoever is to be staked comes before whoever is
+// decide picks the one operation: a validator to be staked comes before one that is
 // to go, since more power makes the rest safer.
 func (f *finder) decide() {
 	if !f.needed && len(f.up) == 0 && len(f.down) == 0 {
@@ -280,7 +282,7 @@ func (f *finder) stopped(r *Repair) bool {
 	return operation.Of(r.Operation).OnlyStakes() && len(f.stops) > 0 && !plan.LacksPods(f.n, f.c, f.wanted)
 }
 
-// template tells of templates that wait. It has them brought to the pods when there is nothing
+// template reports pending templates. It has them brought to the pods when there is nothing
 // else to repair.
 func (f *finder) template() {
 	lack, pods := map[string]int{}, 0 // by StatefulSet
@@ -308,7 +310,7 @@ func (f *finder) template() {
 	}
 }
 
-// mayRoll says what is done about a template that waits, and whether that is a roll.
+// mayRoll describes what is done about a template that waits, and whether that is a roll.
 func (f *finder) mayRoll(waiting roster.Ordinals) (answer remedy.Advice, rolls bool) {
 	var refusal error
 	for _, o := range waiting {

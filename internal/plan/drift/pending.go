@@ -119,10 +119,12 @@ func (f *finder) strategies() (correctable bool) {
 		case !facts.Exposed(o):
 			continue
 		case slices.Contains(pins, workload.SetPlan{Node: o, Strategy: workload.Pin}) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
-			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated", remedy.Text("repair: set OnDelete until all pods are ready"))
+			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated",
+				remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true
 		default:
-			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost", remedy.New("not repaired: run %s", f.roll(units.AskedNodes())))
+			f.add(MixedRevisions, set, "would recreate pod "+unit.Pod.Name+" from an earlier revision if it were lost",
+				remedy.New("not repaired: run %s", f.roll(units.AskedNodes())))
 		}
 		reported = append(reported, set)
 	}

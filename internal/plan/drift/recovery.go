@@ -40,7 +40,8 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 	if h.Empty() && late == nil {
 		return false, false
 	}
-	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template", max(h.Height, h.Abandoned)), remedy.Text("repair: set it, and restart one validator at a time")
+	found, answer := fmt.Sprintf("lacks halt height %d in a pod or a pod template",
+		max(h.Height, h.Abandoned)), remedy.Text("repair: set it, and restart one validator at a time")
 	switch {
 	case late != nil:
 		answer = remedy.Text("repair: remove it from the other validators, because too little time is left")

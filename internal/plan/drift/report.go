@@ -59,7 +59,7 @@ type Report struct {
 	Differences []Difference
 	// Repair is nil when there is nothing to repair or it may not be.
 	Repair *Repair
-	// Others is how many validators of others are in consensus, if that was told before:
+	// Others is how many validators of others are in consensus, if that was reported before:
 	// it is no drift then.
 	Others int
 	// Blocked is why there is no repair although one is needed; empty otherwise.

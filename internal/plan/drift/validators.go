@@ -26,7 +26,7 @@ func (f *finder) chain() {
 func (f *finder) validator(v *census.Validator) {
 	name := f.order.Name(v.Ordinal)
 	if v.Elsewhere() {
-		return // another network looks after it
+		return // another network manages it
 	}
 	if !f.wanted.Has(v.Ordinal) {
 		f.leaver(v, name)
@@ -44,7 +44,8 @@ func (f *finder) validator(v *census.Validator) {
 	case chain.Jailed:
 		f.jailed(v, name)
 	case chain.Waiting:
-		f.add(Waiting, name, "is staked, but the chain's active set is full", remedy.Text("not repaired: raise the chain's maximum validator count or the stake"))
+		f.add(Waiting, name, "is staked, but the chain's active set is full",
+			remedy.Text("not repaired: raise the chain's maximum validator count or the stake"))
 		f.stops = append(f.stops, remedy.Text(name+" is outside the active set"))
 	case chain.Unstaked, chain.Unstaking:
 		f.unstaked(v, name)
@@ -109,7 +110,7 @@ func (f *finder) pod(v *census.Validator, name string) bool {
 		return v.Member != nil // reported with its cluster
 	}
 	if !f.c.Units.Each[v.Ordinal].Asked && f.c.Units.Set != nil && !roster.IsFurther(v.Ordinal) {
-		return true // the target says so already
+		return true // reported with the target count
 	}
 	finding := f.c.Subject(f.n, *v).PodFinding(f.c.Taken)
 	switch reason := finding.Reason; {

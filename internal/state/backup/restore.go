@@ -52,7 +52,8 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 			continue
 		}
 		if now := existing.Status.Roster[i]; now.Address != "" && e.Address != "" && now.Address != e.Address {
-			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster", n.Name, roster.OrderOf(n).Title(int(e.Ordinal)), e.Address, now.Address).
+			return nil, fault.New(fault.Refused, "restore network %s: %s has consensus address %s in the backup, but %s in the cluster",
+				n.Name, roster.OrderOf(n).Title(int(e.Ordinal)), e.Address, now.Address).
 				Hint("the backup is of another deployment, or the key has changed since; use a newer backup, and never restore the keys of a running network into a second namespace")
 		}
 	}
@@ -61,7 +62,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	}
 	n.ObjectMeta = *existing.ObjectMeta.DeepCopy()
 	n.Spec.Token = existing.Spec.Token
-	// What a manifest says here is left to it, unless another number is restored.
+	// What a manifest specifies here is left to it, unless another number is restored.
 	n.Spec.Wanted, n.Spec.Validators = wanted, wanted
 	if network.Target(existing, network.Facts{}) == wanted {
 		n.Spec.Wanted, n.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators

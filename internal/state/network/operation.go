@@ -32,7 +32,7 @@ func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 		if last.Run.UID == op.Run.UID && (last.Token == op.Token || last.Phase != v1alpha1.OperationSucceeded) {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan
 		} else {
-			// The facts alone don't tell whether a validator was restarted, or a key let go, nor,
+			// The facts alone do not show whether a validator was restarted, or a key let go, nor,
 			// afterwards, at which height an upgrade was: the plan does.
 			// A run without a request of its own, as reconcile starts it, continues only a run that died.
 			continues := op.Plan != "" || !operation.Of(op.Type).Resumes || Died(last)
@@ -78,7 +78,8 @@ func Died(op *v1alpha1.Operation) bool {
 	if op == nil {
 		return false
 	}
-	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix) || strings.HasPrefix(op.Message, v1alpha1.ReasonClusterUnknown+": ")
+	abandoned := strings.HasPrefix(op.Message, ReasonRunDied+": ") || strings.HasPrefix(op.Message, legacyDiedPrefix) ||
+		strings.HasPrefix(op.Message, v1alpha1.ReasonClusterUnknown+": ")
 	return op.Phase == v1alpha1.OperationRunning || op.Phase == v1alpha1.OperationFailed && abandoned
 }
 
@@ -192,7 +193,7 @@ func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string
 }
 
 // SetDrifted sets the Drifted condition from a comparison; it returns false when
-// it says so already. A network as it should be isn't stalled either, however the
+// that changes nothing. A network as it should be isn't stalled either, however the
 // last operation ended.
 func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, report remedy.Advice) bool {
 	message := clip(report.String())
@@ -247,7 +248,7 @@ func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	return nil
 }
 
-// unknown is the bond state of a validator that no census has told of yet.
+// unknown is the bond state of a validator that no census has included yet.
 const unknown = v1alpha1.BondUnknown
 
 // Ensure returns the roster's entry of an ordinal, made in its place if need be.
@@ -280,7 +281,7 @@ func Enroll(n *v1alpha1.ValidatorNetwork, ids map[int]chain.Identity) (changed b
 }
 
 // NoteSigners records for validators whether a remote signer has their consensus key; it
-// returns false when the roster says so already.
+// returns false when that changes nothing.
 func NoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed bool) {
 	for o, is := range remote {
 		if e := Ensure(n, o); e.RemoteSigner != is {
@@ -296,5 +297,5 @@ func SendAway(n *v1alpha1.ValidatorNetwork, ordinal int) {
 	e.State, e.Signing, e.Tx = v1alpha1.BondState(chain.Moved), false, ""
 }
 
-// TakeIn is the opposite: the validator is this network's, and the next census tells its state.
+// TakeIn is the opposite: the validator is this network's, and the next census finds its state.
 func TakeIn(n *v1alpha1.ValidatorNetwork, ordinal int) { Ensure(n, ordinal).State = unknown }

@@ -44,7 +44,8 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 			Hint("%s", restoreHint(c, remedy.New("%s, or finish the move: %s", remedy.RestoreKey.As("restore the private key"), remedy.Handover(name))))
 	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
-			Hint("%s; or stop the signer, wait for %d blocks without its signature, and run: %s", remedy.RemovePrivateKey.As("remove the private key"), plan.Silence, remedy.Roll(name))
+			Hint("%s; or stop the signer, wait for %d blocks without its signature, and run: %s",
+				remedy.RemovePrivateKey.As("remove the private key"), plan.Silence, remedy.Roll(name))
 	}
 	t.ToKey, t.RemoteSigner = address, remote
 	return nil

@@ -41,7 +41,8 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 	case arriving && !recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
 			Hint("finish the move with %s, or %s and %s",
-				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"), remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.Again)
+				remedy.Handover(s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor,
+					"HEIGHT"), remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.Again)
 	case !arriving && recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of another signer, so its next pod could double-sign", title).
 			Hint("%s, then %s", remedy.RemovePrivateKey.As("replace the private key in the Secret with its public key"), remedy.CommandAgain)

@@ -40,7 +40,8 @@ func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
 	if why == "" {
 		return err
 	}
-	return fault.New(fault.Refused, "the next pod of %s could double-sign beside %s", s.Order.Title(ordinal), fault.Names(s.Order.Names(s.Order.Siblings(ordinal)))).Because("%s", why).
+	return fault.New(fault.Refused, "the next pod of %s could double-sign beside %s",
+		s.Order.Title(ordinal), fault.Names(s.Order.Names(s.Order.Siblings(ordinal)))).Because("%s", why).
 		Hint("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s", workload.Of(set), remedy.CommandAgain)
 }
 

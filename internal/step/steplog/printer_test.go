@@ -33,6 +33,9 @@ func TestALogInAPipe(t *testing.T) {
 		"a counter is printed twice a minute": {
 			waitEntry("0 so far; 20 blocks, about 34 s", "0s") + waitEntry("13 so far", "22s") + waitEntry("18 so far", "31s") + waitEntry("19 so far", "33s"),
 			"  stake            waiting (0 so far; 20 blocks, about 34 s)\n  stake            waiting (18 so far)\n"},
+		"alternating states are printed once": {
+			waitEntry("a block", "0s") + waitEntry("a vote", "1s") + waitEntry("a block", "2s") + waitEntry("a vote", "3s"),
+			"  stake            waiting (a block)\n  stake            waiting (a vote)\n"},
 		"a new height alone is no change": {waitEntry("at height 7: a vote", "0s") + waitEntry("at height 8: a vote", "1s"),
 			"  stake            waiting (at height 7: a vote)\n"},
 	} {

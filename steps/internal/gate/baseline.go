@@ -105,7 +105,8 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 		case err != nil:
 			unknown = fault.New(fault.Transient, "cannot compare block %d with the block from before the restart", t.Before.BlockHeight).Wrap(err)
 		case hash != t.Before.BlockHash:
-			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s", c.Title(ordinal), ErrOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
+			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s",
+				c.Title(ordinal), ErrOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
 		default:
 			b.continued[pod.UID] = true
 			return nil
@@ -122,7 +123,8 @@ func MovedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
 	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image || !workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
 		return ""
 	}
-	return fmt.Sprintf("the tag of image %s has moved from %s to %s", t.Before.Image, workload.Digest(t.Before.ImageID), workload.Digest(workload.ImageID(pod)))
+	return fmt.Sprintf("the tag of image %s has moved from %s to %s",
+		t.Before.Image, workload.Digest(t.Before.ImageID), workload.Digest(workload.ImageID(pod)))
 }
 
 // OtherHistoryAdvice is the remedy for nodes that have started another history.

@@ -31,7 +31,9 @@ func (b *Baselines) firstToGo(u *workload.Units, unknown []Order) int {
 	if slices.ContainsFunc(unknown, func(d Order) bool { return together(d.Ordinal) }) {
 		for _, o := range network.InTransition(n) {
 			before := b.g.Pending(o).Before
-			again := before != nil && slices.ContainsFunc(unknown, func(d Order) bool { return d.Ordinal == o && !d.Pod.CreationTimestamp.Equal(before.PodCreated) })
+			again := before != nil && slices.ContainsFunc(unknown, func(d Order) bool {
+				return d.Ordinal == o && !d.Pod.CreationTimestamp.Equal(before.PodCreated)
+			})
 			if together(o) && (again || b.awaited(o, u.Each[o])) && !restartcheck.Consents(n, u.Order.Name(o)) {
 				return o
 			}
@@ -55,24 +57,25 @@ const returnPoll = 250 * time.Millisecond
 func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool, _ error) {
 	s, one, pods := b.g.s, roster.Ordinals{ordinal}, NewProof(b.g.s, b.g.Patience)
 	name := s.Order.Name(ordinal)
-	err := b.g.Await(ctx, "the first restarted node", step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context, pulse *step.Pulse, then *Effects) (step.Outcome, error) {
-		u, err := s.Workload.List(ctx)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		then.HeldBack = u
-		nodes, unit := b.g.NodesOf(ctx, nil, one), u.Each[ordinal]
-		if err := b.CompareData(ctx, u, nodes, one); err != nil {
-			return b.Outcome(err)
-		}
-		resumed = pulse.Blocks() > 1
-		if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
-			return step.Done(), nil
-		}
-		failure := cmp.Or(pods.Watch(ctx, u, one),
-			pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
-		return step.Outcome{Failure: failure, Waiting: cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data")}, nil
-	})
+	err := b.g.Await(ctx, "the first restarted node",
+		step.Limit{Floor: b.g.StartLimit()}, returnPoll, func(ctx context.Context, pulse *step.Pulse, then *Effects) (step.Outcome, error) {
+			u, err := s.Workload.List(ctx)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			then.HeldBack = u
+			nodes, unit := b.g.NodesOf(ctx, nil, one), u.Each[ordinal]
+			if err := b.CompareData(ctx, u, nodes, one); err != nil {
+				return b.Outcome(err)
+			}
+			resumed = pulse.Blocks() > 1
+			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
+				return step.Done(), nil
+			}
+			failure := cmp.Or(pods.Watch(ctx, u, one),
+				pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
+			return step.Outcome{Failure: failure, Waiting: cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data")}, nil
+		})
 	if !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {
 		return resumed, err
 	}
@@ -82,6 +85,7 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 	}
 	return false, &dataError{
 		fault.New(fault.TimedOut, "no further pod was deleted, because %s has not started with its chain data", name).Wrap(err),
-		remedy.New("%s, and run %s; to try another node instead, first run: %s", remedy.FixNode.As("fix the cause"), plan.FinishCommand(kind, name), restartcheck.ConsentCommand(s.Network, name)),
+		remedy.New("%s, and run %s; to try another node instead, first run: %s",
+			remedy.FixNode.As("fix the cause"), plan.FinishCommand(kind, name), restartcheck.ConsentCommand(s.Network, name)),
 	}
 }

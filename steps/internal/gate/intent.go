@@ -66,9 +66,11 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 	t.FromRevision, t.ToRevision, t.NoRollback = target.From, target.Run, target.NoRollback
 	switch {
 	case unit.Pod == nil && !unit.Asked && roster.IsFurther(v.Ordinal):
-		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).Hint("start it with the tool that manages its workload")
+		return nil, fault.New(fault.Refused, "%s has no pod to restart", c.Title(v.Ordinal)).Because("%s", unit.Lacks).
+			Hint("start it with the tool that manages its workload")
 	case unit.Pod == nil && !unit.Asked && s.Order.IsRetired(v.Ordinal):
-		return nil, fault.New(fault.Refused, "%s is retired, and is not restarted", c.Title(v.Ordinal)).Hint("to bring it back, run: %s", remedy.Reinstate(s.Order.Name(v.Ordinal)))
+		return nil, fault.New(fault.Refused, "%s is retired, and is not restarted", c.Title(v.Ordinal)).
+			Hint("to bring it back, run: %s", remedy.Reinstate(s.Order.Name(v.Ordinal)))
 	case unit.Pod == nil && !unit.Asked && v.Elsewhere():
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because its key has moved to another network", c.Title(v.Ordinal)).
 			Hint("to take it out of this network, run: %s", remedy.Remove(s.Order.Name(v.Ordinal)))

@@ -55,7 +55,8 @@ func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Va
 	}
 	returning := Returning(c, v.Pod, g.RestartTime())
 	if (signs || returning) && budget < need && !control.Disabled("restart-jail-risk") {
-		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s", c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
+		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s",
+			c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))
 	}
 	if _, err := g.dependentsBudget(ctx, c, v, need); err != nil {

@@ -36,7 +36,8 @@ func (p *Proof) missingOfFollower(c *census.Census, v *census.Validator, since i
 	}
 	for _, name := range cmp.Or(network.Transition(p.session.Network, v.Ordinal), &v1alpha1.Transition{}).Dependents {
 		o, known := c.Units.Order.Ordinal(name)
-		if behind := c.Get(o); known && behind != nil && behind.Member != nil && behind.Pod != nil && behind.NodeErr == nil && c.SignedSince(behind.Identity.Address, since) == 0 {
+		if behind := c.Get(o); known && behind != nil && behind.Member != nil && behind.Pod != nil && behind.NodeErr == nil &&
+			c.SignedSince(behind.Identity.Address, since) == 0 {
 			return "to relay the votes of " + name
 		}
 	}

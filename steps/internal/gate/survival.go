@@ -117,7 +117,8 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, start)
 	advice := remedy.New("delete no other pod; check that the start script keeps the data, and %s", restartcheck.DataAdvice(s.Network, name))
 	if record.Layout == "" {
-		advice = remedy.New("find out why its volume was empty; %s once the node has synced, or run: %s", remedy.Wait.As("reconcile completes the restart"), remedy.Resync(name))
+		advice = remedy.New("find out why its volume was empty; %s once the node has synced, or run: %s",
+			remedy.Wait.As("reconcile completes the restart"), remedy.Resync(name))
 	}
 	accepted := restartcheck.Consents(s.Network, name)
 	record.LostBy, record.KeptSince, t.Before.DataHeight = name, nil, 0

@@ -39,14 +39,15 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		named:      slices.Contains(s.Common.Names, s.Order.Name(ordinal)),
 		follower:   roster.IsFollower(ordinal),
 		anyNamed:   len(s.Common.Names) > 0,
-		remedy:     slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()), func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
-		resumed:    s.Common.Resume,
-		running:    producesBlocks(c),
-		halted:     c != nil && c.Halted(),
-		stopped:    c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
-		resynced:   plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
-		rekeyed:    plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
-		urgent:     s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Urgent(),
+		remedy: slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()),
+			func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
+		resumed:  s.Common.Resume,
+		running:  producesBlocks(c),
+		halted:   c != nil && c.Halted(),
+		stopped:  c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
+		resynced: plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
+		rekeyed:  plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
+		urgent:   s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Urgent(),
 	}
 }
 

@@ -27,7 +27,8 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 		gaveUp := network.GiveUpRetry(n, s.Now())
 		return upgrade.ClearWithdrawn(n, found) || gaveUp
 	}
-	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation && !network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
+	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
+		!network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
 		return nil
 	}
 	was := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)

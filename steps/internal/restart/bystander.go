@@ -112,7 +112,8 @@ func (g *Runner) bystanders(ctx context.Context, failed roster.Ordinals) (found 
 		unit := u.Each[o]
 		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
 		outside := untested && !roster.IsFollower(o) && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
-		if unit.Revision == trial.ToRevision && g.Pending(o) == nil && (!workload.Ready(unit.Pod) || gate.NeverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
+		if unit.Revision == trial.ToRevision && g.Pending(o) == nil &&
+			(!workload.Ready(unit.Pod) || gate.NeverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
 			found = append(found, o)
 		}
 	}

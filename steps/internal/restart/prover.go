@@ -129,7 +129,9 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects
 
 // followStarts extends the wait for nodes that are starting, finds nodes that are cut off or stuck, and
 // diagnoses a halt. It returns what users should know about these. c is nil without a census.
-func (p *prover) followStarts(ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects) (outcome step.Outcome, _ error) {
+func (p *prover) followStarts(
+	ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects,
+) (outcome step.Outcome, _ error) {
 	started := slices.DeleteFunc(slices.Clone(p.left), func(o int) bool { return gate.Untouched(u.Each[o], p.Pending(o)) })
 	nodes := p.NodesOf(ctx, c, started)
 	if err := p.Baselines.CompareData(ctx, u, nodes, started); err != nil {

@@ -108,7 +108,8 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 		return note + ", and is restarted once DNS caches have expired"
 	}
 	then.Restart = g.redialFor(u, victim, func() {
-		g.s.Event(ctx, network.Warning, "Reconnecting", g.s.Order.Name(victim)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+		g.s.Event(ctx, network.Warning, "Reconnecting",
+			g.s.Order.Name(victim)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note
 }
@@ -363,9 +364,10 @@ func (g *Runner) awaitRedial(ctx context.Context) error {
 		note := g.Reconnect(ctx, u, nil, false, then)
 		return step.DoneIf(!g.links.active, note), nil
 	})
-	return g.s.Wait(ctx, "validators that have lost their peers", g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
-		outcome, err := poll(ctx)
-		outcome.Done = outcome.Done || len(g.links.pending) > 0
-		return outcome, err
-	})
+	return g.s.Wait(ctx, "validators that have lost their peers",
+		g.StartLimit()+DNSCacheTime+dialTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
+			outcome, err := poll(ctx)
+			outcome.Done = outcome.Done || len(g.links.pending) > 0
+			return outcome, err
+		})
 }

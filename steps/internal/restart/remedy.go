@@ -36,11 +36,14 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	case errors.Is(err, errKeyless) && transition.Of(t).ChangesKey:
 		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.As("restore the private key of the rotation in the Secret"), remedy.Roll(names...))
 	case errors.Is(err, errKeyless):
-		return remedy.New("%s and run %s, or move the key: %s", remedy.RestoreKey.As("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))
+		return remedy.New("%s and run %s, or move the key: %s",
+			remedy.RestoreKey.As("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))
 	case len(ordinals.Without(g.unscheduled)) == 0:
-		return remedy.New("make a Kubernetes node available for the pod, for example with %s; %s", remedy.Kubectl("uncordon NODE"), remedy.Wait.As("reconcile then completes the restart"))
+		return remedy.New("make a Kubernetes node available for the pod, for example with %s; %s",
+			remedy.Kubectl("uncordon NODE"), remedy.Wait.As("reconcile then completes the restart"))
 	case census.ExitedDiverged(unit.Pod): // no restart undoes that
-		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s", remedy.Resync(g.s.Order.Name(first)))
+		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s",
+			remedy.Resync(g.s.Order.Name(first)))
 	case g.missedUpgrade(unit.Pod):
 		return g.upgradeHint(unit)
 	case gate.MovedTag(t, unit.Pod) != "":
@@ -52,7 +55,8 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	} else if transition.Of(t).Returns {
 		fix = remedy.FixTemplate.As("fix the pod template").Advice()
 	}
-	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s", remedy.Resync(g.s.Order.Name(first)), fix, remedy.Roll(names...), g.unjailHint(ordinals))
+	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s",
+		remedy.Resync(g.s.Order.Name(first)), fix, remedy.Roll(names...), g.unjailHint(ordinals))
 }
 
 // restoreImage returns the advice that gives a node the image from before its restart.

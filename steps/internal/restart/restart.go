@@ -179,7 +179,8 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 		if halted {
 			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(), remedy.Recover())
 		}
-		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s", g.Names(stuck), g.Symptom(stuck, cause), g.standing(stuck[0])).Wrap(cause).Hint("%s", advice))
+		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
+			g.Names(stuck), g.Symptom(stuck, cause), g.standing(stuck[0])).Wrap(cause).Hint("%s", advice))
 	}
 	return cause
 }

@@ -64,7 +64,8 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	all := g.Names(ordinals)
 	for _, o := range ordinals {
 		if u := g.Facts(units).Crosses(o, g.Pending(o).ToRevision); u != nil {
-			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q", all, u.Name).Wrap(cause).
+			return g.Stall(ctx, ordinals, fault.New(fault.TimedOut, "%s cannot be rolled back, because the previous revision predates upgrade %q",
+				all, u.Name).Wrap(cause).
 				Hint("%s", g.overtakenRemedy(o, u.Height)))
 		}
 	}
@@ -76,7 +77,8 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	proven, err := g.revertInTurn(ctx, ordinals)
 	switch {
 	case err == nil:
-	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
+	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) ||
+		fault.Is(err, fault.Refused):
 		return err // the next run continues
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
 		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
@@ -165,7 +167,8 @@ func (g *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinal
 		}
 		batch = left
 	}
-	return g.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w", g.Names(batch), g.standing(batch[0]), failure, cause).
+	return g.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
+		g.Names(batch), g.standing(batch[0]), failure, cause).
 		Hint("%s", g.remedy(ctx, batch, failure)))
 }
 

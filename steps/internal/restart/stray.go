@@ -51,8 +51,9 @@ func (g *Runner) RestoreRevision(ctx context.Context, ordinal int) error {
 	if err != nil {
 		return err
 	}
-	g.s.Event(ctx, network.Warning, "RevisionRestored", remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
-		g.s.Order.Name(ordinal), transition.Of(g.Pending(ordinal)).Noun, remedy.Roll()).String())
+	g.s.Event(ctx, network.Warning, "RevisionRestored",
+		remedy.New("%s was rolled back: its new pod got a pod template that was edited during the %s; deploy that template with: %s",
+			g.s.Order.Name(ordinal), transition.Of(g.Pending(ordinal)).Noun, remedy.Roll()).String())
 	return g.Edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
 		t.ToRevision, t.NoRollback = revision, true
 		if !transition.Of(t).ReplacesData { // only a resync has another way back

@@ -117,7 +117,8 @@ func (g *Runner) Overtaken(ctx context.Context, c *census.Census, ordinal int) e
 	history, ok := g.s.Adapter.(chain.UpgradeHistory)
 	sources, v := g.s.Sources(c), c.Get(ordinal)
 	// A template on trial may itself be why the node fails, and is rolled back first.
-	if !ok || v == nil || transition.Revertible(g.Pending(ordinal)) || len(sources) == 0 || len(roster.WithoutFollowers(c.Observers())) > 0 || control.Disabled("yield-to-upgrade") {
+	if !ok || v == nil || transition.Revertible(g.Pending(ordinal)) || len(sources) == 0 || len(roster.WithoutFollowers(c.Observers())) > 0 ||
+		control.Disabled("yield-to-upgrade") {
 		return nil
 	}
 	n, err := g.s.Store.Get(ctx)
@@ -128,7 +129,8 @@ func (g *Runner) Overtaken(ctx context.Context, c *census.Census, ordinal int) e
 		at, err := history.AppliedUpgrade(ctx, sources[0].Endpoint, u.Name)
 		stopped := v.Node != nil && v.Node.Height == at || v.Node == nil && v.Pod != nil && workload.CrashLooping(v.Pod)
 		if err == nil && at > 0 && at >= g.Pending(ordinal).Height && stopped {
-			return fault.New(fault.TimedOut, "%w: the chain has applied upgrade %q at height %d, and %s lacks its binary", ErrInconclusive, u.Name, at, c.Title(ordinal)).
+			return fault.New(fault.TimedOut, "%w: the chain has applied upgrade %q at height %d, and %s lacks its binary",
+				ErrInconclusive, u.Name, at, c.Title(ordinal)).
 				Hint("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())
 		}
 	}

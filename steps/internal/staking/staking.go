@@ -68,7 +68,8 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 		case p.WaitFor != "":
 			return step.Waiting(p.WaitFor), nil
 		case !moves && pulse.Ended() && waited >= settle.Floor:
-			return step.Outcome{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s", c.Height, waited.Round(time.Second), c.Power).
+			return step.Outcome{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
+				c.Height, waited.Round(time.Second), c.Power).
 				Hint("%s", haltedHint)
 		case !moves:
 			return step.Waitingf("a block after height %d%s", c.Height, c.Takes(1)), nil
@@ -158,7 +159,8 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
 	s := x.s
 	if len(k.Consensus) == 0 {
-		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").Hint("%s when the cluster responds", remedy.CommandAgain)
+		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").
+			Hint("%s when the cluster responds", remedy.CommandAgain)
 	}
 	if k.OperatorAddress == "" && len(k.Operator) == 0 && v.Record.Operator != "" {
 		k.OperatorAddress = v.Record.Operator
@@ -173,7 +175,8 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 		return chain.Receipt{}, err
 	}
 	if !strings.EqualFold(id.Address, v.Identity.Address) || v.Identity.Operator != "" && id.Operator != v.Identity.Operator {
-		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s", k.Source, v.Identity.Address, id.Address).
+		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s",
+			k.Source, v.Identity.Address, id.Address).
 			Hint("%s", remedy.CommandAgain)
 	}
 	return m.Send(ctx, x, v, k)

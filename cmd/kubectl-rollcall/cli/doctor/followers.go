@@ -43,7 +43,8 @@ func (x *examination) leftBehind(ctx context.Context) {
 	}
 	for _, o := range x.order.Followers() {
 		if x.units.Each[o].Pod != nil && (!x.order.Editable(o) || plan.OtherImage(x.units, o, "")) {
-			x.add(check, Warning, remedy.New("for the change that it needs, run: %s", x.plugin(remedy.AdoptDryRun())), "an upgrade leaves %s behind", x.order.Title(o))
+			x.add(check, Warning, remedy.New("for the change that it needs, run: %s", x.plugin(remedy.AdoptDryRun())), "an upgrade leaves %s behind",
+				x.order.Title(o))
 		}
 	}
 	// The check of the pods reports a cluster that cannot be read.

@@ -54,7 +54,7 @@ func (x *examination) ordinals() []int {
 	if x.n == nil {
 		return nil
 	}
-	all, _ := x.order.First(x.wanted()) // too few names are told of with the pods
+	all, _ := x.order.First(x.wanted()) // too few names are reported with the pods
 	return all
 }
 
@@ -115,7 +115,8 @@ func (x *examination) lock(ctx context.Context) {
 	case !s.Info.Held:
 		x.note(check, OK, "free (last token %d)", s.Info.Token)
 	case s.Over != "":
-		x.add(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s", x.plugin(remedy.Scale(x.wanted()))), "%s, but its %s", s.Line(), s.Over)
+		x.add(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",
+			x.plugin(remedy.Scale(x.wanted()))), "%s, but its %s", s.Line(), s.Over)
 	default:
 		x.note(check, OK, "%s", s.Line())
 	}

@@ -24,7 +24,8 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 			return step.Result{}, err
 		}
 		return step.Advising(remedy.New("%s runs with a temporary key and is synced; release the key in the source network (%s), put it into the Secret, then run in this network: %s",
-			title, remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere(), remedy.Handover(name).With(operation.ParamSide, "in").With(operation.ParamFloor, "N"))), nil
+			title, remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere(), remedy.Handover(name).With(operation.ParamSide,
+				"in").With(operation.ParamFloor, "N"))), nil
 	}
 	// The plan has recorded the transition, together with the key.
 	if m.s.Order.Named() { // reconcile stops a source to which the key returns before this run
@@ -51,24 +52,26 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 	}
 	var id chain.Identity
 	pods := gate.NewProof(m.s, m.Patience)
-	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync", m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-		c, err := m.Census(ctx, m.Ordinal)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		v := c.Get(m.Ordinal)
-		id = v.Identity
-		if stuck := pods.Watch(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
-			return step.Failed(stuck), nil
-		}
-		synced, why := c.Synced(v)
-		if synced && !workload.Ready(v.Pod) {
-			return step.Waitingf("pod %s to be ready", v.Pod.Name), nil
-		}
-		return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)), nil
-	})
+	err = m.s.WaitOn(ctx, m.s.Workload.Changes, "the node with the temporary key to sync",
+		m.StartLimit(), m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
+			c, err := m.Census(ctx, m.Ordinal)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			v := c.Get(m.Ordinal)
+			id = v.Identity
+			if stuck := pods.Watch(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
+				return step.Failed(stuck), nil
+			}
+			synced, why := c.Synced(v)
+			if synced && !workload.Ready(v.Pod) {
+				return step.Waitingf("pod %s to be ready", v.Pod.Name), nil
+			}
+			return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)), nil
+		})
 	if fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
-		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).Because("%s", pods.Trouble(m.Ordinal)).
+		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).
+			Because("%s", pods.Trouble(m.Ordinal)).
 			Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
 	}
 	if err != nil {

@@ -180,13 +180,14 @@ func (m move) stop(ctx context.Context, s *step.Session) error {
 	if err != nil {
 		return err
 	}
-	return s.Wait(ctx, "the pod of "+gate.Locate(s, m.ordinal)+" to be gone", restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-		u, err := s.Workload.List(ctx)
-		if err != nil && m.Pending(m.ordinal).RemoteSigner {
-			return step.Done(), nil // the validator may be silent, so its signatures must be checked now
-		}
-		return step.DoneIf(err == nil && u.Each[m.ordinal].Pod == nil && !u.Each[m.ordinal].Asked, "its termination"), err
-	})
+	return s.Wait(ctx, "the pod of "+gate.Locate(s, m.ordinal)+" to be gone",
+		restartLimit, m.Patience.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
+			u, err := s.Workload.List(ctx)
+			if err != nil && m.Pending(m.ordinal).RemoteSigner {
+				return step.Done(), nil // the validator may be silent, so its signatures must be checked now
+			}
+			return step.DoneIf(err == nil && u.Each[m.ordinal].Pod == nil && !u.Each[m.ordinal].Asked, "its termination"), err
+		})
 }
 
 // moveTransition returns a move that replaces no pod, and keeps the revision of a unit.
@@ -207,7 +208,8 @@ func installedIn(ctx context.Context, s *step.Session, ordinal int, cluster stri
 	defer view.Focus(roster.Ordinals{ordinal})()
 	u, err := view.Workload.List(ctx)
 	if errors.Is(err, workload.ErrUnknown) { // its text assumes that the validator runs there
-		err = fault.New(fault.CodeOf(err), "cannot read cluster %s", cluster).Because("%s", fault.Describe(err).Cause).Hint("check it with %s, and %s", remedy.Doctor(), remedy.CommandAgain)
+		err = fault.New(fault.CodeOf(err), "cannot read cluster %s", cluster).Because("%s", fault.Describe(err).Cause).
+			Hint("check it with %s, and %s", remedy.Doctor(), remedy.CommandAgain)
 	}
 	if err != nil {
 		return workload.Unit{}, err
@@ -215,7 +217,8 @@ func installedIn(ctx context.Context, s *step.Session, ordinal int, cluster stri
 	unit := u.Each[ordinal]
 	if unit.Image == "" {
 		return unit, fault.New(fault.Config, "cluster %s has no StatefulSet %s", cluster, s.Order.StatefulSet(ordinal)).
-			Hint("install it there, with a temporary consensus key or a remote signer's public key in Secret %s, then run: %s", s.Order.Secret(ordinal), moveCommand(s, ordinal, cluster))
+			Hint("install it there, with a temporary consensus key or a remote signer's public key in Secret %s, then run: %s",
+				s.Order.Secret(ordinal), moveCommand(s, ordinal, cluster))
 	}
 	return unit, nil
 }

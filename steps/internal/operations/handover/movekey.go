@@ -34,7 +34,8 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 		err = refuseKeyAtSource(ctx, m.s, m.ordinal)
 	}
 	if t != nil && (fault.Is(err, fault.Refused) || fault.Is(err, fault.Config)) {
-		return m.stall(ctx, err, remedy.New("%s, and %s", remedy.RemovePrivateKey.As("keep the private key out of both clusters"), remedy.StopSigner.As("stop any process that signs with it")))
+		return m.stall(ctx, err, remedy.New("%s, and %s",
+			remedy.RemovePrivateKey.As("keep the private key out of both clusters"), remedy.StopSigner.As("stop any process that signs with it")))
 	}
 	if err != nil {
 		return err
@@ -54,7 +55,8 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 	if err := m.record(ctx, moveTransition(*t, unit)); err != nil {
 		return err
 	}
-	m.s.Event(ctx, network.Normal, v1alpha1.EventKeyReleased, fmt.Sprintf("%s released its key in cluster %s: %s", m.s.Order.Title(m.ordinal), t.FromCluster, m.keyRequest()))
+	m.s.Event(ctx, network.Normal, v1alpha1.EventKeyReleased, fmt.Sprintf("%s released its key in cluster %s: %s",
+		m.s.Order.Title(m.ordinal), t.FromCluster, m.keyRequest()))
 	return nil
 }
 
@@ -92,7 +94,8 @@ func (m move) stopKeylessSource(ctx context.Context) bool {
 
 func (m move) keyRequest() string {
 	t := m.Pending(m.ordinal)
-	return fmt.Sprintf("put the private key, and %s as priv_validator_state.json, into Secret %s in cluster %s", signingState(t.MinSigningHeight), m.s.Order.Secret(m.ordinal), t.ToCluster)
+	return fmt.Sprintf("put the private key, and %s as priv_validator_state.json, into Secret %s in cluster %s",
+		signingState(t.MinSigningHeight), m.s.Order.Secret(m.ordinal), t.ToCluster)
 }
 
 // takeKey waits until the user has supplied the key, and starts the destination's pod with it.
@@ -158,7 +161,8 @@ func (m move) awaitKey(ctx context.Context) error {
 	case fault.Is(unread, fault.Transient):
 		return unread
 	}
-	return m.stall(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key", m.s.Order.Title(m.ordinal)), remedy.SupplyNewKey.As("%s", m.keyRequest()).Advice())
+	return m.stall(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key",
+		m.s.Order.Title(m.ordinal)), remedy.SupplyNewKey.As("%s", m.keyRequest()).Advice())
 }
 
 // awaitOnlySigner returns a census by which the destination has the key already, or may start with it.

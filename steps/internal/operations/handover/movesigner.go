@@ -57,10 +57,11 @@ func (m move) sourceState(ctx context.Context, source *step.Session) (stopped, k
 }
 
 func (m move) awaitDestination(ctx context.Context, what string, done func(*census.Census, *census.Validator) bool) error {
-	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
-		c, err := m.Census(ctx, m.ordinal)
-		return step.DoneIf(err == nil && done(c, c.Get(m.ordinal)), "the node in cluster "+m.s.Order.Cluster(m.ordinal)+" "+what), err
-	})
+	return m.s.WaitBlocks(ctx, "the new node of "+m.s.Order.Title(m.ordinal), switchLimit, m.Patience.ReadyPoll,
+		func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
+			c, err := m.Census(ctx, m.ordinal)
+			return step.DoneIf(err == nil && done(c, c.Get(m.ordinal)), "the node in cluster "+m.s.Order.Cluster(m.ordinal)+" "+what), err
+		})
 }
 
 // rollBack returns the validator to the source, and returns the error of the move.
@@ -68,7 +69,8 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 	t := m.Pending(m.ordinal)
 	unit, err := installedIn(ctx, m.s, m.ordinal, t.FromCluster)
 	if err != nil {
-		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s", withoutHint(cause), withoutHint(err)), remedy.FixNode.As("check the node and its signer").Advice())
+		return m.stall(ctx, fault.New(fault.TimedOut, "%s; the move cannot be rolled back: %s",
+			withoutHint(cause), withoutHint(err)), remedy.FixNode.As("check the node and its signer").Advice())
 	}
 	back := moveTransition(*t, unit)
 	back.ToCluster = t.FromCluster
@@ -78,7 +80,8 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 	if _, err := m.carryOut(ctx, releaseLimit); err != nil {
 		return err
 	}
-	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, restart.ErrRolledBack).Because("%s", withoutHint(cause)).
+	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, restart.ErrRolledBack).
+		Because("%s", withoutHint(cause)).
 		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, t.ToCluster))
 }
 

@@ -57,12 +57,15 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 		return planArrival(ctx, s, ks[o], r.Floor)
 	}
 	if r.Floor != 0 {
-		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").Hint("run the handover in the destination network with --in (in a workflow: -p side=in)")
+		return step.Result{}, fault.New(fault.Config, "a minimum signing height (floor) applies only to the destination network").
+			Hint("run the handover in the destination network with --in (in a workflow: -p side=in)")
 	}
 	if !ks[o].Remote {
-		return step.Result{}, fault.New(fault.Config, "%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
+		return step.Result{}, fault.New(fault.Config,
+			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
 			Hint("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
-				remedy.RemovePrivateKey.As("replace the entry %s with %s", s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, o))
+				remedy.RemovePrivateKey.As("replace the entry %s with %s",
+					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, o))
 	}
 	c, err := planning.Census(ctx, s)
 	if err != nil {

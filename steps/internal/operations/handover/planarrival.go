@@ -167,8 +167,10 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 			Hint("put the moving validator's operator key in the Secret; to add a new validator, use %s", remedy.ScaleN())
 	}
 	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
-		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network", s.Order.Title(ordinal), id.Address).
-			Hint("%s until the source network has released the key and printed the minimum signing height", remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
+		return fault.New(fault.Refused, "the Secret of %s holds the key %s, which is staked: its pod would sign in addition to the source network",
+			s.Order.Title(ordinal), id.Address).
+			Hint("%s until the source network has released the key and printed the minimum signing height",
+				remedy.UseTemporaryKey.As("put a temporary key in the Secret"))
 	}
 	return nil
 }
@@ -194,7 +196,8 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 			Hint("%s", remedy.SupplyNewKey.As("put the key that the source network has released in the Secret"))
 	}
 	if m.Floor > c.Height {
-		return m, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", m.Floor, c.Height).Hint("use the height that handover --out printed in the source network")
+		return m, fault.New(fault.Config, "the minimum signing height (floor) %d is above the chain's height %d", m.Floor, c.Height).
+			Hint("use the height that handover --out printed in the source network")
 	}
 	v := c.Get(k.Ordinal)
 	m.Pod, err = keylessPod(s, v, m, taken)
@@ -204,7 +207,8 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 	}
 	// A release ends with a silence of its own, so a key that has voted more recently was not released.
 	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !admission.Silent(ctx, s, c, id.Address, since) {
-		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign", title, max(1, min(m.Floor, c.Height-plan.Silence))).
+		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
+			title, max(1, min(m.Floor, c.Height-plan.Silence))).
 			Hint("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
 				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
 	}

@@ -65,14 +65,17 @@ func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 	rpc, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
 	switch t := network.Transition(s.Network, ordinal); {
 	case s.Common.Side != "" || r.Floor != 0 || r.OldIsStopped:
-		return fault.New(fault.Config, "a move to a member cluster takes none of --in, --out, --floor and --old-is-stopped").Hint("run: %s", moveCommand(s, ordinal, r.To))
+		return fault.New(fault.Config, "a move to a member cluster takes none of --in, --out, --floor and --old-is-stopped").
+			Hint("run: %s", moveCommand(s, ordinal, r.To))
 	case !s.Order.Spread() || clusters == nil:
 		return fault.New(fault.Config, "the network does not assign its validators to member clusters").
 			Hint("set spec.clusters.default (docs/guides/multi-cluster.md), or move the validator to another network with --in and --out")
 	case !slices.Contains(clusters.Names, r.To):
-		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(r.To, 63)).Hint("name one of: %s", strings.Join(clusters.Names, ", "))
+		return fault.New(fault.Config, "cluster %q is not in spec.clusters.names", fault.Clip(r.To, 63)).
+			Hint("name one of: %s", strings.Join(clusters.Names, ", "))
 	case !s.Order.Named():
-		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).Hint("move it to another network with --in and --out")
+		return fault.New(fault.Config, "%s shares its StatefulSet with the other validators, so it cannot move alone", title).
+			Hint("move it to another network with --in and --out")
 	case err != nil || !kube.Internal(rpc, s.Clients.Namespace):
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")

@@ -111,51 +111,54 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 	command := releaseCommand(h.s, ordinal)
 	var q silence
 	keyless := t.Pod == ""
-	err = h.Await(ctx, "the previous signer to stop", limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
-		if h.UpgradeWaits(ctx, pulse) {
-			return step.Failed(h.haltedForUpgrade(ordinal)), nil
-		}
-		c, err := h.Census(ctx, ordinal)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		then.HeldBack = c.Units
-		v, title := c.Get(ordinal), c.Title(ordinal)
-		if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
-			return step.Waiting("pod " + v.Pod.Name + " to be gone"), nil
-		}
-		if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
-			return step.Outcome{}, restart.ErrStrayed
-		}
-		if len(roster.WithoutFollowers(c.Observers())) == 0 && !control.Disabled("witness-lag") {
-			q.discountLag(c.Commits, c.Height, h.s.Now())
-		}
-		q.observe(c.Commits, v.Identity.Address, c.Height)
-		if !keyless {
-			report := gate.KeyReport(ctx, h.s, v.Pod)
-			if report == gate.HasKey {
-				return step.Outcome{}, fault.New(fault.Refused, "the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
-					Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), command)
+	err = h.Await(ctx, "the previous signer to stop",
+		limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
+			if h.UpgradeWaits(ctx, pulse) {
+				return step.Failed(h.haltedForUpgrade(ordinal)), nil
 			}
-			keyless = report.Keyless()
-		}
-		if q.broken() && !control.Disabled("handover-silence") {
-			return step.Outcome{}, fault.New(fault.Refused, "the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
-				Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), command)
-		}
-		height = c.Height
-		silent := q.blocks()
-		if t.Pod != "" { // a standby may take over only once the pod is gone, even if that pod did not sign
-			silent = min(silent, int(max(0, c.Height-t.Height)))
-		}
-		if left := plan.Silence - silent; left > 0 && !control.Disabled("handover-silence") {
-			return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
-		}
-		if q.lagging() {
-			return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
-		}
-		return step.DoneIf(keyless, "the new pod of "+title+" to report that it has no private key"), nil
-	})
+			c, err := h.Census(ctx, ordinal)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			then.HeldBack = c.Units
+			v, title := c.Get(ordinal), c.Title(ordinal)
+			if v.Pod != nil && string(v.Pod.UID) == t.Pod && !control.Disabled("handover-silence") {
+				return step.Waiting("pod " + v.Pod.Name + " to be gone"), nil
+			}
+			if t.Pod != "" && h.Strayed(ordinal, c.Units.Each[ordinal]) {
+				return step.Outcome{}, restart.ErrStrayed
+			}
+			if len(roster.WithoutFollowers(c.Observers())) == 0 && !control.Disabled("witness-lag") {
+				q.discountLag(c.Commits, c.Height, h.s.Now())
+			}
+			q.observe(c.Commits, v.Identity.Address, c.Height)
+			if !keyless {
+				report := gate.KeyReport(ctx, h.s, v.Pod)
+				if report == gate.HasKey {
+					return step.Outcome{}, fault.New(fault.Refused,
+						"the new pod of %s still has the private key: the kubelet serves a cached Secret, or the key was restored", title).
+						Hint("do not start the new signer; %s, then run: %s", remedy.FixNode.As("check the Secret"), command)
+				}
+				keyless = report.Keyless()
+			}
+			if q.broken() && !control.Disabled("handover-silence") {
+				return step.Outcome{}, fault.New(fault.Refused,
+					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
+					Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), command)
+			}
+			height = c.Height
+			silent := q.blocks()
+			if t.Pod != "" { // a standby may take over only once the pod is gone, even if that pod did not sign
+				silent = min(silent, int(max(0, c.Height-t.Height)))
+			}
+			if left := plan.Silence - silent; left > 0 && !control.Disabled("handover-silence") {
+				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
+			}
+			if q.lagging() {
+				return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
+			}
+			return step.DoneIf(keyless, "the new pod of "+title+" to report that it has no private key"), nil
+		})
 	return height, err
 }
 
@@ -187,7 +190,8 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			}
 			v := c.Get(ordinal)
 			if replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod; replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
-				return step.Outcome{}, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s", title, v.Node.Address, t.ToKey).
+				return step.Outcome{}, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
+					title, v.Node.Address, t.ToKey).
 					Hint("give the signer this validator's key, then run: %s", remedy.Handover(h.s.Order.Name(ordinal))))
 			}
 			synced, _ := c.Synced(v)

@@ -77,9 +77,11 @@ func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error 
 	if !held {
 		return err
 	}
-	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s", s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
+	return fault.New(fault.Config, "Secret %s in cluster %s still holds the consensus key of %s",
+		s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
 		Hint("%s, which holds only the public key, and %s; keep the private key%s",
-			remedy.RemovePrivateKey.As("replace the entry %s with %s", s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, ordinal))
+			remedy.RemovePrivateKey.As("replace the entry %s with %s",
+				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, ordinal))
 }
 
 // refuseRestored refuses to complete a release during which the private key has returned to the Secret.
@@ -91,9 +93,11 @@ func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
 	if !held {
 		return err
 	}
-	return fault.New(fault.Refused, "the private key of %s has returned to Secret %s, so its pod could double-sign", s.Order.Title(ordinal), s.Order.Secret(ordinal)).
+	return fault.New(fault.Refused, "the private key of %s has returned to Secret %s, so its pod could double-sign",
+		s.Order.Title(ordinal), s.Order.Secret(ordinal)).
 		Hint("do not start the new signer; %s, also in the Secret's manifest, then run: %s",
-			remedy.RemovePrivateKey.As("replace the entry %s with %s", s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
+			remedy.RemovePrivateKey.As("replace the entry %s with %s",
+				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
 }
 
 // fenceReleased fences the source of a key that another network gets. It does not wait for the pod, and a

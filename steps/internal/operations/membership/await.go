@@ -108,26 +108,27 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 	known := readiness.NewWatcher(s, p)
 	var missing map[int]string
 	limit := p.StartLimit(s.Network)
-	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready", limit, p.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
-		units, err := listUnits(ctx, s)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		if blockedByRetired(s, units) {
-			then.HeldBack = units
-		}
-		known.Observe(ctx, units, localMembers(s))
-		missing = podsMissing(units, localMembers(s), known)
-		if !enough(missing, joining) || hasGap(units, localMembers(s)) {
-			if stuck := known.Failed(); stuck != nil {
-				return step.Failed(stuck), nil
+	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready",
+		limit, p.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
+			units, err := listUnits(ctx, s)
+			if err != nil {
+				return step.Outcome{}, err
 			}
-			return step.Waiting(several(missing)), nil
-		}
-		err = nodesMissing(ctx, s, missing)
-		late = slices.Sorted(maps.Keys(missing))
-		return step.DoneIf(enough(missing, joining), several(missing)), err
-	}))
+			if blockedByRetired(s, units) {
+				then.HeldBack = units
+			}
+			known.Observe(ctx, units, localMembers(s))
+			missing = podsMissing(units, localMembers(s), known)
+			if !enough(missing, joining) || hasGap(units, localMembers(s)) {
+				if stuck := known.Failed(); stuck != nil {
+					return step.Failed(stuck), nil
+				}
+				return step.Waiting(several(missing)), nil
+			}
+			err = nodesMissing(ctx, s, missing)
+			late = slices.Sorted(maps.Keys(missing))
+			return step.DoneIf(enough(missing, joining), several(missing)), err
+		}))
 	var stuck *readiness.StuckError
 	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
 		stuck = known.Overdue(limit)
@@ -220,7 +221,8 @@ func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
 	}
 	if u.Set != nil {
 		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) && !plannedSurplus(s, is) {
-			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d", u.Set.Name, is, len(s.Wanted)).
+			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d",
+				u.Set.Name, is, len(s.Wanted)).
 				Hint("find out which client scaled it, then %s", remedy.ChooseCount.As("run the command again with the intended count"))
 		}
 		return u, nil
@@ -336,13 +338,15 @@ func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
 	if err != nil {
 		return errors.Join(halt.Hint("the pods could not be restored; find the cause of the halt with: %s", remedy.Doctor()), err)
 	}
-	halt = halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s", remedy.Status(), remedy.Scale(len(s.Wanted)))
+	halt = halt.Hint("the pods were restored without a stake; check which validators are not signing (%s), then stop the pods: %s",
+		remedy.Status(), remedy.Scale(len(s.Wanted)))
 	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		return network.NotePodsRestored(n, s.Common.RunUID)
 	}); err != nil {
 		return errors.Join(halt, err)
 	}
-	s.Event(ctx, network.Warning, "BroughtBack", fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
+	s.Event(ctx, network.Warning, "BroughtBack",
+		fmt.Sprintf("the chain halted: scaled back to %d pods, without a stake for the restored validators", len(before)))
 	return halt
 }
 
@@ -378,7 +382,8 @@ func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError)
 	}
 	// The new validator replaces a retired one that still has its stake. A lower count would
 	// turn that replacement into a removal.
-	if !control.Disabled("replacement-first") && slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && !s.Wanted.Has(v.Ordinal) }) {
+	if !control.Disabled("replacement-first") &&
+		slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && !s.Wanted.Has(v.Ordinal) }) {
 		return nil
 	}
 	pods, members := c.Units.Asked().Below(ordinal), s.Wanted.Below(ordinal)

@@ -60,7 +60,8 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) e
 func unchanged(ctx context.Context, s *step.Session, u *workload.Units) (pods roster.Ordinals) {
 	for _, o := range plan.MissingPods(s.Network, u, s.Wanted) {
 		e := network.Entry(s.Network, o)
-		if e != nil && (e.Transition == nil || e.Transition.Kind == v1alpha1.TransitionRecover) && admission.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
+		if e != nil && (e.Transition == nil || e.Transition.Kind == v1alpha1.TransitionRecover) &&
+			admission.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
 			pods = append(pods, o)
 		} else if u.Set != nil {
 			break

@@ -167,21 +167,22 @@ func refuseCutOff(ctx context.Context, s *step.Session, c *census.Census, pods r
 // shows it. A validator that has just left needs 20 blocks for that.
 func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit) (*census.Census, error) {
 	seen, first := sightings{gone: map[int]int64{}}, c.Height
-	err := s.WaitBlocks(ctx, "the double-sign check of new pods", limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-		if c == nil {
-			if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
-				return step.Outcome{}, err
+	err := s.WaitBlocks(ctx, "the double-sign check of new pods",
+		limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
+			if c == nil {
+				if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted}); err != nil {
+					return step.Outcome{}, err
+				}
 			}
-		}
-		seen.grew = c.Height > first || pulse.Blocks() > 0
-		seen.halted = pulse.HaltSuspected()
-		waiting, err := mayStart(ctx, s, c, pods, seen)
-		if waiting == "" && err == nil {
-			return step.Done(), nil
-		}
-		c = nil // the next poll takes a new census
-		return step.Waiting(waiting), err
-	})
+			seen.grew = c.Height > first || pulse.Blocks() > 0
+			seen.halted = pulse.HaltSuspected()
+			waiting, err := mayStart(ctx, s, c, pods, seen)
+			if waiting == "" && err == nil {
+				return step.Done(), nil
+			}
+			c = nil // the next poll takes a new census
+			return step.Waiting(waiting), err
+		})
 	return c, err
 }
 
@@ -220,7 +221,8 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roste
 		return "", nil
 	}
 	if len(c.Commits) == 0 {
-		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").Hint("%s after the chain has produced a few blocks", remedy.CommandAgain)
+		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").
+			Hint("%s after the chain has produced a few blocks", remedy.CommandAgain)
 	}
 	to := c.Commits[len(c.Commits)-1].Height
 	commits, err := s.Recent(ctx, c, to, plan.Silence)
@@ -228,7 +230,8 @@ func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roste
 		return "", err
 	}
 	if n := int64(len(commits)); n < min(plan.Silence, to) && !seen.halted {
-		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s", plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
+		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s",
+			plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
 	}
 	return checkSilence(c, fresh, commits, seen)
 }
@@ -245,12 +248,14 @@ func checkSilence(c *census.Census, fresh []census.Validator, commits []chain.Co
 			switch gone := seen.gone[v.Ordinal]; {
 			case seen.halted && c.Units.Order.IsRetired(v.Ordinal): // the higher pods of its StatefulSet need it, and it is not staked
 			case v.Member == nil: // it signed while it was in the set, and cannot sign now
-				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s", title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
+				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
+					title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
 			case seen.halted:
 			case !seen.grew:
 				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", c.Height, title), nil
 			case k.Height <= gone+plan.MaxLate: // while its own pod still ran
-				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s", title, plan.Silence, k.Height, to, gone, c.Takes(toSilence(k.Height, to))), nil
+				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s",
+					title, plan.Silence, k.Height, to, gone, c.Takes(toSilence(k.Height, to))), nil
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
 					v.Identity.Address, title, k.Height, title).

@@ -44,7 +44,8 @@ func refuseFollower(ctx context.Context, s *step.Session, u *workload.Units, ord
 		return fault.New(fault.Refused, "its resync is unfinished")
 	}
 	bases := map[string]string{unit.Template: rollout.Of(s.Network, u).Withheld(ordinal, image)}
-	return cmp.Or(restartcheck.Unreachable(unit.Pod, s.Now()), plan.RefuseRecovery(s.Network, u, one, image), s.Checks(u).Refuse(ctx, upgrade.Restarts(s, u, one, image, bases)...))
+	return cmp.Or(restartcheck.Unreachable(unit.Pod, s.Now()), plan.RefuseRecovery(s.Network, u, one, image),
+		s.Checks(u).Refuse(ctx, upgrade.Restarts(s, u, one, image, bases)...))
 }
 
 // proveOrStall proves the validators first, so that a failed follower does not end their proof.

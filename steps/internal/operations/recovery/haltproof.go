@@ -48,12 +48,14 @@ type haltProof struct {
 func (r *recovery) proveHalt(ctx context.Context) (height int64, err error) {
 	p := &haltProof{recovery: r, since: time.Now(), stopped: map[types.UID]bool{}}
 	var missing string
-	err = r.s.WaitBlocks(ctx, "proof that the chain is halted", haltLimit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-		missing, err = p.poll(ctx, pulse)
-		return step.DoneIf(err == nil && missing == "", missing), err
-	})
+	err = r.s.WaitBlocks(ctx, "proof that the chain is halted",
+		haltLimit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
+			missing, err = p.poll(ctx, pulse)
+			return step.DoneIf(err == nil && missing == "", missing), err
+		})
 	if fault.Is(err, fault.TimedOut) && missing != "" {
-		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missing).Hint("find the cause with: %s", remedy.Doctor())
+		return 0, fault.New(fault.Refused, "cannot prove that the chain is halted").Because("waited for %s", missing).
+			Hint("find the cause with: %s", remedy.Doctor())
 	}
 	return p.height, err
 }

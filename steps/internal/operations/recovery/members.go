@@ -54,16 +54,17 @@ func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) 
 	}
 	r.s.Event(ctx, network.Normal, "Scaled", "the chain is halted; started the missing members "+r.Names(started))
 	pods := gate.NewProof(r.s, r.Patience)
-	return r.s.Wait(ctx, "a synced node", r.StartLimit(), r.Patience.ReadyPoll, gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
-		u, err := r.s.Workload.List(ctx)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		then.HeldBack = u
-		if stuck := pods.Watch(ctx, u, started); stuck != nil {
-			return step.Failed(stuck), nil
-		}
-		_, err = r.Census(ctx)
-		return step.Done(), err
-	}))
+	return r.s.Wait(ctx, "a synced node", r.StartLimit(), r.Patience.ReadyPoll,
+		gate.WithEffects(s, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
+			u, err := r.s.Workload.List(ctx)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			then.HeldBack = u
+			if stuck := pods.Watch(ctx, u, started); stuck != nil {
+				return step.Failed(stuck), nil
+			}
+			_, err = r.Census(ctx)
+			return step.Done(), err
+		}))
 }

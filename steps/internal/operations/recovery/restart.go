@@ -244,8 +244,9 @@ func (r *recovery) spareRunning(ctx context.Context, batch roster.Ordinals) (res
 	if len(spared) == 0 {
 		return rest, nil
 	}
-	r.s.Event(ctx, network.Warning, "RecoveryIncomplete", remedy.New("the chain resumed before the recovery restarted %s; deploy a pending pod template with: %s",
-		r.Names(spared), remedy.Roll()).String())
+	r.s.Event(ctx, network.Warning, "RecoveryIncomplete",
+		remedy.New("the chain resumed before the recovery restarted %s; deploy a pending pod template with: %s",
+			r.Names(spared), remedy.Roll()).String())
 	return rest, r.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		for _, o := range spared {
 			network.SetTransition(n, o, nil)
@@ -279,13 +280,15 @@ func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error 
 	case len(left) == 0, !r.Baselines.Remedy(cause).Empty():
 		return r.stallOnLoss(ctx, left, cause)
 	// Nodes may execute the block at which they failed, and still lack a quorum for the next.
-	case slices.ContainsFunc(proven, r.inSet) || (height > 0 || roster.IsFollower(left[0])) && !errors.Is(cause, restart.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
+	case slices.ContainsFunc(proven, r.inSet) ||
+		(height > 0 || roster.IsFollower(left[0])) && !errors.Is(cause, restart.ErrInconclusive) && r.passed(ctx, batch.And(r.s.Wanted), height):
 		// What is left is an ordinary restart, which plan.Unblocked reopens only for a node that works.
 		if err := r.Edit(ctx, left, func(t *v1alpha1.Transition) { transition.Become(t, v1alpha1.TransitionRestart) }); err != nil {
 			return err
 		}
 		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s %s", r.Names(left), r.Symptom(left, cause)).Wrap(cause).
-			Hint("%s and run %s, or replace its data: %s", remedy.FixNode.As("fix the pod"), remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
+			Hint("%s and run %s, or replace its data: %s",
+				remedy.FixNode.As("fix the pod"), remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
 	}
 	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).Hint("find the cause with: %s", remedy.Doctor())
 	if d, err := r.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {

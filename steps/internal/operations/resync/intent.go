@@ -91,8 +91,9 @@ func (rs *resyncer) refuseTakeover(c *census.Census, ordinal int) error {
 	switch t, unit := rs.Pending(ordinal), c.Units.Each[ordinal]; {
 	case t == nil:
 	case transition.Of(t).ReplacesData && t.Resync.Home != "" && t.Stalled == "" && !unit.Asked:
-		return fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(ordinal)).Hint("%s to finish it, or run the command with its options",
-			remedy.Wait.As("wait for reconcile"))
+		return fault.New(fault.Refused, "a resync of %s with other options is unfinished", c.Title(ordinal)).
+			Hint("%s to finish it, or run the command with its options",
+				remedy.Wait.As("wait for reconcile"))
 	case t.Side == plan.In && gate.Untouched(unit, t): // only a handover gives a pod its key for the first time
 		return fault.New(fault.Refused, "the handover of %s is unfinished: %s", c.Title(ordinal), network.Advice(rs.s.Network, t.Stalled))
 	}
@@ -137,41 +138,42 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 	r.ID = fmt.Sprintf("%s-%d", rs.s.Now().UTC().Format("20060102-150405"), rs.s.Held.Token())
 	var t *v1alpha1.Transition
 	var first int64
-	err := rs.s.WaitBlocks(ctx, "a safe moment to stop "+rs.s.Order.Title(ordinal), turnLimit, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-		c, err := rs.Decide(ctx, ordinal)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		if first == 0 {
-			first = c.Height
-		}
-		if c.Units.Unobserved() || c.Height == first && !c.Halted() && !pulse.Idle() {
-			return step.Waitingf("a block after height %d", c.Height), nil
-		}
-		if c.Halted() {
-			rs.compareAppHashes(ctx, c, ordinal, r)
-		}
-		v := c.Get(ordinal)
-		mayMiss, err := rs.jailBudget(ctx, c, v)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		silent := !c.Halted() && (roster.IsFollower(ordinal) || admission.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
-		pauses, refused := plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause())
-		if refused != nil {
-			return step.Outcome{Refusal: refused}, nil
-		}
-		if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
-			return step.Outcome{}, err
-		}
-		if passesHaltHeight(c, ordinal, t) {
-			return step.Waiting("a pod template without the halt height"), rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, HaltHeight: new(int64(0))}})
-		}
-		rs.decided = c.Taken
-		t.Pause = pauses
-		setLimits(t, c, *v, mayMiss, silent)
-		return step.Done(), nil
-	})
+	err := rs.s.WaitBlocks(ctx, "a safe moment to stop "+rs.s.Order.Title(ordinal), turnLimit, rs.Patience.ReadyPoll,
+		func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
+			c, err := rs.Decide(ctx, ordinal)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			if first == 0 {
+				first = c.Height
+			}
+			if c.Units.Unobserved() || c.Height == first && !c.Halted() && !pulse.Idle() {
+				return step.Waitingf("a block after height %d", c.Height), nil
+			}
+			if c.Halted() {
+				rs.compareAppHashes(ctx, c, ordinal, r)
+			}
+			v := c.Get(ordinal)
+			mayMiss, err := rs.jailBudget(ctx, c, v)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			silent := !c.Halted() && (roster.IsFollower(ordinal) || admission.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
+			pauses, refused := plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause())
+			if refused != nil {
+				return step.Outcome{Refusal: refused}, nil
+			}
+			if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
+				return step.Outcome{}, err
+			}
+			if passesHaltHeight(c, ordinal, t) {
+				return step.Waiting("a pod template without the halt height"), rs.Apply(ctx, []workload.SetPlan{{Node: ordinal, HaltHeight: new(int64(0))}})
+			}
+			rs.decided = c.Taken
+			t.Pause = pauses
+			setLimits(t, c, *v, mayMiss, silent)
+			return step.Done(), nil
+		})
 	if err != nil {
 		return err
 	}
@@ -228,7 +230,8 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 	votes := len(c.Commits) > 0 && c.Commits[len(c.Commits)-1].Voted(v.Identity.Address) && (workload.Ready(v.Pod) || c.Redundant(*v))
 	// A validator that has just come back, or has voted nil, gets a deadline only once it counts as signing.
 	if returning := c.SignedLately(v.Identity.Address) && !c.Signs(*v); !silent && (!votes || returning) {
-		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod", c.Title(v.Ordinal), plan.Silence).
+		return fault.New(fault.Refused, "the key of %s has voted within the last %d blocks, but does not sign from a ready pod",
+			c.Title(v.Ordinal), plan.Silence).
 			Hint("if that continues, find and %s", remedy.StopSigner.As("stop the other process that has the key"))
 	}
 	return plan.RefuseRestart(rs.s.Network, c, v.Ordinal)

@@ -56,7 +56,9 @@ func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 }
 
 // planJob refuses a request that no Job can carry out, and adds what the Job needs.
-func (rs *resyncer) planJob(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest) (v1alpha1.ResyncRequest, error) {
+func (rs *resyncer) planJob(
+	ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, set *appsv1.StatefulSet, r v1alpha1.ResyncRequest,
+) (v1alpha1.ResyncRequest, error) {
 	unit := c.Units.Each[v.Ordinal]
 	var refusal *fault.Error
 	switch err := restorejob.RefuseStop(c.Units, v.Ordinal, set); {
@@ -69,7 +71,8 @@ func (rs *resyncer) planJob(ctx context.Context, c *census.Census, v census.Vali
 			remedy.Parameter(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
 	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
 		return r, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(set)).
-			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
+			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"),
+				remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 	}
 	if err := requireSettings(r.Snapshot); err != nil {
 		return r, err
@@ -106,7 +109,8 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 		return err
 	}
 	if r.s.Common.Pod == "" {
-		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").Hint("run: %s", remedy.Resync("NAME"))
+		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").
+			Hint("run: %s", remedy.Resync("NAME"))
 	}
 	own, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
 	if err != nil {
@@ -115,7 +119,8 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 	request.ChainID = r.s.Network.Spec.Chain.ChainID
 	for _, e := range r.s.Network.Status.Roster {
 		// A URL with a password must not enter the Job.
-		if rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal))); e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
+		if rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal))); e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 &&
+			!strings.Contains(rpc, "@") {
 			request.RPC = append(request.RPC, rpc)
 		}
 	}
@@ -323,7 +328,8 @@ func (r *jobReplacer) deleteJobs(ctx context.Context, stages ...nodeapi.Conclusi
 			if err := r.s.Held.Check(ctx); err != nil { // another run may have taken over these Jobs
 				return err
 			}
-			err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+			err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Delete(ctx, name,
+				metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
 			if apierrors.IsNotFound(err) {
 				return nil
 			}

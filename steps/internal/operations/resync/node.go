@@ -57,11 +57,13 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 		released := log.Prepared != nil && !log.Prepared.Reverts // it resolves no reference either
 		if released && len(chain.CredentialVariables(r.Snapshot)) > 0 {
 			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
-				Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
+				Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"),
+					remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 		}
 		if released && plan.DataMayWork(c, v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
 			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works", c.Title(v.Ordinal)).
-				Hint("accept that risk with --delete-first, or %s and run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)))
+				Hint("accept that risk with --delete-first, or %s and run: %s",
+					remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)))
 		}
 	}
 	var none *fault.Error
@@ -76,7 +78,8 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 
 func tooOld(title, name string) error {
 	return fault.New(fault.Refused, "the rollcall-node of %s is too old to replace chain data", title).
-		Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(name).With(operation.ParamNoRollback, true))
+		Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"),
+			remedy.Roll(name).With(operation.ParamNoRollback, true))
 }
 
 // reports returns what rollcall-node has logged in a pod's current container. A container that has
@@ -101,20 +104,22 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 			return nil, err
 		}
 		waitingSince := time.Now()
-		report, err := r.followPod(ctx, "the new chain data of "+r.s.Order.Title(r.ordinal), func(ctx context.Context, pod *corev1.Pod, c *census.Census) (progress, error) {
-			p, err := r.poll(ctx, pod)
-			if c == nil || !c.Halted() || p.report == nil || p.report.Phase != nodeapi.WaitingForSnapshot {
-				waitingSince = time.Now()
-			} else if time.Since(waitingSince) > snapshotPatience {
-				p.Failure = revertError{r.noSnapshotComes(ctx, c, r.ordinal)}
-			}
-			return p, err
-		})
+		report, err := r.followPod(ctx, "the new chain data of "+r.s.Order.Title(r.ordinal),
+			func(ctx context.Context, pod *corev1.Pod, c *census.Census) (progress, error) {
+				p, err := r.poll(ctx, pod)
+				if c == nil || !c.Halted() || p.report == nil || p.report.Phase != nodeapi.WaitingForSnapshot {
+					waitingSince = time.Now()
+				} else if time.Since(waitingSince) > snapshotPatience {
+					p.Failure = revertError{r.noSnapshotComes(ctx, c, r.ordinal)}
+				}
+				return p, err
+			})
 		if !errors.Is(err, errUnaware) {
 			return report, err
 		}
 		if attempt == requestAttempts {
-			return nil, intactError{fault.New(fault.TimedOut, "%w %d times", err, attempt).Hint("check that no other tool removes entries from the settings ConfigMap, and %s", remedy.CommandAgain)}
+			return nil, intactError{fault.New(fault.TimedOut, "%w %d times", err, attempt).
+				Hint("check that no other tool removes entries from the settings ConfigMap, and %s", remedy.CommandAgain)}
 		}
 	}
 }
@@ -240,7 +245,8 @@ func (r *nodeReplacer) write(ctx context.Context, value *string, dryRun ...strin
 				return err
 			}
 		}
-		_, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+		_, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().ConfigMaps(ns).Patch(ctx, name, types.MergePatchType, patch,
+			metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 		return kube.Explain(err, "patch", "configmaps", ns, name)
 	})
 }

@@ -42,7 +42,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
 	v := c.Get(o)
 	if v == nil || network.Entry(s.Network, o) == nil && s.Held != nil && !roster.IsFollower(o) {
-		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).Hint("list the validators with: %s", remedy.Status())
+		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).
+			Hint("list the validators with: %s", remedy.Status())
 	}
 	r := plan.Resyncing{Source: Describe(request), KeepOld: request.KeepOld, DeleteFirst: request.DeleteFirst, Run: s.Common.RunUID}
 	if rs.continues(o, c.Units.Each[o], request) {

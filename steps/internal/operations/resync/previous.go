@@ -115,7 +115,8 @@ func (r *jobReplacer) refuseMoved(pod *corev1.Pod) error {
 	if host == "" || pod == nil || pod.Spec.NodeName == "" || pod.Spec.NodeName == host {
 		return nil
 	}
-	return fault.New(fault.Refused, "pod %s runs on Kubernetes node %s, but its hostPath with the chain data and the signing state is on %s", pod.Name, pod.Spec.NodeName, host).
+	return fault.New(fault.Refused, "pod %s runs on Kubernetes node %s, but its hostPath with the chain data and the signing state is on %s",
+		pod.Name, pod.Spec.NodeName, host).
 		Hint("add a nodeSelector for %s to the pod template, then run: %s", host, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
 }
 

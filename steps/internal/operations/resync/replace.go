@@ -89,9 +89,11 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	} else {
 		err = rs.Drop(ctx, ordinal)
 	}
-	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, restart.ErrRolledBack).Because("%w", cause)
+	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, restart.ErrRolledBack).
+		Because("%w", cause)
 	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice.Empty() {
-		rolledBack = rolledBack.Hint("%s, or use another source: %s", remedy.FixNode.As("fix the cause"), remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
+		rolledBack = rolledBack.Hint("%s, or use another source: %s",
+			remedy.FixNode.As("fix the cause"), remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
 	return errors.Join(err, rolledBack)
 }
@@ -100,7 +102,8 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 func (rs *resyncer) tryNewData(ctx context.Context, r replacer, ordinal int) error {
 	request := rs.Pending(ordinal).Resync
 	if request.Conclusion == string(nodeapi.Revert) {
-		return revertError{fault.New(fault.TimedOut, "an earlier run found that the new data failed or was too slow").Hint("see the cause with: %s", remedy.History())}
+		return revertError{fault.New(fault.TimedOut, "an earlier run found that the new data failed or was too slow").
+			Hint("see the cause with: %s", remedy.History())}
 	}
 	if !request.Replaced {
 		report, err := r.replace(ctx)
@@ -194,7 +197,8 @@ func (rs *resyncer) proveAsRestart(ctx context.Context, ordinal int, synced bool
 		return err
 	}
 	if c, err := rs.Census(ctx, ordinal); err == nil && synced && rs.staysHalted(ctx, c) { // a wait would block the next remedy
-		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume", c.Title(ordinal), restart.ErrInconclusive).
+		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume",
+			c.Title(ordinal), restart.ErrInconclusive).
 			Hint("find the next one with: %s", remedy.Doctor())
 	}
 	return rs.Conclude(ctx, roster.Ordinals{ordinal}, nil)

@@ -79,38 +79,39 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
 	var p progress
 	var mark string
-	err := rs.Await(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
-		u, err := rs.s.Workload.List(ctx)
-		// The run would hold the lock that the replacement of a lost validator needs.
-		if errors.Is(err, workload.ErrUnknown) && time.Since(advanced) > rs.StartLimit() {
-			return step.Failed(err), nil
-		}
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		then.HeldBack = u
-		c, _ := rs.Census(ctx, ordinal) // the replacement needs no chain
-		unit := u.Each[ordinal]
-		if p, err = poll(ctx, unit, c); err != nil {
-			return step.Outcome{}, err
-		}
-		stuck := pods.Watch(ctx, u, roster.Ordinals{ordinal})
-		if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
-			p.Waiting = trouble
-		} else if p.mark != mark {
-			mark, advanced = p.mark, time.Now()
-		}
-		if stuck == nil && time.Since(advanced) > rs.StartLimit() {
-			stuck = p.giveUp(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", p.Waiting))
-		}
-		if !p.Ends() {
-			p.Failure = rs.interruption(ctx, c, pulse, ordinal, unit, p, stuck)
-		}
-		if c != nil {
-			p.Waiting += gate.Remaining(rs.Pending(ordinal), c.Height)
-		}
-		return p.Outcome, nil
-	})
+	err := rs.Await(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll,
+		func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
+			u, err := rs.s.Workload.List(ctx)
+			// The run would hold the lock that the replacement of a lost validator needs.
+			if errors.Is(err, workload.ErrUnknown) && time.Since(advanced) > rs.StartLimit() {
+				return step.Failed(err), nil
+			}
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			then.HeldBack = u
+			c, _ := rs.Census(ctx, ordinal) // the replacement needs no chain
+			unit := u.Each[ordinal]
+			if p, err = poll(ctx, unit, c); err != nil {
+				return step.Outcome{}, err
+			}
+			stuck := pods.Watch(ctx, u, roster.Ordinals{ordinal})
+			if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
+				p.Waiting = trouble
+			} else if p.mark != mark {
+				mark, advanced = p.mark, time.Now()
+			}
+			if stuck == nil && time.Since(advanced) > rs.StartLimit() {
+				stuck = p.giveUp(fault.New(fault.TimedOut, "no progress for %s", rs.StartLimit()).Because("%s", p.Waiting))
+			}
+			if !p.Ends() {
+				p.Failure = rs.interruption(ctx, c, pulse, ordinal, unit, p, stuck)
+			}
+			if c != nil {
+				p.Waiting += gate.Remaining(rs.Pending(ordinal), c.Height)
+			}
+			return p.Outcome, nil
+		})
 	if !errors.Is(err, restart.ErrStrayed) {
 		return p.report, err
 	}
@@ -121,14 +122,17 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 }
 
 // interruption returns why a wait for unfinished work ends; stuck if there is no more urgent cause.
-func (rs *resyncer) interruption(ctx context.Context, c *census.Census, pulse *step.Pulse, ordinal int, unit workload.Unit, p progress, stuck error) error {
+func (rs *resyncer) interruption(
+	ctx context.Context, c *census.Census, pulse *step.Pulse, ordinal int, unit workload.Unit, p progress, stuck error,
+) error {
 	switch t, lost := rs.Pending(ordinal), restartcheck.Unreachable(unit.Pod, rs.s.Now()); {
 	case rs.Strayed(ordinal, unit):
 		return restart.ErrStrayed
 	case lost != nil:
 		return fault.New(fault.TimedOut, "%w: %w", restart.ErrInconclusive, lost)
 	case rs.UpgradeWaits(ctx, pulse):
-		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
+		return fault.New(fault.TimedOut, "%w: the chain is halted, and an upgrade is pending", restart.ErrInconclusive).
+			Hint("find the cause with: %s", remedy.Doctor())
 	case p.abortable && c != nil && rs.returnIsDue(c, c.Get(ordinal), t) && !control.Disabled("resync-deadline"):
 		return p.giveUp(fault.New(fault.TimedOut, "the new data was not ready in time%s: %s", gate.Remaining(t, c.Height), p.Waiting).
 			Hint("use a faster source or a newer snapshot, or replace the validator: %s", remedy.Replace(rs.s.Order.Name(ordinal))))
@@ -163,28 +167,30 @@ func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
 func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
 	least, starts, one := int64(math.MaxInt64), rs.NewStarts(), roster.Ordinals{ordinal}
 	var started time.Time // when the node was last seen to be starting
-	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up", func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-		p, nodes := progress{Outcome: step.Waiting("a node that reports the chain's state")}, rs.NodesOf(ctx, c, one)
-		node, responds := nodes[ordinal]
-		if !responds && starts.Progress(&workload.Units{Each: map[int]workload.Unit{ordinal: unit}}, nodes, one) {
-			started = time.Now()
-		}
-		if c != nil {
-			if responds { // a node that is slower than the chain never catches up
-				least = min(least, c.Height-node.Height)
+	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up",
+		func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
+			p, nodes := progress{Outcome: step.Waiting("a node that reports the chain's state")}, rs.NodesOf(ctx, c, one)
+			node, responds := nodes[ordinal]
+			if !responds && starts.Progress(&workload.Units{Each: map[int]workload.Unit{ordinal: unit}}, nodes, one) {
+				started = time.Now()
 			}
-			p.Waiting, p.Done = rs.missingSync(c, ordinal, unit)
-		}
-		p.mark = fmt.Sprint(least, started)
-		if err := amend(ctx, unit.Pod, &p); err != nil {
-			return p, err
-		}
-		if exit := crashesAgain(unit.Pod); exit != nil && p.Failure == nil && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
-			p.Failure = p.giveUp(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s", exit.ExitCode, gate.LastLine(exit.Message)).
-				Hint("see the whole log with %s, and use another snapshot", remedy.Kubectl("logs %s --previous", unit.Pod.Name).In(unit.Pod.Namespace).InCluster(unit.Cluster)))
-		}
-		return p, nil
-	})
+			if c != nil {
+				if responds { // a node that is slower than the chain never catches up
+					least = min(least, c.Height-node.Height)
+				}
+				p.Waiting, p.Done = rs.missingSync(c, ordinal, unit)
+			}
+			p.mark = fmt.Sprint(least, started)
+			if err := amend(ctx, unit.Pod, &p); err != nil {
+				return p, err
+			}
+			if exit := crashesAgain(unit.Pod); exit != nil && p.Failure == nil && string(unit.Pod.UID) != rs.Pending(ordinal).Pod && !rs.Strayed(ordinal, unit) {
+				p.Failure = p.giveUp(fault.New(fault.Refused, "the node fails on the new data with exit code %d: %s", exit.ExitCode, gate.LastLine(exit.Message)).
+					Hint("see the whole log with %s, and use another snapshot",
+						remedy.Kubectl("logs %s --previous", unit.Pod.Name).In(unit.Pod.Namespace).InCluster(unit.Cluster)))
+			}
+			return p, nil
+		})
 	return err
 }
 

@@ -25,7 +25,9 @@ import (
 
 // admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse. It
 // returns the transitions that the roll would record now.
-func admitRestarts(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, change plan.HaltHeightChange) (map[int]*v1alpha1.Transition, error) {
+func admitRestarts(
+	ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, change plan.HaltHeightChange,
+) (map[int]*v1alpha1.Transition, error) {
 	left := r.Left(c)
 	if len(left) == 0 {
 		return nil, nil

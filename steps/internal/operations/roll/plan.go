@@ -119,7 +119,8 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 			return err
 		}
 		if t := network.Transition(s.Network, o); t != nil && !s.Common.Resume {
-			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s", c.Title(o), network.Advice(s.Network, cmp.Or(t.Stalled, restart.ErrInconclusive.Error()))).
+			return fault.New(fault.TimedOut, "%s has not signed since its restart: %s",
+				c.Title(o), network.Advice(s.Network, cmp.Or(t.Stalled, restart.ErrInconclusive.Error()))).
 				Hint("find the cause with: %s", remedy.Doctor())
 		}
 	}

@@ -123,7 +123,8 @@ func (r *roller) result() step.Result {
 	}
 	res := Result(restarted, r.gate)
 	if slices.ContainsFunc(r.Ordinals, roster.IsFollower) {
-		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s", plan.Count(restarted, "node"), r.gate.Gap.Round(100*time.Millisecond))
+		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s",
+			plan.Count(restarted, "node"), r.gate.Gap.Round(100*time.Millisecond))
 	}
 	if len(r.jailed) > 0 {
 		res.Message = fmt.Sprintf("%s restarted; synced, but still jailed: %s", plan.Count(restarted, "validator"), fault.Names(r.jailed))
@@ -195,7 +196,8 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err
 	case t.templateChanged(c):
 		return step.Outcome{}, t.refuseTemplate(ctx)
 	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
-		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).Hint("find the cause with: %s", remedy.Doctor())
+		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).
+			Hint("find the cause with: %s", remedy.Doctor())
 	case t.halted:
 		chosen, refusal = t.chooseWhileHalted(c, left)
 	case !moves:

@@ -35,7 +35,8 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, limit step.
 		}
 		if r.Sent {
 			message = fmt.Sprintf("%s signs with key %s from height %d", title, t.ToKey, r.Effective)
-			rot.s.Event(ctx, network.Normal, "KeyRotated", fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
+			rot.s.Event(ctx, network.Normal, "KeyRotated",
+				fmt.Sprintf("%s: the chain uses consensus key %s from height %d (transaction %s)", title, t.ToKey, r.Effective, r.Hash))
 			if err := rot.awaitHeight(ctx, "the old key's last block", r.Effective-1, limit); err != nil {
 				return "", err
 			}
@@ -120,7 +121,8 @@ func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, erro
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if !ok || key != t.ToKey || remote != t.RemoteSigner || rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline) { // no user is there to swap the signers, or to sign
+	if !ok || key != t.ToKey || remote != t.RemoteSigner ||
+		rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline) { // no user is there to swap the signers, or to sign
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
 	moot := func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) || rot.runsNewKey(ctx, ordinal) }
@@ -173,18 +175,20 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	}
 	var rotated bool
 	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
-	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent", limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-		e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
-		r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
-		rotated = r.Address == t.ToKey
-		done := err == nil && (rotated || pulse.Blocks() >= inFlight || pulse.Idle())
-		return step.DoneIf(done, fmt.Sprintf("%d blocks without it", inFlight)), err
-	})
+	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent",
+		limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
+			e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
+			r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
+			rotated = r.Address == t.ToKey
+			done := err == nil && (rotated || pulse.Blocks() >= inFlight || pulse.Idle())
+			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", inFlight)), err
+		})
 	if err != nil || rotated {
 		return err
 	}
-	rot.s.Event(ctx, network.Warning, "RotationAbandoned", remedy.New("the chain still has the previous key of %s; restore that key in its Secret, or run: %s",
-		rot.s.Order.Title(ordinal), remedy.Rotate(rot.s.Order.Name(ordinal))).String())
+	rot.s.Event(ctx, network.Warning, "RotationAbandoned",
+		remedy.New("the chain still has the previous key of %s; restore that key in its Secret, or run: %s",
+			rot.s.Order.Title(ordinal), remedy.Rotate(rot.s.Order.Name(ordinal))).String())
 	return rot.Drop(ctx, ordinal)
 }
 
@@ -204,7 +208,8 @@ func (rot *rotation) awaitHeight(ctx context.Context, what string, height int64,
 // awaitSwap waits until a user has replaced the remote signer with the one that has the new key.
 func (rot *rotation) awaitSwap(ctx context.Context, ordinal int) error {
 	key, title := rot.Pending(ordinal).ToKey, rot.s.Order.Title(ordinal)
-	rot.s.Event(ctx, network.Normal, "SwapSigners", fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
+	rot.s.Event(ctx, network.Normal, "SwapSigners",
+		fmt.Sprintf("%s: permanently stop the signer with the old key, and start the signer with key %s", title, key))
 	action := fmt.Sprintf("%s to sign with key %s: permanently stop its old signer, and start the signer with this key", title, key)
 	return rot.AwaitUser(ctx, ordinal, action, func(ctx context.Context, _ *gate.Effects) (step.Outcome, error) {
 		c, err := rot.Census(ctx, ordinal)

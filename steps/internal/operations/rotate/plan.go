@@ -105,7 +105,8 @@ func runsWith(c *census.Census, v *census.Validator, key string) bool {
 // be silent or jailed by now, and its node may be the only one.
 func continueRotation(ctx context.Context, s *step.Session, ordinal int, key string, t *v1alpha1.Transition) (step.Result, error) {
 	if key != t.ToKey {
-		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s", s.Order.Title(ordinal), t.ToKey, key).
+		return step.Result{}, fault.New(fault.Refused, "the rotation of %s to key %s is unfinished, but its Secret holds %s",
+			s.Order.Title(ordinal), t.ToKey, key).
 			Hint("%s, and %s", remedy.SupplyNewKey.As("put that key into the Secret"), remedy.Again)
 	}
 	return planning.Accept(ctx, s, &plan.Plan{

@@ -121,7 +121,9 @@ func refuseOutside(c *census.Census, v *census.Validator) error {
 	if v.Record.Status == chain.Waiting {
 		return fault.New(fault.TimedOut, "%s is no longer jailed, but does not sign", c.Title(v.Ordinal)).
 			Because("its voting power of %d is too low for the full active set", v.Record.Power).
-			Hint("keep the node running; the validator joins as soon as it has enough delegations, or if you %s", remedy.RaiseMaxValidators.As("raise the chain's max_validators"))
+			Hint("keep the node running; the validator joins as soon as it has enough delegations, or if you %s",
+				remedy.RaiseMaxValidators.As("raise the chain's max_validators"))
 	}
-	return fault.New(fault.TimedOut, "%s is %s, and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status).Hint("find the cause: %s", remedy.Doctor())
+	return fault.New(fault.TimedOut, "%s is %s, and cannot join the consensus set", c.Title(v.Ordinal), v.Record.Status).
+		Hint("find the cause: %s", remedy.Doctor())
 }

@@ -255,7 +255,8 @@ func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.
 	if !s.Common.Resume && s.Store.RemoveUpgradeEntry(ctx, name) == nil {
 		return cancelled.Hint("its entry was removed from spec.upgrades; for another plan, run: %s", remedy.UpgradeTo("IMAGE"))
 	}
-	return cancelled.Hint("%s, or it applies to the next plan with that name: %s", remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"), edit.Network(s.Network))
+	return cancelled.Hint("%s, or it applies to the next plan with that name: %s",
+		remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"), edit.Network(s.Network))
 }
 
 // sortOut fills in the pods to replace, and returns the validators that need the new binary but

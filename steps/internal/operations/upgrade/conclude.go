@@ -56,8 +56,10 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 		}
 		return out, nil
 	}
-	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s", d.record.Name, d.record.Height, fault.Several(last.missed)).
-		Hint("%s", d.stragglerHint(ctx, last)))
+	return out, d.gate.Stall(ctx, d.stallable(last.unproven),
+		fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s",
+			d.record.Name, d.record.Height, fault.Several(last.missed)).
+			Hint("%s", d.stragglerHint(ctx, last)))
 }
 
 // stragglerHint is the remedy for the first desired validator that an applied upgrade has left behind.
@@ -75,13 +77,15 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 		hint = remedy.New("its node has no signer until its handover continues: %s", network.Advice(d.s.Network, t.Stalled))
 	case last.stuck.Has(first):
 		hint = cmp.Or(d.cutOffHint(ctx),
-			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s", remedy.Resync(d.s.Order.Name(first))))
+			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s",
+				remedy.Resync(d.s.Order.Name(first))))
 	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its node fails below the height; %s, and reconcile upgrades it, or replace its data: %s",
 			remedy.FixNode.As("fix the cause"), remedy.Resync(d.s.Order.Name(first))))
 	case d.pending(first):
-		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise %s, and run: %s",
-			remedy.Resync(d.s.Order.Name(first)), remedy.FixNode.As("fix the cause"), remedy.Upgrade()))
+		hint = cmp.Or(d.keyHint(ctx, last.unproven),
+			remedy.New("its pod was replaced, and reconcile proves it once it works; if its log shows damaged data, run %s; otherwise %s, and run: %s",
+				remedy.Resync(d.s.Order.Name(first)), remedy.FixNode.As("fix the cause"), remedy.Upgrade()))
 	default:
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), hint)
 	}
@@ -99,11 +103,13 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 		return cause
 	}
 	if advice := d.lossRemedy(cause); !advice.Empty() {
-		return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "%s has stopped: %w", Describe(d.record.Name, d.record.Height), cause).Hint("%s", advice))
+		return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "%s has stopped: %w",
+			Describe(d.record.Name, d.record.Height), cause).Hint("%s", advice))
 	}
 	if !d.started && len(d.overtaken) > 0 { // another run would only wait again
 		cause = fault.New(fault.TimedOut, "%w", cause).
-			Hint("%s; reconcile upgrades it once it halts; if it makes no progress, restart it: %s", remedy.FixNode.As("check its node's log and peers"), remedy.Roll(d.s.Order.Name(d.overtaken[0])))
+			Hint("%s; reconcile upgrades it once it halts; if it makes no progress, restart it: %s",
+				remedy.FixNode.As("check its node's log and peers"), remedy.Roll(d.s.Order.Name(d.overtaken[0])))
 	}
 	if err := d.closePassed(ctx); err != nil || !d.started {
 		return cmp.Or(err, cause)
@@ -124,7 +130,8 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	default:
 		hint = cmp.Or(d.keyHint(ctx, d.scope), hint)
 	}
-	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d", d.record.Name, d.record.Height).Wrap(cause).Hint("%s", hint))
+	return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "after upgrade %q at height %d", d.record.Name, d.record.Height).
+		Wrap(cause).Hint("%s", hint))
 }
 
 // haltedLater reports whether the chain has halted well above the height, where another upgrade is no remedy.

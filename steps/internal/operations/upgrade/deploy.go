@@ -43,13 +43,16 @@ type outcome struct {
 
 // deploy waits under the lock until nodes halt for an upgrade, replaces their pods, and proves
 // that they sign above its height. requested is true if a user has started the run for this upgrade.
-func deploy(ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit, requested bool) (outcome, error) {
+func deploy(
+	ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit, requested bool,
+) (outcome, error) {
 	units, err := g.Units(ctx)
 	if err != nil {
 		return outcome{}, err
 	}
 	d := &deployment{
-		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx, s, units).And(units.Unknown()),
+		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx,
+			s, units).And(units.Unknown()),
 		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, refused: map[int]refusedStop{},
 		reported: map[string]bool{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
 	}
@@ -280,7 +283,8 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 			continue // reverted again; the next poll sets it again
 		}
 		if d.replaced[o]++; d.replaced[o] > replacements {
-			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w %s", u.Order.Title(o), replacements, errReverted, u.Order.Workload(o))
+			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w %s",
+				u.Order.Title(o), replacements, errReverted, u.Order.Workload(o))
 		}
 		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision})
 	}

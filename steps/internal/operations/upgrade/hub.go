@@ -31,14 +31,16 @@ func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
 	}
 	batch, err := awaitBypass(ctx, s, g, hubs)
 	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.LockLost) {
-		warning := remedy.New("the validators may be connected only through %s; to connect them directly, restart another validator: %s", g.Names(hubs), remedy.Roll("NAME"))
+		warning := remedy.New("the validators may be connected only through %s; to connect them directly, restart another validator: %s",
+			g.Names(hubs), remedy.Roll("NAME"))
 		s.Warn(warning, "error", err)
 		return nil
 	}
 	if err != nil || len(batch) == 0 {
 		return err
 	}
-	s.Event(ctx, network.Warning, "Reconnecting", "the validators are connected only through "+g.Names(hubs)+", so another node is restarted to resolve its peers' names again")
+	s.Event(ctx, network.Warning, "Reconnecting",
+		"the validators are connected only through "+g.Names(hubs)+", so another node is restarted to resolve its peers' names again")
 	if _, err := g.Restart(ctx, batch, nil); err != nil {
 		return err
 	}

@@ -106,7 +106,9 @@ func finishPrevious(ctx context.Context, s *step.Session, g *restart.Runner, han
 	previous := chain.Upgrade{Name: record.Name, Height: record.Height}
 	// A template with another image may be staged for next.
 	staged := func(o int) bool { return f.Units.Each[o].Image != record.Image && f.leftOut(o, record.Image) == "" }
-	late := slices.DeleteFunc(f.included(f.Units.AskedNodes(), record.Image), func(o int) bool { return rollout.PodPredates(n, f.Units.Each[o]) == nil || !f.halted(ctx, o, previous) })
+	late := slices.DeleteFunc(f.included(f.Units.AskedNodes(), record.Image), func(o int) bool {
+		return rollout.PodPredates(n, f.Units.Each[o]) == nil || !f.halted(ctx, o, previous)
+	})
 	switch {
 	case len(late) == 0 || slices.ContainsFunc(f.Units.AskedNodes(), staged):
 	case f.Head > 0 && f.Head < next.Height:

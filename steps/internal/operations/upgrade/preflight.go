@@ -74,7 +74,8 @@ func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
-		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"), remedy.Handover(s.Order.Name(ordinal)), remedy.Rotate(s.Order.Name(ordinal)))
+		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"), remedy.Handover(s.Order.Name(ordinal)),
+			remedy.Rotate(s.Order.Name(ordinal)))
 }
 
 // refuseStart returns why the gate would give a node no new pod. Such a node must keep its pod template too, because a

@@ -47,7 +47,8 @@ func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
 		return true
 	}
 	for o, unit := range u.Each {
-		if unit.Asked && plan.LeftBehind(n, u, o, n.Status.Upgrades[0].Image) == "" && (rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
+		if unit.Asked && plan.LeftBehind(n, u, o, n.Status.Upgrades[0].Image) == "" &&
+			(rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
 			return true
 		}
 	}
