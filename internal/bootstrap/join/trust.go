@@ -12,10 +12,9 @@ import (
 )
 
 const (
-	// depth is how many blocks below the newest the trusted one is: most snapshots that nodes
-	// offer are younger, and what is above it is checked block by block.
-	depth = 2000
-	// oldest is how old it may be. CometBFT trusts it for a week by default.
+	// minDepth is how far below the head the search for the trusted block begins, at least.
+	minDepth = 2000
+	// oldest is how old that block may be. CometBFT trusts it for a week by default.
 	oldest = 3 * 24 * time.Hour
 	// peers are enough to find the others.
 	peers = 10
@@ -59,7 +58,9 @@ func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 			"one node's blocks start at %d, and another node's end at %d", first, last).
 			Hint("specify other RPC nodes")
 	}
-	for back := int64(depth); ; back /= 2 {
+	// The light client skips forwards, but verifies a snapshot below the trusted block one header at a time, and gives up
+	// after 30 seconds. So the block is as old as possible, except for the tenth that the nodes would prune next.
+	for back := max(minDepth, (last-first)/10*9); ; back /= 2 {
 		b.Height = max(first, last-back)
 		var at time.Time
 		if b.Hash, at, err = n.Client.BlockHash(ctx, n.Endpoints[0], b.Height); err != nil {

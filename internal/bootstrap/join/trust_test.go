@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -79,6 +80,18 @@ func TestABlockIsTrustedIfBothNodesHaveIt(t *testing.T) {
 			require.Equal(t, Block{Height: 8, Hash: hash}, b)
 		})
 	}
+}
+
+func TestTheTrustedBlockIsOlderThanTheSnapshotsOfAFastChain(t *testing.T) {
+	t.Parallel()
+	fast := []string{
+		`"latest_block_height":"5"`, `"latest_block_height":"100009"`, `"height":"8"`, `"height":"10008"`,
+		`"time":"`, `"time":"` + time.Now().UTC().Format(time.RFC3339) + `","recorded":"`,
+	}
+	endpoints := []chain.Endpoint{node(t, fast...), node(t, append(fast, own, other)...)}
+	b, err := Nodes{ChainID: "recorded-1", Endpoints: endpoints, Client: comet.New()}.Trust(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 10008, b.Height)
 }
 
 func TestPeersOfBothNodesAreThereOnce(t *testing.T) {

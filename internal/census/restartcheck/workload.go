@@ -36,7 +36,9 @@ func (s *subject) digests(context.Context) (Result, error) {
 	}
 	for other := range s.runningImages()[name] {
 		if workload.OtherDigest(own, other) {
-			return Result{Verdict: Warning, Message: fmt.Sprintf("the tag of image %s has moved: it is %s here, and another digest on other nodes", name, workload.Digest(own)),
+			// CRI-O may report the digest of one architecture in place of the index's.
+			const moved = "the tag of image %s has moved, unless the architectures or runtimes differ: it is %s here, and another digest on other nodes"
+			return Result{Verdict: Warning, Message: fmt.Sprintf(moved, name, workload.Digest(own)),
 				Fix: remedy.New("put the intended digest into the pod template, then run: %s", remedy.Roll())}, nil
 		}
 	}

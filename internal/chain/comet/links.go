@@ -1,6 +1,7 @@
 package comet
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -17,7 +18,7 @@ func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, erro
 	links := chain.Links{ID: node.NodeID, Head: node.Head()}
 	err = c.call(ctx, e, "net_info", nil, func(raw []byte) (err error) {
 		links.Peers, err = parsePeers(raw)
-		return err
+		return cmp.Or(err, requireComparable(links))
 	})
 	return links, err
 }
@@ -38,7 +39,7 @@ func parsePeers(raw []byte) (peers []chain.Peer, err error) {
 	}
 	for _, p := range r.Peers {
 		if p.Node.ID != "" {
-			peers = append(peers, chain.Peer{ID: p.Node.ID, IP: p.IP})
+			peers = append(peers, chain.Peer{ID: nodeID(p.Node.ID), IP: p.IP})
 		}
 	}
 	// A proxy that removes the list must not make the node seem to have no peers.

@@ -1,6 +1,7 @@
 package comet
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,4 +34,17 @@ func TestPeersAreJoinedWithTheirHeights(t *testing.T) {
 	states, err := parsePeerStates([]byte(`{"peers": [{"node_info": {"id": "bb"}}, {"node_info": {"id": "aa", "moniker": "sentry"}, "remote_ip": "10.0.0.7"}]}`), heights)
 	require.NoError(t, err)
 	require.Equal(t, []chain.PeerState{{Peer: chain.Peer{ID: "bb"}}, {Peer: chain.Peer{ID: "aa", IP: "10.0.0.7"}, Moniker: "sentry", Deciding: 50}}, states)
+}
+
+func TestALibp2pIDIsConvertedOrUnknown(t *testing.T) {
+	t.Parallel()
+	linksTo := func(id string) chain.Links {
+		peers, err := parsePeers([]byte(`{"n_peers": "1", "peers": [{"node_info": {"id": "` + id + `"}}]}`))
+		require.NoError(t, err)
+		return chain.Links{ID: "aa", Peers: peers}
+	}
+	converted := linksTo("12D3KooW9pP4Seg3kZYhySpuVjn1RPdQBsUFZKiFxGMGQN5MeL6A") // the key has the bytes 0 to 31
+	require.Equal(t, "630dcd2966c4336691125448bbb25b4ff412a49c", converted.Peers[0].ID)
+	require.NoError(t, requireComparable(converted))
+	require.ErrorContains(t, requireComparable(linksTo("Qm"+strings.Repeat("z", 44))), "cannot be compared")
 }

@@ -284,6 +284,10 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 		"an EVM's base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) {
 			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = message(nil).str(1, "1000000000000000000000000000"), message(nil).sub(1, message(nil).str(1, "aevm"))
 		}, "gasPrice must be at least 1000000000aevm, not 1aevm"},
+		"an EVM's minimum without a base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) {
+			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = nil, message(nil).sub(1, message(nil).str(1, "aevm"))
+			f.answers["/cosmos.evm.feemarket.v1.Query/Params"] = message(nil).sub(1, message(nil).str(7, "5000000000000000000"))
+		}, "gasPrice must be at least 5aevm, not 1aevm"},
 		"an EVM without a base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) { f.answers[evm] = nil }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -42,6 +42,8 @@ var markets = []feeModule{
 	{path: "/atomone.dynamicfee.v1.Query/GasPrices", parse: decCoins, complete: true},
 	{path: "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", parse: oneDec, denom: "/osmosis.txfees.v1beta1.Query/BaseDenom", parseDenom: textAt(1)},
 	{path: "/cosmos.evm.feemarket.v1.Query/BaseFee", parse: oneDec, denom: "/cosmos.evm.vm.v1.Query/Params", parseDenom: textAt(1, 1)},
+	// With no_base_fee, the chain still enforces min_gas_price. A base fee never falls below that price.
+	{path: "/cosmos.evm.feemarket.v1.Query/Params", parse: evmMinGasPrice, denom: "/cosmos.evm.vm.v1.Query/Params", parseDenom: textAt(1, 1)},
 }
 
 // minimums set a price far below that of most nodes, so they cannot show whether gasPrice is enough.
@@ -87,6 +89,16 @@ func oneDec(raw []byte) ([]price, error) {
 		return nil, err
 	}
 	amount, err := fromDec(text)
+	return []price{{amount: amount}}, err
+}
+
+// evmMinGasPrice reads params.min_gas_price of cosmos/evm's fee market; none if it is zero.
+func evmMinGasPrice(raw []byte) ([]price, error) {
+	text, err := textAt(1, 7)(raw)
+	if err != nil || strings.Trim(text, "0") == "" {
+		return nil, err
+	}
+	amount, err := fromDec([]byte(text))
 	return []price{{amount: amount}}, err
 }
 

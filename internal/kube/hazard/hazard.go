@@ -43,7 +43,7 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	}
 	return Finding{
 		Message: Unpaused([]string{set.Name}),
-		Fix:     edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"rollingUpdate":{"partition":1000}}}}`).Advice(),
+		Fix:     edit.Patch("StatefulSet", set, `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":1000}}}}`).Advice(),
 	}, true
 }
 

@@ -123,7 +123,8 @@ func MovedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
 	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image || !workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
 		return ""
 	}
-	return fmt.Sprintf("the tag of image %s has moved from %s to %s",
+	return fmt.Sprintf("the tag of image %s has moved from %s to %s, unless the architecture or the runtime differs",
+
 		t.Before.Image, workload.Digest(t.Before.ImageID), workload.Digest(workload.ImageID(pod)))
 }
 
