@@ -46,10 +46,11 @@ trap 'rm -rf "$tmp"' EXIT
 say() { echo "==> $*"; }
 
 # program OS ARCH PACKAGE OUTPUT
+# The build ID stays: without it the linker omits LC_UUID, which macOS requires.
 program() {
 	local module=github.com/rollcall-dev/rollcall
 	CGO_ENABLED=0 GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -o "$4" \
-		-ldflags "-s -w -buildid= -X $module/internal/version.Version=$VERSION -X $module/cmd/kubectl-rollcall/cli.imageRepository=$IMAGE" "$3"
+		-ldflags "-s -w -X $module/internal/version.Version=$VERSION -X $module/cmd/kubectl-rollcall/cli.imageRepository=$IMAGE" "$3"
 }
 
 # The list of steps is asked of a program that runs here.
