@@ -64,17 +64,17 @@ func TestWhatToDoAboutSilence(t *testing.T) {
 		change func(*Facts)
 		want   Advice
 	}{
-		"nobody has looked yet": {want: Advice{"validator-4 is not signing", "Check the pods and their logs for the cause.", "kubectl -n ns describe pod validator-4"}},
+		"nobody has looked yet": {want: Advice{"validator-4 is not signing", "The pod's status is unknown. Check the log:", "kubectl -n ns logs validator-4"}},
 		"its pod crashes": {pods: map[int]*corev1.Pod{4: pod(4, false, "CrashLoopBackOff")},
-			want: Advice{"validator-4 is not signing", "Pod validator-4, container node: CrashLoopBackOff: back-off.", "kubectl -n ns logs validator-4 --previous"}},
+			want: Advice{"validator-4 is not signing", "Pod validator-4, container node: CrashLoopBackOff: back-off. Check the log:", "kubectl -n ns logs validator-4 --previous"}},
 		"its pod has no image": {pods: map[int]*corev1.Pod{4: pod(4, false, "ErrImagePull")},
-			want: Advice{"validator-4 is not signing", "Pod validator-4, container node: ErrImagePull: back-off.", "kubectl -n ns describe pod validator-4"}},
-		"it has no pod":    {pods: map[int]*corev1.Pod{}, want: Advice{"validator-4 is not signing", "The pod does not exist, and Kubernetes has not recreated it.", "kubectl -n ns describe statefulset validator"}},
-		"its pod is ready": {pods: map[int]*corev1.Pod{4: pod(4, true, "")}, want: Advice{"validator-4 is not signing", "The pod is ready. Check its log for the cause.", "kubectl -n ns logs validator-4"}},
+			want: Advice{"validator-4 is not signing", "Pod validator-4, container node: ErrImagePull: back-off. Inspect the pod:", "kubectl -n ns describe pod validator-4"}},
+		"it has no pod":    {pods: map[int]*corev1.Pod{}, want: Advice{"validator-4 is not signing", "The validator has no pod. If Kubernetes does not recreate the pod, find the cause:", "kubectl -n ns describe statefulset validator"}},
+		"its pod is ready": {pods: map[int]*corev1.Pod{4: pod(4, true, "")}, want: Advice{"validator-4 is not signing", "The pod is ready. Check the log:", "kubectl -n ns logs validator-4"}},
 		"it was jailed": {change: func(f *Facts) {
 			f.Chain.Set.Members = f.Chain.Set.Members[:4]
 			f.Network.Status.Roster[4].State = "Jailed"
-		}, want: Advice{"validator-4 is not in the consensus set", "The validator was jailed for missing too many blocks. Find the cause before you unjail it.", "kubectl rollcall -n ns verify"}},
+		}, want: Advice{"validator-4 is not in the consensus set", "The validator is jailed. Fix the cause, then run:", "kubectl rollcall -n ns unjail validator-4"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

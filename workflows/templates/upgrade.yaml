@@ -289,6 +289,11 @@ spec:
       retryStrategy: *retry
       containerSet:
         containers:
+          - name: try-image
+            image: "{{inputs.parameters.image}}"
+            command: [/var/run/argo/argoexec, version]
+            securityContext: *restricted
+            resources: *resources
           # argo logs reports an error for a pod without a container of this name.
           - name: main
             image: "{{inputs.parameters.image}}"

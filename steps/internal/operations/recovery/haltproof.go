@@ -147,8 +147,8 @@ func (p *haltProof) tooFewLeft(u *workload.Units) bool {
 func (p *haltProof) starting(u *workload.Units) string {
 	for _, o := range u.AskedNodes() {
 		pod, limit := u.Each[o].Pod, plan.Outage
-		t := p.Pending(o)
-		stays := p.Inherited && transition.Of(t).AtHalt && !gate.Due(u.Each[o], t) // the recovery that is resumed has created it
+		t := network.Transition(p.s.Network, o)
+		stays := transition.Of(t).AtHalt && p.Inherited && !gate.Due(u.Each[o], t) // the recovery that is resumed has created it
 		if pod != nil && !stays && !workload.Ready(pod) && gate.RunsWithoutCrash(pod) {
 			limit = max(limit, plan.RestartTime(p.s.Network)) // a restart would begin its start again
 		}

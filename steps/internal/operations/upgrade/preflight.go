@@ -125,7 +125,8 @@ func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, or
 // keyHint returns the remedy for validators if one of them lacks its key; otherwise it is empty.
 func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
 	for _, o := range ordinals.Without(d.unknown) {
-		if otherWork := d.gate.Pending(o) != nil && !d.pending(o); !otherWork && fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
+		otherWork := network.Transition(d.s.Network, o) != nil && !d.pending(o)
+		if !otherWork && fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
 			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"), d.s.Order.Name(o), remedy.Upgrade())
 		}
 	}
