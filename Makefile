@@ -50,7 +50,7 @@ CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
 	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-clusters test-soak test-soak-nodes test-fuzz \
-	test-browser test-keys test-daemons test-matrix test-versions
+	test-browser test-keys test-daemons test-matrix test-versions test-release
 
 test: ## the tests for every change, cheapest first: the product's unit tests, the documentation, a sample of the simulator, a real API server and a real chain
 	@PART=quick KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
@@ -128,6 +128,10 @@ test-interactions-sample:
 test-chart: ### the chart with real Helm 3 and 4: values, equality with kustomize, install and uninstall on an API server
 	$(call say,the Helm chart)
 	@test/gotest.sh . -tags adopt -count=1 -timeout 30m ./tools/chart
+
+test-release: ### the plugin's binaries for Linux, macOS and Windows, and the vulnerability check on a database of its own
+	$(call say,the release's binaries and its vulnerability check)
+	@test/gotest.sh . -tags long -vet=off -count=1 -p 1 -timeout 60m ./tools/dist ./tools/vulncheck
 
 test-shared: test-shared-api ### operations by a namespace's admin under cluster policies, and the guides' transcripts; RECORD=1 rewrites those
 	$(call say,a shared cluster: operations on the embedded cluster)
@@ -369,7 +373,7 @@ lint-actions: ### actionlint on the GitHub workflows and the example
 	@"$$(test/tool.sh actionlint)" .github/workflows/*.yaml examples/github-actions/*.yaml
 
 lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vulnerability database, so make lint omits it
-	@"$$(test/tool.sh govulncheck)" ./cmd/...
+	@$(GO) run ./tools/vulncheck "$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
 LINT_TAGS = adopt,bench,browser,chain,clusters,daemons,e2e,foreign,integration,layouts,live,long,matrix,nodes,record,recovery,shared,soak

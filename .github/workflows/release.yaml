@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     permissions:
       contents: write # the release
-      packages: write # the images
+      packages: write # the images and the chart
       id-token: write # the identity for keyless signing
     env:
       VERSION: ${{ github.ref_name }}
@@ -36,12 +36,19 @@ jobs:
           TOKEN: ${{ github.token }}
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-          for suffix in "" -node; do
+          for suffix in "" -node -demo-chain; do
             # The chart and the manifests name the image by its digest.
             skopeo copy --all --preserve-digests --digestfile "$RUNNER_TEMP/digest" \
               "oci-archive:dist/rollcall$suffix-image.tar:$VERSION" "docker://$IMAGE$suffix:$VERSION"
             cosign sign --yes "$IMAGE$suffix@$(cat "$RUNNER_TEMP/digest")"
           done
+      - name: Push and sign the chart
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm push "dist/rollcall-${VERSION#v}.tgz" "oci://$IMAGE/charts" >"$RUNNER_TEMP/push" 2>&1 || { cat "$RUNNER_TEMP/push"; exit 1; }
+          cosign sign --yes "$IMAGE/charts/rollcall@$(sed -n 's/^Digest: //p' "$RUNNER_TEMP/push")"
       - name: Sign the checksums
         run: cosign sign-blob --yes --bundle dist/SHA256SUMS.sigstore.json dist/SHA256SUMS
       - name: Publish

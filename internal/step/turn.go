@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step/filelock"
 )
 
 // The containers of a workflow's pod start all at once. ROLLCALL_ORDER names their
@@ -63,7 +63,7 @@ func takeTurn(name string) (*turn, error) {
 		return nil, fault.Wrap(err, "cannot coordinate with the pod's other steps")
 	}
 	// Only the next step may have it, for a moment: it finds that this one hasn't begun.
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
+	if err := filelock.Lock(f, filelock.Exclusive); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
 	t := &turn{file: f}
@@ -112,7 +112,7 @@ func ending(path string) string {
 			continue // not there yet
 		}
 		state := ""
-		if syscall.Flock(int(f.Fd()), syscall.LOCK_SH) == nil {
+		if filelock.Lock(f, filelock.Shared) == nil {
 			b, _ := os.ReadFile(path)
 			state = string(b)
 		}

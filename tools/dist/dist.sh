@@ -9,6 +9,7 @@
 #   rollcall-image.tar                        the image as an OCI archive, for linux/amd64 and linux/arm64;
 #                                             the chart and the manifests name it by its digest, the plugin by its tag
 #   rollcall-node-image.tar                   that of rollcall-node, for the pods of "new devnet" and "new node"
+#   rollcall-demo-chain-image.tar             that of the demo chain
 #   kubectl-rollcall-OS-ARCH.tar.gz           the plugin and its completion script
 #   rollcall.yaml                             its manifest for krew
 #   *.cdx.json                                SBOMs of the binaries (CycloneDX)
@@ -16,7 +17,8 @@
 #
 # The same sources give the same bytes. IMAGE names the image in a registry, URL is
 # where the archives will be, NAMESPACE is the one in the manifests. PLUGINS limits the
-# plugin to some platforms. NATIVE=1 builds only for this host's platform, and omits the SBOMs.
+# plugin to some platforms. NATIVE=1 builds only for this host's platform, and omits the SBOMs
+# and, unless DEMO=1, the demo chain.
 # DIST is an empty or new directory to use instead of dist/.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -26,8 +28,10 @@ architectures=(amd64 arm64)
 if [ -n "${NATIVE:-}" ]; then
 	architectures=("$(go env GOHOSTARCH)")
 	PLUGINS=${PLUGINS:-$(go env GOHOSTOS)-${architectures[0]}}
+else
+	DEMO=1
 fi
-PLUGINS=${PLUGINS:-linux-amd64 linux-arm64 darwin-amd64 darwin-arm64}
+PLUGINS=${PLUGINS:-linux-amd64 linux-arm64 darwin-amd64 darwin-arm64 windows-amd64}
 # krew wants a semantic version with a leading v; commits before the first tag get one
 # that sorts below every release.
 VERSION=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null ||
@@ -64,10 +68,15 @@ for arch in "${architectures[@]}"; do
 		--oci "$tmp/$arch/image"
 	program linux "$arch" ./cmd/rollcall-node "$tmp/$arch/rollcall-node"
 	images/rollcall-node/image.sh "$tmp/$arch" --arch "$arch" --tag "$IMAGE-node:$VERSION" --oci "$tmp/$arch/node-image"
+	if [ -n "${DEMO:-}" ]; then
+		(cd images/demo-chain && program linux "$arch" . "$tmp/$arch/demo-chain")
+		images/demo-chain/image.sh "$tmp/$arch" --arch "$arch" --tag "$IMAGE-demo-chain:$VERSION" --oci "$tmp/$arch/demo-image"
+	fi
 done
 CGO_ENABLED=0 go -C images/build build -trimpath -buildvcs=false -o "$tmp/image" ./cmd/image
 "$tmp/image" index --tag "$IMAGE:$VERSION" --oci "$OUT/rollcall-image.tar" "$tmp"/*/image | tee "$tmp/index"
 "$tmp/image" index --tag "$IMAGE-node:$VERSION" --oci "$OUT/rollcall-node-image.tar" "$tmp"/*/node-image
+[ -z "${DEMO:-}" ] || "$tmp/image" index --tag "$IMAGE-demo-chain:$VERSION" --oci "$OUT/rollcall-demo-chain-image.tar" "$tmp"/*/demo-image
 
 say "the chart and the manifests"
 go run ./tools/dist -image "$IMAGE" -digest "$(sed -n 's/^digest=//p' "$tmp/index")" -version "$VERSION" -namespace "$NAMESPACE" -output "$OUT"
@@ -75,16 +84,17 @@ go run ./tools/dist -image "$IMAGE" -digest "$(sed -n 's/^digest=//p' "$tmp/inde
 platforms=
 for platform in $PLUGINS; do
 	os=${platform%-*} arch=${platform#*-} name=kubectl-rollcall-$platform
+	binary=kubectl-rollcall$(GOOS=$os go env GOEXE)
 	say "plugin for $os/$arch"
 	mkdir "$tmp/$name"
-	program "$os" "$arch" ./cmd/kubectl-rollcall "$tmp/$name/kubectl-rollcall"
+	program "$os" "$arch" ./cmd/kubectl-rollcall "$tmp/$name/$binary"
 	cp LICENSE "$tmp/$name"
 	install -m 0755 cmd/kubectl-rollcall/kubectl_complete-rollcall "$tmp/$name"
-	tar -C "$tmp/$name" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -cf - LICENSE kubectl-rollcall kubectl_complete-rollcall | gzip -n9 >"$OUT/$name.tar.gz"
+	tar -C "$tmp/$name" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -cf - LICENSE "$binary" kubectl_complete-rollcall | gzip -n9 >"$OUT/$name.tar.gz"
 	platforms+="  - selector: {matchLabels: {os: $os, arch: $arch}}
     uri: $URL/$name.tar.gz
     sha256: $(sha256sum "$OUT/$name.tar.gz" | cut -d' ' -f1)
-    bin: kubectl-rollcall
+    bin: $binary
 "
 done
 cat >"$OUT/rollcall.yaml" <<YAML

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -70,7 +68,7 @@ func listenForBoard(ctx context.Context, port int, asked bool, log io.Writer) (n
 		return new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	}
 	l, err := on(port)
-	if errors.Is(err, syscall.EADDRINUSE) && !asked {
+	if err != nil && !asked { // the error for a port in use differs between systems
 		fmt.Fprintf(log, "port %d is in use, possibly by another board; using a free port\n", port)
 		l, err = on(0)
 	}

@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -109,8 +108,7 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 			cmd.Env = append(cmd.Env, name+"="+v)
 		}
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	killAsGroup(cmd)
 	cmd.WaitDelay = killDelay
 	err := cmd.Run()
 	clean := func(output *limited) string { return redact(output.String(), secret, d.Node) }

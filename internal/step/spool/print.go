@@ -6,11 +6,11 @@ import (
 	"io"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step/filelock"
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
@@ -64,6 +64,6 @@ func (d Dir) follow(ctx context.Context, w io.Writer, last string) error {
 
 // idle reports whether no step is running.
 func (d Dir) idle() bool {
-	f, err := d.lock(runningFile, syscall.LOCK_EX|syscall.LOCK_NB)
+	f, err := d.lock(runningFile, filelock.ExclusiveNow)
 	return err == nil && f.Close() == nil
 }

@@ -9,7 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"syscall"
+
+	"github.com/rollcall-dev/rollcall/internal/step/filelock"
 )
 
 // Command is the subcommand of the rollcall binary that prints a spool.
@@ -37,13 +38,13 @@ const maxUnread = 512 << 10
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
-// lock opens a file and locks it until it is closed. how is an operation of flock(2).
-func (d Dir) lock(name string, how int) (*os.File, error) {
+// lock opens a file and locks it until it is closed.
+func (d Dir) lock(name string, mode filelock.Mode) (*os.File, error) {
 	f, err := os.OpenFile(d.path(name), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), how); err != nil {
+	if err := filelock.Lock(f, mode); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
@@ -54,7 +55,7 @@ func (d Dir) Join(step string) (leave func(), err error) {
 	if d == "" {
 		return func() {}, nil
 	}
-	f, err := d.lock(runningFile, syscall.LOCK_SH)
+	f, err := d.lock(runningFile, filelock.Shared)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func (d Dir) Write(p []byte) (int, error) {
 	if d == "" {
 		return len(p), nil
 	}
-	if f, err := d.lock(logFile, syscall.LOCK_EX); err == nil {
+	if f, err := d.lock(logFile, filelock.Exclusive); err == nil {
 		if info, err := f.Stat(); err == nil && info.Size()+int64(len(p)) <= maxUnread {
 			_, _ = f.Write(p)
 		}
@@ -91,7 +92,7 @@ func (d Dir) take() ([]byte, error) {
 	if info, err := os.Stat(d.path(logFile)); err == nil && info.Size() == 0 { // as in most polls
 		return nil, nil
 	}
-	f, err := d.lock(logFile, syscall.LOCK_EX)
+	f, err := d.lock(logFile, filelock.Exclusive)
 	if err != nil {
 		return nil, err
 	}
