@@ -69,9 +69,11 @@ func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 	}
 	outage := g.RestartBlocks(c)
 	grace := c.BlocksIn(plan.Grace(g.s.Network, v.Pod, untilJail(c, t)))
-	reserve := outage * 3 / 2
-	if transition.Revertible(t) { // a rollback on a busy node takes several times as long
-		reserve = max(reserve, grace+outage, min(4*outage, (t.JailHeight-t.Height)/2))
+	reserve := outage + outage/2 // one restart with a margin
+	if transition.Revertible(t) {
+		const busyNodeFactor = 4 // a rollback on a busy node takes several times as long
+		halfOfBudget := (t.JailHeight - t.Height) / 2
+		reserve = max(reserve, grace+outage, min(busyNodeFactor*outage, halfOfBudget))
 	}
 	earliest := t.Height + max(outage, grace)
 	if transition.Revertible(t) && FailsToStart(v, t) {

@@ -80,7 +80,7 @@ func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, moot func(context.Co
 }
 
 // awaitQuorum waits until the chain can spare at least one of the nodes. idle reports whether the chain loses
-// nothing with a node's pod. Such a node needs no census, and so waits for no other node.
+// nothing with a node's pod. Such a node is spared at the first poll, even if no census is possible.
 func (g *Gate) awaitQuorum(ctx context.Context, nodes roster.Ordinals, idle func(context.Context, int) bool) (answer spareNodes, _ error) {
 	poll := func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
 		answer = spareNodes{decided: time.Now(), refused: Refusals{}}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -23,12 +24,14 @@ func (r Refusals) Add(nodes roster.Ordinals, cause error) {
 // Nodes returns the refused nodes.
 func (r Refusals) Nodes() roster.Ordinals { return slices.Sorted(maps.Keys(r)) }
 
-// Err returns the cause for the first node; nil if no node was refused.
+// Err returns the cause for the first node, unless a retry may help another node; nil if no node was refused.
 func (r Refusals) Err() error {
 	if len(r) == 0 {
 		return nil
 	}
-	return &refusalsError{r[r.Nodes()[0]], r}
+	nodes := r.Nodes()
+	transient := slices.IndexFunc(nodes, func(o int) bool { return fault.Is(r[o], fault.Transient) })
+	return &refusalsError{r[nodes[max(0, transient)]], r}
 }
 
 // RefusalsIn returns the refusals of an error of Stop. With any, all other nodes of the request were stopped.

@@ -71,8 +71,9 @@ func (g *Runner) checkProcess(ctx context.Context, c *census.Census, ordinal int
 		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
 	was := g.working[ordinal]
-	if synced, _ := c.Synced(c.Get(ordinal)); was.pod != pod.UID && workload.Ready(pod) &&
-		(synced || !gate.NeverSigned(c, ordinal) && !g.outsideSet(ordinal)) {
+	synced, _ := c.Synced(c.Get(ordinal))
+	hasSigned := !gate.NeverSigned(c, ordinal) && !g.outsideSet(ordinal)
+	if was.pod != pod.UID && workload.Ready(pod) && (synced || hasSigned) {
 		g.working[ordinal] = working{pod.UID, gate.Exits(pod), t}
 	}
 	if was.pod != pod.UID || gate.Exits(pod) <= was.exits {

@@ -119,8 +119,8 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 	request.ChainID = r.s.Network.Spec.Chain.ChainID
 	for _, e := range r.s.Network.Status.Roster {
 		// A URL with a password must not enter the Job.
-		if rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal))); e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 &&
-			!strings.Contains(rpc, "@") {
+		rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal)))
+		if e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
 			request.RPC = append(request.RPC, rpc)
 		}
 	}

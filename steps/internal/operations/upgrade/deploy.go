@@ -240,8 +240,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 // takesTransition reports whether a halted node gets an Upgrade transition. That supersedes a restart, but a key
 // transition or a resync outlives the upgrade. A spare node has no entry in the roster.
 func takesTransition(s *step.Session, n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) bool {
-	t := network.Transition(n, ordinal)
-	outlives := transition.Of(t).KeepsRevision()
+	outlives := transition.Of(network.Transition(n, ordinal)).KeepsRevision()
 	return !outlives && (u.Set != nil || roster.IsFollower(ordinal) || s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil)
 }
 
