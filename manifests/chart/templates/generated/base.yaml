@@ -5243,6 +5243,13 @@ spec:
       - command:
         - /var/run/argo/argoexec
         - version
+        image: '{{"{{"}}inputs.parameters.image}}'
+        name: try-image
+        resources: {{ .Values.resources | toJson }}
+        securityContext: {{ include "rollcall.merged" (list (fromYaml `{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}`) .Values.securityContext) }}
+      - command:
+        - /var/run/argo/argoexec
+        - version
         - --short
         image: '{{"{{"}}inputs.parameters.image}}'
         name: main
