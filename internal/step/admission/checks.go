@@ -24,7 +24,7 @@ const (
 // Checks are the preconditions for one node.
 var Checks = []Check{
 	{Of: Stop, Refuse: refuseUnrecorded, Waivers: Waivers{
-		Upgrade: "status.upgrades is the record, also for a spare node",
+		Upgrade: "status.upgrades records the stop, also for a spare node",
 		Move:    "the source is fenced after its transition has ended",
 		Surplus: noStake, Scaling: noStake,
 	}},

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -24,9 +23,9 @@ func TestAnUpgradeFailsIfItCannotRecordAStalledNode(t *testing.T) {
 		s := f.Session(t)
 		client, ok := s.Clients.Dynamic.(*dynamicfake.FakeDynamicClient)
 		require.True(t, ok)
-		client.PrependReactor("update", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
-			update, ok := a.(clienttesting.UpdateAction)
-			return ok && strings.Contains(fmt.Sprint(update.GetObject()), "has not synced"), nil, apierrors.NewBadRequest("denied by a webhook")
+		client.PrependReactor("patch", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			patch, ok := a.(clienttesting.PatchAction)
+			return ok && strings.Contains(string(patch.GetPatch()), "has not synced"), nil, apierrors.NewBadRequest("denied by a webhook")
 		})
 		d := &deployment{s: s, gate: restart.New(s, steptest.Patience)}
 		_, err := d.finish(t.Context(), action{unproven: roster.Ordinals{4}})
