@@ -60,7 +60,7 @@ func refuseAllHalted(ctx context.Context, s *step.Session, u *workload.Units, p 
 		return nil
 	}
 	for _, change := range p.Changes {
-		err := refuseHalted(ctx, s, u, change.Ordinal, p.Rolling.Upgrade.Requested)
+		err := cmp.Or(refuseHalted(ctx, s, u, change.Ordinal, p.Rolling.Upgrade.Requested), refuseStart(ctx, s, change.Ordinal))
 		if !fault.Is(err, fault.Refused) {
 			return nil
 		}
