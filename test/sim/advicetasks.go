@@ -459,7 +459,8 @@ func (w *world) lacksKey(v *validator) bool {
 // hasMistake reports whether the user's template is broken, or predates an upgrade.
 func (w *world) hasMistake() bool {
 	t := w.template
-	return w.lacksFix() || t.behavior == crashes || t.behavior == staysSilent || t.behavior == failsProbe || strings.HasSuffix(t.image, missingTag) || w.reverted && !strings.HasPrefix(t.image, w.currentImage())
+	return w.lacksFix() || strings.HasPrefix(t.behavior, crashes) || t.behavior == staysSilent || t.behavior == failsProbe ||
+		strings.HasSuffix(t.image, missingTag) || w.reverted && !strings.HasPrefix(t.image, w.currentImage())
 }
 
 // lacksFix reports whether a new node would get the binary that panics at a past height.

@@ -195,7 +195,7 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 	if v.predatesData() && !w.migrationIsKept(v) {
 		v.recordWhile(migratedData, (*validator).predatesData)
 	}
-	if broken(&p.Spec) {
+	if broken(&p.Spec) || behavior(&p.Spec) == crashesIn(v) {
 		t := w.entry(v).Transition
 		w.blameTemplate(v, upgrading || w.recovering(v) || t != nil && t.Kind == v1alpha1.TransitionUpgrade)
 	}
@@ -204,7 +204,7 @@ func (w *world) blameStart(v *validator, p *corev1.Pod, key string, private bool
 // blameTemplate records why a node has a broken template that no rollback ends. untried is true in an upgrade
 // or a recovery, which deploys a template without a trial if the user has asked for it.
 func (w *world) blameTemplate(v *validator, untried bool) {
-	lasts := func(v *validator) bool { return broken(v.started.pod) }
+	lasts := func(v *validator) bool { return broken(v.started.pod) || behavior(v.started.pod) == crashesIn(v) }
 	switch p := v.started.pod; {
 	case w.kept(p) || untried && slices.Contains(w.requested, editOf(p)):
 		v.recordWhile(keptTemplate, lasts)
