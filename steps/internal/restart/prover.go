@@ -86,8 +86,11 @@ func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options Pr
 
 func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (_ step.Outcome, err error) {
 	if p.options.More != nil && pulse.HaltSuspected() {
-		if err := p.findMore(ctx, then); err != nil || then.Enlarge != nil {
-			return step.Outcome{Waiting: "the restart of further validators", Failure: err}, nil
+		if err := p.findMore(ctx, then); err != nil {
+			return step.Failed(err), nil
+		}
+		if then.Enlarge != nil {
+			return step.Waiting("the restart of further validators"), nil
 		}
 	}
 	c, censusErr := p.Census(ctx, p.left...)

@@ -161,7 +161,7 @@ func (rs *resyncer) begin(ctx context.Context, ordinal int, r v1alpha1.ResyncReq
 			silent := !c.Halted() && (roster.IsFollower(ordinal) || admission.Silent(ctx, rs.s, c, v.Identity.Address, plan.Silence))
 			pauses, refused := plan.ResyncPauses(c, *v, rs.refuseStop(c, v, mayMiss, silent), rs.s.MayPause())
 			if refused != nil {
-				return step.Outcome{Refusal: refused}, nil
+				return step.DoneUnless(refused), nil
 			}
 			if t, err = rs.planTransition(ctx, c, *v, r); err != nil {
 				return step.Outcome{}, err

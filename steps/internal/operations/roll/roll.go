@@ -247,7 +247,7 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 		chosen, refusal = []census.Validator{*dependent}, nil
 		t.batch, err = t.keepRevision(ctx, c, *dependent)
 	case refusal != nil:
-		return step.Outcome{Refusal: refusal}, nil
+		return step.DoneUnless(refusal), nil
 	default:
 		t.batch, err = t.transitions(ctx, c, chosen)
 	}
