@@ -14,7 +14,7 @@ func Suspects(c *census.Census) (pods []*corev1.Pod) {
 			continue
 		}
 		h, queried := c.Health(v), v.Node != nil || v.NodeErr != nil
-		if !workload.Ready(v.Pod) || queried && !c.Serves(v) || h.State == census.Down && h.NeedsAttention() {
+		if !workload.Ready(v.Pod) || queried && !c.Serves(v) || h.State == census.Down && NeedsAttention(h) {
 			pods = append(pods, v.Pod)
 		}
 	}

@@ -69,3 +69,6 @@ func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) 
 	t.ReadZones(ctx, c)
 	return c, nil
 }
+
+// NeedsAttention reports whether a validator has stopped signing for a reason of its own.
+func NeedsAttention(h census.Verdict) bool { return h.NeedsAttention() }
