@@ -50,7 +50,7 @@ CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
 	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-clusters test-soak test-soak-nodes test-fuzz \
-	test-browser test-keys test-daemons test-matrix test-versions test-release
+	test-browser test-keys test-daemons test-matrix test-versions test-release test-production
 
 test: ## the tests for every change, cheapest first: the product's unit tests, the documentation, a sample of the simulator, a real API server and a real chain
 	@PART=quick KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
@@ -140,6 +140,11 @@ test-shared: test-shared-api ### operations by a namespace's admin under cluster
 test-shared-api: ### the packaged chart on an API server with the policies of a shared cluster; over 10 minutes
 	$(call say,a shared cluster: permissions and admission)
 	@test/gotest.sh . -tags integration,adopt -count=1 -timeout 30m -run '^TestShared' ./tools/dist
+
+test-production: ### real nodes with a delayed link, an old snapshot, and libp2p
+	$(call say,nodes as in production)
+	@$(GO) run ./test/daemons/cmd/daemon-binary demo-chain
+	@test/gotest.sh . -tags chain,long -vet=off -count=1 -timeout 30m -v -run '^TestProduction' ./test/localnet
 
 test-live: ## one validator on a chain that others run, with its operator key outside the cluster; ONLY=REGEXP selects tests
 	$(call say,a validator among strangers on the embedded cluster)

@@ -52,7 +52,8 @@ type signers struct {
 // it stopped right after them, so the pods show which validators are missing.
 func signersOf(f *Facts) *signers {
 	commits := f.Chain.Commits
-	r := &signers{run: f.currentRun(), proof: census.ProofBlocks(f.Network), census: census.Census{Set: f.Chain.Set, Commits: commits[max(0, len(commits)-census.Window):]}}
+	r := &signers{run: f.currentRun(), proof: census.ProofBlocks(f.Network), census: census.Census{Set: f.Chain.Set}}
+	r.census.SetHistory(commits)
 	r.power.Total = f.Chain.Set.Power()
 	ready := map[string]bool{}
 	halted := f.Chain.Stands && !f.Chain.Idle && f.Pods != nil

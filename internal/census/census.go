@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -122,6 +123,10 @@ type Census struct {
 	HaltIgnored map[int]string
 
 	zones domains.Zones // nil until ReadZones
+	// history ends with Commits; nil until SetHistory. silences has, for each member that may be late, the number of
+	// commits without its vote after which it counts as stopped.
+	history  []chain.Commit
+	silences map[string]int
 }
 
 // Fresh reports whether the census was taken a moment ago. It is false for nil.
@@ -203,6 +208,7 @@ type Taker struct {
 	Route func(ordinal int) chain.Endpoint
 
 	nodeReader domains.NodeReader
+	history    atomic.Value // the []chain.Commit of the last census that had a history
 }
 
 // ClientsOf returns the clients of the cluster that runs a node.

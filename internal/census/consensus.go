@@ -151,7 +151,11 @@ func (t *Taker) testify(ctx context.Context, c *Census, sources []Source, next b
 			return err
 		}
 	}
-	return t.crossCheck(ctx, c, best)
+	if err := t.crossCheck(ctx, c, best); err != nil {
+		return err
+	}
+	t.readHistory(ctx, c, best.Endpoint)
+	return nil
 }
 
 // Idle reports whether the chain waits for a transaction before it makes a block.

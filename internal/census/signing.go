@@ -1,6 +1,8 @@
 package census
 
 import (
+	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -8,38 +10,51 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// streak is the number of latest consecutive signatures that prove a validator
-// alive, whatever was before: a newcomer is often too late for its first blocks.
-const streak = 3
+const (
+	// streak is the number of latest signatures that prove a validator alive, whatever was before: a newcomer
+	// is often too late for its first blocks.
+	streak = 3
+	// minSilence is the number of commits without a vote after which a punctual member counts as stopped.
+	minSilence = 2
+)
 
-// Alive reports whether a member really signs: it signed the last commits
-// without a gap, or at least 90 % of those in the window whose set it was in
-// and not neither of the last two.
+// Alive reports whether a member signs: it has a Streak, or it has not Stopped and has signed at least 90% of
+// the last commits whose set it was in.
 func (c *Census) Alive(address string) bool {
-	var in, signed, run int
-	for _, k := range c.Commits {
-		if _, ok := k.Votes[address]; !ok {
-			run = 0
-			continue
-		}
-		in++
-		run++
-		if !k.Signed(address) {
-			run = 0
-			continue
-		}
-		signed++
-	}
-	if run >= streak {
+	if c.Streak(address) >= streak {
 		return true
+	}
+	var in, signed int
+	for _, k := range c.Commits {
+		if _, member := k.Votes[address]; member {
+			in++
+		}
+		if k.Signed(address) {
+			signed++
+		}
 	}
 	return !c.Stopped(address) && in > 0 && signed >= in-in/10
 }
 
-// Stopped reports whether a member is missing from more of the last commits than a late vote explains.
+// Stopped reports whether a member is missing from more of the last commits than late votes explain.
 func (c *Census) Stopped(address string) bool {
-	n := len(c.Commits)
-	return n >= 2 && !c.Commits[n-1].Signed(address) && !c.Commits[n-2].Signed(address)
+	return len(c.Commits) >= minSilence && !c.signedWithin(address, max(minSilence, c.silences[address]))
+}
+
+// SignedLast reports whether the latest commit has a member's signature.
+func (c *Census) SignedLast(address string) bool { return c.signedWithin(address, 1) }
+
+func (c *Census) signedWithin(address string, n int) bool {
+	commits := c.evidence(address)
+	return slices.ContainsFunc(commits[max(0, len(commits)-n):], func(k chain.Commit) bool { return k.Signed(address) })
+}
+
+// evidence returns the commits by which a member is judged.
+func (c *Census) evidence(address string) []chain.Commit {
+	if c.MayBeLate(address) {
+		return c.history
+	}
+	return c.Commits
 }
 
 // Joined reports whether a key became a member within the last commits.
@@ -56,29 +71,52 @@ func (c *Census) Joined(address string) bool {
 // validator that misses too many votes to be Alive, which an outage could still get jailed.
 func (c *Census) SignedLately(address string) bool {
 	const few = 5
-	return c.Alive(address) || slices.ContainsFunc(c.Commits[max(0, len(c.Commits)-few):], func(k chain.Commit) bool { return k.Signed(address) })
+	return c.Alive(address) || c.signedWithin(address, max(few, c.silences[address]))
 }
 
-// ProofBlocks returns the number of consecutive signatures that prove a validator. A census has no more
+// ProofBlocks returns the length of the Streak that proves a validator. A census has no more
 // commits than Window, whatever spec.safety.signedBlocks specifies.
 func ProofBlocks(n *v1alpha1.ValidatorNetwork) int {
 	return min(int(n.Spec.Safety.SignedBlocks), Window)
 }
 
-// Streak returns how many of the latest commits in a row a validator signed.
-func (c *Census) Streak(address string) (n int) {
-	for i := len(c.Commits) - 1; i >= 0 && c.Commits[i].Signed(address); i-- {
-		n++
+// DescribeStreak names a Streak of n signatures for users.
+func (c *Census) DescribeStreak(n int) string {
+	if len(c.silences) > 0 {
+		return fmt.Sprintf("%d recent blocks", n)
 	}
+	return fmt.Sprintf("%d blocks in a row", n)
+}
+
+// Streak returns how many of the latest commits a validator has signed without an interruption. If it may be
+// late, only a gap that late votes do not explain is an interruption.
+func (c *Census) Streak(address string) int { return c.SignedSince(address, math.MinInt64) }
+
+// SignedSince is Streak that counts only commits above a height.
+func (c *Census) SignedSince(address string, height int64) int {
+	n, _ := c.streakAbove(address, height)
 	return n
 }
 
-// SignedSince is Streak that counts only commits above a height.
-func (c *Census) SignedSince(address string, height int64) (n int) {
-	for i := len(c.Commits) - 1; i >= 0 && c.Commits[i].Height > height && c.Commits[i].Signed(address); i-- {
-		n++
+// StreakStart returns the height at which a validator's Streak begins; 0 if it has none.
+func (c *Census) StreakStart(address string) int64 {
+	_, first := c.streakAbove(address, 0)
+	return first
+}
+
+func (c *Census) streakAbove(address string, height int64) (n int, first int64) {
+	gap := 0
+	for _, k := range slices.Backward(c.evidence(address)) {
+		if _, member := k.Votes[address]; !member || k.Height <= height {
+			break
+		}
+		if k.Signed(address) {
+			n, first, gap = n+1, k.Height, 0
+		} else if gap++; gap >= c.silences[address] {
+			break
+		}
 	}
-	return n
+	return n, first
 }
 
 // Proven reports whether a member really signs, and has signed n of the last commits since its
@@ -89,7 +127,8 @@ func (c *Census) Proven(address string, began time.Time, n int) bool {
 		return false
 	}
 	var since, signed int
-	for _, k := range c.Commits {
+	commits := c.evidence(address)
+	for _, k := range commits {
 		if k.Time.IsZero() || k.Time.After(began) {
 			since++
 			if k.Signed(address) {
@@ -97,7 +136,7 @@ func (c *Census) Proven(address string, began time.Time, n int) bool {
 			}
 		}
 	}
-	return signed >= n || since == len(c.Commits)
+	return signed >= n || since == len(commits)
 }
 
 // Out returns for how many of the latest commits in a row a key was not a

@@ -20,10 +20,18 @@ type Steerable interface {
 type Downtime struct {
 	Missed  int64 // blocks of the window that the validator did not sign
 	Allowed int64 // blocks of the window that it may miss without being jailed
+	Window  int64
 }
 
 // Left is the number of further blocks that the validator may miss.
 func (d Downtime) Left() int64 { return max(0, d.Allowed-d.Missed) }
+
+// LongestOutage is Left for a validator that also misses a share of the window's other blocks. Missed shows those
+// only once the validator has missed that share for a whole window.
+func (d Downtime) LongestOutage(usualMisses float64) int64 {
+	outage := (float64(d.Allowed) - usualMisses*float64(d.Window)) / (1 - usualMisses)
+	return min(d.Left(), int64(max(0, outage)))
+}
 
 // DowntimeReporter is an Adapter of a chain that reports how many blocks a validator has missed.
 type DowntimeReporter interface {

@@ -9,6 +9,7 @@ import (
 const (
 	PreparedMessage = "node prepared"
 	SyncMessage     = "chain data"
+	WorkMessage     = "node is starting"
 )
 
 // Phase is how far the replacement of a volume's chain data has come.
@@ -45,6 +46,14 @@ type Sync struct {
 	Revertible bool `json:"revertible,omitempty"`
 }
 
+// Work reports a chain binary that has no block yet. It is the field "work" of a log line.
+type Work struct {
+	// Phase is one line for users.
+	Phase string `json:"phase"`
+	// BusySeconds grows while the binary uses the CPU or the disk.
+	BusySeconds int64 `json:"busySeconds"`
+}
+
 // Prepared is the line that rollcall-node logs right before it starts the chain binary.
 type Prepared struct {
 	// Resync is the ID of the request in the pod's ConfigMap; empty if it has none.
@@ -66,18 +75,20 @@ type Prepared struct {
 type Log struct {
 	Prepared *Prepared
 	Sync     *Sync
+	Work     *Work
 }
 
 // ReadLog finds the reports in any part of a container's log.
 func ReadLog(text string) (l Log) {
 	for line := range strings.Lines(text) {
-		if !strings.Contains(line, PreparedMessage) && !strings.Contains(line, SyncMessage) {
+		if !strings.Contains(line, PreparedMessage) && !strings.Contains(line, SyncMessage) && !strings.Contains(line, WorkMessage) {
 			continue
 		}
 		var entry struct {
 			Prepared
 			Message string `json:"msg"`
 			Sync    *Sync  `json:"sync"`
+			Work    *Work  `json:"work"`
 		}
 		switch {
 		case json.Unmarshal([]byte(line), &entry) != nil:
@@ -85,6 +96,8 @@ func ReadLog(text string) (l Log) {
 			l.Prepared = &entry.Prepared
 		case entry.Message == SyncMessage && entry.Sync != nil:
 			l.Sync = entry.Sync
+		case entry.Message == WorkMessage:
+			l.Work = entry.Work
 		}
 	}
 	return l

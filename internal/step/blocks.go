@@ -33,22 +33,6 @@ type Pulse struct {
 	stands   bool
 	idle     bool
 	heard    time.Time // when a node answered last
-	extended time.Time // when Extend was called last
-}
-
-// Extend starts the time limit of the wait again, because its subject has made progress.
-func (p *Pulse) Extend() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.extended = time.Now()
-}
-
-// withoutProgress returns how much of the time waited counts against the limit.
-func (p *Pulse) withoutProgress(waited time.Duration) time.Duration {
-	if p == nil {
-		return waited
-	}
-	return read(p, func() time.Duration { return min(waited, time.Since(p.extended)) })
 }
 
 // Blocks is how many blocks were produced so far.

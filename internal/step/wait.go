@@ -85,13 +85,23 @@ type waitState struct {
 	deniedAt time.Time // since when each poll has ended with a tolerated denial; otherwise zero
 	missing  string    // according to the last poll
 	commands []remedy.Command
+	extended time.Time // when a poll last called Extend
+}
+
+type waitKey struct{}
+
+// Extend starts the time limit of a wait again, because its subject has made progress. ctx is that of a poll.
+func Extend(ctx context.Context) {
+	if w, polling := ctx.Value(waitKey{}).(*waitState); polling {
+		w.extended = time.Now()
+	}
 }
 
 // update polls once. It returns errWaiting if the wait continues, and otherwise the result of the wait.
 func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time) error {
 	var q quoted
 	polling, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &q))
-	outcome, err := poll(polling)
+	outcome, err := poll(context.WithValue(polling, waitKey{}, w))
 	deniedAt := cmp.Or(w.deniedAt, now())
 	w.err, w.deniedAt = err, time.Time{}
 	switch {
@@ -121,7 +131,9 @@ func (s *Session) wait(ctx context.Context, w wait, poll Poll) error {
 	var loggedAt time.Time
 	waited := func() time.Duration { return s.Now().Sub(start) }
 	// The pause precedes a poll, because an event cannot shorten the pause of a backoff.
-	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) { return 1, w.limit.Over(w.pulse.withoutProgress(waited()), w.pulse) })
+	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) {
+		return 1, w.limit.Over(min(waited(), time.Since(state.extended)), w.pulse)
+	})
 	err := retry.Do(ctx, untilLimit, func(ctx context.Context) error {
 		if !first {
 			select {

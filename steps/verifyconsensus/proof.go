@@ -59,7 +59,7 @@ func (p *proof) checkValidators(c *census.Census) (waiting []string, blocksLeft 
 		if v.Elsewhere() || leavesLater {
 			continue
 		}
-		if op.ScalesDown() && wanted.Has(o) && (v.Member == nil || v.Signed == 0) {
+		if op.ScalesDown() && wanted.Has(o) && (v.Member == nil || v.Signed == 0 && !c.Alive(v.Identity.Address)) {
 			p.silent = append(p.silent, fmt.Sprintf("%s (%s)", c.Title(o), v.Record.Status))
 			continue
 		}

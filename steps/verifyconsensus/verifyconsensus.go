@@ -2,7 +2,7 @@
 // consensus set.
 //
 // On success, every desired validator has signed spec.safety.signedBlocks canonical commits in a row
-// during the check, and was still signing at its end. Every other validator of this network was absent
+// (apart from its usual late votes) during the check, and was still signing at its end. Every other validator of this network was absent
 // from the sets of as many commits. The evidence comes from a node other than the one being
 // verified, a second node confirms it, and the chain's height increased during the check. After
 // a scale-down, desired validators that are not signing at all are reported but do not fail the
@@ -57,7 +57,8 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 		s.Log.Info("verification report", "verification", reportOf(found))
 	}
 	here := len(wanted.Without(census.Elsewhere(s.Network)))
-	msg := fmt.Sprintf("verified at height %d: %s signed %d blocks in a row; %s", found.Height, plan.Count(here-len(silent), "validator"), n, found.Power)
+	msg := fmt.Sprintf("verified at height %d: %s signed %s; %s",
+		found.Height, plan.Count(here-len(silent), "validator"), found.DescribeStreak(n), found.Power)
 	if p.unsigned {
 		msg = fmt.Sprintf("the chain produces blocks only for transactions: the set for the block after height %d contains the %d validators, and their signatures will appear in that block", found.Height, here)
 	}
@@ -128,7 +129,9 @@ func missing(c *census.Census, v *census.Validator, wanted roster.Ordinals, n in
 	case in && v.Member == nil:
 		return fmt.Sprintf("to join the consensus set (%s)", v.Record.Status), n + delay
 	case in && c.Streak(a) < n:
-		return fmt.Sprintf("to sign %d blocks in a row (%d so far)", n, c.Streak(a)), n - c.Streak(a)
+		return fmt.Sprintf("to sign %s (%d so far)", c.DescribeStreak(n), c.Streak(a)), n - c.Streak(a)
+	case in && c.MayBeLate(a) && !c.SignedLast(a): // it may have stopped a few blocks ago
+		return "to sign another block", 1
 	case !in && v.Member != nil:
 		return "to leave the consensus set", n + delay
 	case !in && c.Out(a) < n:

@@ -35,6 +35,8 @@ type World struct {
 	Storage   Storage
 	// Clusters is the number of member clusters. By default the network has no spec.clusters.
 	Clusters int
+	// Crowd is the number of further validators, which are external and never fail.
+	Crowd int
 	// StartSeconds is how long a node loads its data before it opens its ports.
 	StartSeconds int
 	// RestartSeconds is spec.safety.restartSeconds.
@@ -84,7 +86,7 @@ func (w *World) Quantities() []Quantity {
 		{"attach-seconds", &w.AttachSeconds}, {"failed-reads", &w.FailedReads}, {"failed-queries", &w.FailedQueries},
 		{"slow-queries", &w.SlowQueries}, {"missed-votes", &w.MissedVotes}, {"slow-reads", &w.SlowReads}, {"zones", &w.Zones},
 		{"unbonding-blocks", &w.UnbondingBlocks}, {"failed-writes", &w.FailedWrites}, {"lost-replies", &w.LostReplies},
-		{"signed-blocks", &w.SignedBlocks}, {"lock-seconds", &w.LockSeconds},
+		{"signed-blocks", &w.SignedBlocks}, {"lock-seconds", &w.LockSeconds}, {"crowd", &w.Crowd},
 	}
 }
 

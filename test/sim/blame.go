@@ -79,7 +79,7 @@ func (w *world) votes(v *validator, key string) bool {
 
 // quorum reports whether the bonded validators for which up reports true have more than two thirds of the power.
 func (w *world) quorum(records []chainmodel.Validator, up func(v *validator, key string) bool) bool {
-	var total, live int64
+	total, live := w.crowdPower(), w.crowdPower()
 	for _, r := range records {
 		if r.Status != chain.Bonded {
 			continue

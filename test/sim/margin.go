@@ -24,7 +24,8 @@ func (w *world) lately(key string) bool {
 // table of I2. Every change that is not in effect yet counts as part of it.
 func (w *world) checkMargin(tx chainmodel.Tx, v *validator, after []chainmodel.Validator) {
 	set := w.chain.Set(w.chain.Height())
-	var total, live, strongest, leaving int64
+	total, live := w.crowdPower(), w.crowdPower()
+	var strongest, leaving int64
 	for _, r := range after {
 		if m, member := set.Find(r.Key); member && r.Status == chain.Unstaking {
 			leaving += m.Power

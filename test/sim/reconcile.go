@@ -89,7 +89,7 @@ func manifestOptions(s history.Setup) history.Setup {
 		Keyless: s.Keyless, Offline: s.Offline, Protected: s.Protected, Large: s.Large, Survive: s.Survive, Arriving: s.Arriving, Restores: s.Restores, NoBudget: s.NoBudget,
 		Deployments: s.Deployments, Listed: s.Listed,
 		World: history.World{Stakes: s.Stakes, RestartSeconds: s.RestartSeconds, BlockSeconds: s.BlockSeconds, Zones: s.Zones, Sentries: s.Sentries, Clusters: s.Clusters,
-			Followers: s.Followers, SignedBlocks: s.SignedBlocks, LockSeconds: s.LockSeconds}}
+			Followers: s.Followers, SignedBlocks: s.SignedBlocks, LockSeconds: s.LockSeconds, Crowd: s.Crowd}}
 }
 
 // Prepare lets reconcile adopt a network with the setup, once for all histories that start from

@@ -258,6 +258,7 @@ func (w *world) install() {
 	}
 	w.lastBlock = w.began
 	w.startStrangers()
+	w.startCrowd()
 	for _, m := range w.clusters {
 		w.must(m.Apply(cluster.Budgets, budget(), gitOps))
 		w.createSettings(m)

@@ -125,7 +125,12 @@ func ProvideClientContext(
 // newApplication panics on failure because the SDK's signature has no room for
 // an error; the server turns it into a failed start with that message.
 func newApplication(logger release.Logger, db release.Database, opts servertypes.AppOptions) servertypes.Application {
-	application, err := app.New(logger, db, opts, server.DefaultBaseappOptions(opts)...)
+	built, err := app.New(logger, db, opts, server.DefaultBaseappOptions(opts)...)
+	if err != nil {
+		panic(err)
+	}
+	home, _ := opts.Get(flags.FlagHome).(string)
+	application, err := app.WithSlowImport(built, home)
 	if err != nil {
 		panic(err)
 	}

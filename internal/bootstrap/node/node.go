@@ -172,6 +172,7 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 	var background sync.WaitGroup
 	background.Go(func() { serveReady(running, c.Ready, m) })
 	background.Go(func() { m.watchStart(running) })
+	background.Go(func() { m.reportWork(running) })
 	background.Go(func() { m.run(running, stop) })
 	e, err := supervise(running, program, append(c.Start, "--home", c.Home), &m.output, keyReport{log: m.log, remote: m.remote, at: time.Now()})
 	stop()

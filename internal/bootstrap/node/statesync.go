@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
@@ -35,7 +34,7 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 		}
 		return false, fault.New(fault.Transient, "%s", seen.cause).Hint("%s", hint)
 	}
-	detail := fmt.Sprintf("restoring a snapshot: %d chunks applied", seen.sync.Chunks)
+	detail := seen.sync.Phase()
 	switch {
 	case !seen.sync.Searching:
 		y.searchingSince = time.Time{}

@@ -18,10 +18,16 @@ const (
 type work struct {
 	ticks int64 // CPU time
 	bytes int64 // read and written
+	disk  int64 // bytes read from and written to storage
 }
 
 func (w work) exceeds(before work) bool {
 	return w.ticks-before.ticks >= leastTicks || w.bytes-before.bytes >= leastBytes
+}
+
+// exceedsServing is exceeds for a daemon whose peers and clients cause some work all the time.
+func (w work) exceedsServing(before work) bool {
+	return w.ticks-before.ticks >= 5*leastTicks || w.disk-before.disk >= leastBytes
 }
 
 // workOf sums the work of a process's descendants, because a script or cosmovisor may run the
@@ -44,6 +50,11 @@ func workOf(ancestor int) (sum work) {
 		pid := queue[0]
 		raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // a kernel may lack this file
 		sum.ticks, sum.bytes = sum.ticks+own[pid].ticks, sum.bytes+sumOf(strings.Fields(string(raw))...)
+		for line := range strings.Lines(string(raw)) {
+			if strings.HasPrefix(line, "read_bytes") || strings.HasPrefix(line, "write_bytes") {
+				sum.disk += sumOf(strings.Fields(line)...)
+			}
+		}
 		queue = append(queue, children[pid]...)
 		delete(children, pid) // a reused process ID could form a cycle
 	}

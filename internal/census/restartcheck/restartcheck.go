@@ -34,6 +34,7 @@ const (
 	Admission   Name = "pod creation"
 	Rollback    Name = "rollback"
 	Liveness    Name = "liveness probe"
+	VolumeOwner Name = "volume ownership"
 	Digests     Name = "image digests"
 )
 
@@ -53,6 +54,7 @@ var checks = []struct {
 	{Admission, (*subject).admission, "", true},
 	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},
 	{Liveness, (*subject).liveness, "no probe would interrupt a migration", false},
+	{VolumeOwner, (*subject).volumeOwner, "", false},
 	{Unguarded, (*subject).unguarded, "", false},
 	{Digests, (*subject).digests, "nodes with the same image have the same digest", false},
 }

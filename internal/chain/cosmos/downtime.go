@@ -24,5 +24,5 @@ func DowntimeAt(ctx context.Context, client *comet.Client, e chain.Endpoint, add
 		return chain.Downtime{}, err
 	}
 	missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), 0, parseMissed)
-	return chain.Downtime{Missed: missed, Allowed: p.most()}, unlessNotFound(err)
+	return chain.Downtime{Missed: missed, Allowed: p.most(), Window: p.window}, unlessNotFound(err)
 }

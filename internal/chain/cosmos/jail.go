@@ -96,7 +96,7 @@ func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (d chain.Down
 			return err
 		}
 		missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), height, parseMissed)
-		d = chain.Downtime{Missed: missed, Allowed: p.most()}
+		d = chain.Downtime{Missed: missed, Allowed: p.most(), Window: p.window}
 		return unlessNotFound(err)
 	})
 	return d, err

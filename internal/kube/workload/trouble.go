@@ -152,6 +152,7 @@ func Preparing(ctx context.Context, c *kube.Clients, p *corev1.Pod) Diagnosis {
 	warnings := fields.AndSelectors(
 		fields.Set{"regarding.uid": string(p.UID), "type": corev1.EventTypeWarning}.AsSelector(),
 		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // that is over once it has a node
+		fields.OneTermNotEqualSelector("reason", ownershipReason),    // that is progress
 	)
 	l, err := c.Of(p).Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxWarnings})
 	if err != nil || len(l.Items) == 0 {

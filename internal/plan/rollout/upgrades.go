@@ -48,3 +48,14 @@ func NextPredates(n *v1alpha1.ValidatorNetwork, u workload.Unit) *v1alpha1.Upgra
 	}
 	return Predates(n, u.Next, "")
 }
+
+// BeforeStart restores the revision of a stopped node in transition, if its pod template has got the image of a future upgrade.
+// Without a replica, a StatefulSet takes every template for its current revision, so no partition holds that image back.
+func (f *Facts) BeforeStart(node int) []workload.SetPlan {
+	t, unit := network.Transition(f.n, node), f.u.Each[node]
+	staged := slices.ContainsFunc(FutureUpgrades(f.n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == unit.Image })
+	if t == nil || !staged || unit.Asked || unit.Template == t.ToRevision || Predates(f.n, t.ToRevision, "") != nil {
+		return nil
+	}
+	return []workload.SetPlan{{Node: node, Base: t.ToRevision}}
+}

@@ -16,16 +16,38 @@ import (
 // nodes do not answer, it returns a fault.Transient. The result is negative for a chain that does
 // not jail or rejects the query, and for a validator that is silent already.
 func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (int64, error) {
-	a, ok := s.Adapter.(chain.Jailer)
-	if !ok || v == nil || v.Member == nil {
+	if v == nil || v.Member == nil {
 		return -1, nil
 	}
-	blocks, err := a.MayMiss(ctx, v.Identity)
 	atRisk := c.SignedLately(v.Identity.Address) || v.Pod != nil && Returning(c, v.Pod, plan.RestartTime(s.Network))
+	return readBudget(ctx, s, c, v, atRisk && !control.Disabled("unknown-jail-budget"))
+}
+
+// ArrivalBudget is JailBudget for a validator that still signs in another network.
+func ArrivalBudget(ctx context.Context, s *step.Session, c *census.Census, ordinal int, id chain.Identity) (int64, error) {
+	return readBudget(ctx, s, c, &census.Validator{Ordinal: ordinal, Identity: id}, true)
+}
+
+// MayMiss returns how many more blocks a validator may miss before it is jailed; negative when
+// that is unknown.
+func MayMiss(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) int64 {
+	if v == nil || v.Member == nil {
+		return -1
+	}
+	blocks, _ := readBudget(ctx, s, c, v, false) // only a required answer has an error
+	return blocks
+}
+
+func readBudget(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator, required bool) (int64, error) {
+	a, jails := s.Adapter.(chain.Jailer)
+	if !jails {
+		return -1, nil
+	}
+	blocks, err := longestOutage(ctx, a, c, v.Identity)
 	switch unanswered := chain.Elsewhere(err) || fault.Is(err, fault.TimedOut); {
 	case err == nil:
 		return blocks, nil
-	case unanswered && atRisk && !control.Disabled("unknown-jail-budget"):
+	case unanswered && required:
 		return -1, fault.New(fault.Transient, "the number of blocks that %s may miss is unknown", c.Title(v.Ordinal)).Because("%w", err).
 			Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
 	}
@@ -33,17 +55,14 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 	return -1, nil
 }
 
-// MayMiss returns how many more blocks a validator may miss before it is jailed; negative when
-// that is unknown.
-func MayMiss(ctx context.Context, s *step.Session, v *census.Validator) int64 {
-	a, ok := s.Adapter.(chain.Jailer)
-	if !ok || v == nil || v.Member == nil {
-		return -1
+// longestOutage is chain.Jailer's answer, less the blocks that a validator misses anyway.
+func longestOutage(ctx context.Context, a chain.Jailer, c *census.Census, id chain.Identity) (int64, error) {
+	blocks, err := a.MayMiss(ctx, id)
+	reporter, reports := a.(chain.DowntimeReporter)
+	if share := c.UsualMisses(id.Address); err == nil && blocks > 0 && reports && share > 0 {
+		if d, unanswered := reporter.Downtime(ctx, id); unanswered == nil {
+			blocks = min(blocks, d.LongestOutage(share))
+		}
 	}
-	blocks, err := a.MayMiss(ctx, v.Identity)
-	if err != nil {
-		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(v.Ordinal), "error", err)
-		return -1
-	}
-	return blocks
+	return blocks, err
 }

@@ -72,7 +72,7 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
 				return step.Done(), nil
 			}
-			failure := cmp.Or(pods.Watch(ctx, u, one),
+			failure := cmp.Or(pods.Follow(ctx, u, one),
 				pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
 			return step.Outcome{Failure: failure, Waiting: cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data")}, nil
 		})

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,7 +24,7 @@ func (g *Gate) NoteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 	if g.Inherited || v == nil || v.Member == nil || !transition.Of(t).Trial || t.JailHeight == 0 || t.Pod == "" || len(c.Commits) == 0 {
 		return
 	}
-	missed := c.Commits[len(c.Commits)-1].Height - int64(c.Streak(v.Identity.Address)) - t.Height
+	missed := cmp.Or(c.StreakStart(v.Identity.Address), c.Commits[len(c.Commits)-1].Height+1) - 1 - t.Height
 	if took := time.Duration(missed) * c.Interval; took > g.RestartTime() {
 		g.slowest = took
 		g.s.Log.Info("the next restarts are expected to take longer", "validator", g.s.ID(v.Ordinal), "missed", census.Blocks(int(missed), c.Interval))

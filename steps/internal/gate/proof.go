@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +27,7 @@ import (
 
 // Proof follows restarted validators until their new pods sign.
 type Proof struct {
-	// Blocks is the number of consecutive signatures that prove a validator.
+	// Blocks is the number of new signatures that prove a validator.
 	Blocks  int
 	session *step.Session
 	// The followers have a watcher of their own, so that their failure does not end the proof of validators.
@@ -65,6 +66,23 @@ func (p *Proof) watcherOf(ordinal int) *readiness.Watcher {
 // Trouble is why a watched validator's pod does not run; empty if nothing is known.
 func (p *Proof) Trouble(ordinal int) string { return p.watcherOf(ordinal).Text(ordinal) }
 
+// Advances reports whether the slow start of a watched pod is making progress.
+func (p *Proof) Advances(ordinals roster.Ordinals) bool {
+	return slices.ContainsFunc(ordinals, func(o int) bool { return p.watcherOf(o).Advances(o) })
+}
+
+// Phase is what the slow start of a watched pod is doing; empty if that is unknown.
+func (p *Proof) Phase(ordinal int) string { return p.watcherOf(ordinal).Phase(ordinal) }
+
+// Follow is Watch that also extends the current wait while one of the pods advances.
+func (p *Proof) Follow(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
+	err := p.Watch(ctx, u, ordinals)
+	if p.Advances(ordinals) {
+		step.Extend(ctx)
+	}
+	return err
+}
+
 // Missing returns what the proof of a validator still lacks; empty when it is complete. replaced
 // is the UID of the previous pod, and only signatures above height count. A jailed validator is
 // proven once its node is synced: only another run can unjail it.
@@ -92,7 +110,7 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 		return p.missingOutsideSet(v, height)
 	}
 	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
-		return p.withCause(ordinal, fmt.Sprintf("to sign %d blocks in a row (%d so far)%s", p.Blocks, k, c.Takes(p.Blocks-k)))
+		return p.withCause(ordinal, fmt.Sprintf("to sign %s (%d so far)%s", c.DescribeStreak(p.Blocks), k, c.Takes(p.Blocks-k)))
 	}
 	return ""
 }

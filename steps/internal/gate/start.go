@@ -21,32 +21,32 @@ func (g *Gate) StartLimit() time.Duration {
 	return max(g.Patience.StartLimit(g.s.Network), 2*g.slowest)
 }
 
-// startExtensions is for how many StartLimits a starting node counts as progress. A node opens its
+// startExtensions is for how many StartLimits a node whose work cannot be measured counts as starting. A node opens its
 // RPC port only at the end of its start, so until then a slow process looks like one that hangs.
 const startExtensions = 5
 
 // Starts distinguishes new pods that are slow from those that fail.
 type Starts struct {
-	limit time.Duration
-	now   func() time.Time // by the cluster's clock
-	pods  map[types.UID]*start
+	watched *Proof
+	limit   time.Duration
+	now     func() time.Time // by the cluster's clock
+	pods    map[types.UID]*start
 }
 
 type start struct {
-	seen      time.Time // first
+	seen      time.Time // first, or at its last measured progress
 	responded bool
 	height    int64
 }
 
-// NewStarts returns a Starts that has seen no pod.
-func (g *Gate) NewStarts() *Starts {
-	return &Starts{limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
+// NewStarts returns a Starts that has seen no pod. The proof must watch the same pods.
+func (g *Gate) NewStarts(watched *Proof) *Starts {
+	return &Starts{watched: watched, limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
 }
 
-// Progress reports whether one of the validators' pods is starting: its process runs without a crash
-// and has not opened its RPC port yet, or its node has caught up further since the last call. nodes
-// has the responses of their nodes. A pod that stops within its grace period counts, too.
-// A wait calls step.Pulse.Extend for as long as this is true.
+// Progress reports whether one of the validators' pods advances, or stops within its grace period. For a limited
+// time it also counts a node that syncs without gaining on the chain, and an unmeasured process that runs without a
+// crash and has not opened its RPC port yet. nodes has the responses of their nodes.
 func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
 	for _, o := range ordinals {
 		pod := u.Each[o].Pod
@@ -58,8 +58,11 @@ func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals 
 			s.pods[pod.UID] = &start{seen: time.Now()}
 		}
 		known := s.pods[pod.UID]
+		if s.watched.Advances(roster.Ordinals{o}) {
+			progress, known.seen = true, time.Now()
+		}
 		node, responds := nodes[o]
-		starting := !responds && !known.responded && RunsWithoutCrash(pod)
+		starting := !responds && !known.responded && RunsWithoutCrash(pod) && !s.watched.watcherOf(o).ReportsWork(o)
 		syncing := responds && node.CatchingUp && node.Height > known.height
 		known.responded, known.height = known.responded || responds, max(known.height, node.Height)
 		progress = progress || (starting || syncing) && time.Since(known.seen) < s.limit

@@ -122,11 +122,12 @@ func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, n
 	return t.prepare(ctx, p)
 }
 
-// Watcher remembers why pods do not start.
+// Watcher remembers why pods do not start, and how far slow starts have come.
 type Watcher struct {
 	troubles  *troubles
 	explainer *workload.Explainer
 	absent    absences
+	starts    slowStarts
 }
 
 // ordinaryStart is how long a node may run before its log is searched for a failure.
@@ -134,9 +135,15 @@ const ordinaryStart = 30 * time.Second
 
 // NewWatcher returns a watcher for pods of the session's network.
 func NewWatcher(s *step.Session, p Patience) *Watcher {
-	return &Watcher{newTroubles(p.TroubleAfter, s.Order, func(ctx context.Context, p *corev1.Pod) workload.Diagnosis {
+	preparing := func(ctx context.Context, p *corev1.Pod) workload.Diagnosis {
 		return workload.Preparing(ctx, s.Clients, p)
-	}), &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart}, absences{clients: s.Clients, order: s.Order}}
+	}
+	return &Watcher{
+		troubles:  newTroubles(p.TroubleAfter, s.Order, preparing),
+		explainer: &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart},
+		absent:    absences{clients: s.Clients, order: s.Order},
+		starts:    slowStarts{s: s, ordinary: min(ordinaryStart, p.ReadyTimeout/4), pods: map[int]*slowStart{}},
+	}
 }
 
 // Observe updates what is known about the validators' pods.
@@ -144,6 +151,7 @@ func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roste
 	w.troubles.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !u.Each[o].Old })
 	w.troubles.see(ctx, u.Pods(), ordinals, time.Now())
 	w.absent.see(ctx, u, ordinals, time.Now())
+	w.starts.see(ctx, u, ordinals, time.Now())
 	var unready, ready []*corev1.Pod
 	for _, o := range ordinals {
 		if p := u.Each[o].Pod; !workload.Ready(p) {
@@ -186,10 +194,13 @@ func (w *Watcher) Text(ordinal int) string {
 	return cmp.Or(w.troubles.text(ordinal), w.absent.pods[ordinal].refusal.String())
 }
 
-// Report is Text for a progress message. It also covers a first crash and the full disk of a running node,
-// which are no evidence that the pod cannot start.
+// Report is Text for a progress message. It also covers a first crash, the full disk of a running node and the
+// phase of a slow start, which are no evidence that the pod cannot start.
 func (w *Watcher) Report(ordinal int) string {
-	return cmp.Or(w.Text(ordinal), w.troubles.failures[ordinal].String())
+	if w.Advances(ordinal) { // an earlier warning is outdated
+		return w.Phase(ordinal)
+	}
+	return cmp.Or(w.Text(ordinal), w.troubles.failures[ordinal].String(), w.Phase(ordinal))
 }
 
 func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {

@@ -36,7 +36,7 @@ func (g *Runner) ExtendTrial(ctx context.Context, c *census.Census, batch roster
 			continue
 		}
 		found[o] = joining(trial)
-		if blocks := gate.MayMiss(ctx, g.s, c.Get(o)); blocks >= 0 {
+		if blocks := gate.MayMiss(ctx, g.s, c, c.Get(o)); blocks >= 0 {
 			found[o].JailHeight = c.Height + blocks
 		}
 	}

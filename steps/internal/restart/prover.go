@@ -66,7 +66,8 @@ type prover struct {
 // that are not, and why. Both may include bystanders. The error may also be that of a node which is
 // proven, but runs with its previous settings.
 func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
-	p := &prover{Runner: g, Proof: gate.NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options, starts: g.NewStarts()}
+	p := &prover{Runner: g, Proof: gate.NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options}
+	p.starts = g.NewStarts(p.Proof)
 	limit := step.Limit{Blocks: int64(3 * p.Blocks), Floor: g.StartLimit()}
 	what := "restarted validators to sign again"
 	if len(roster.WithoutFollowers(ordinals)) == 0 {
@@ -147,7 +148,7 @@ func (p *prover) followStarts(
 		outcome.Waiting = p.Reconnect(ctx, u, p.left, halted, then)
 	}
 	if p.busy = progress || p.links.active; p.busy {
-		pulse.Extend()
+		step.Extend(ctx)
 	}
 	// A failed query must not begin the wait again, or a paused chain would never get its rollback.
 	responding = responding || p.paused && p.starts.Responded(u, p.left)
@@ -155,7 +156,7 @@ func (p *prover) followStarts(
 	switch {
 	case p.findStuck(ctx, u, then):
 		p.busy, p.halt.idle = true, time.Now()
-		pulse.Extend()
+		step.Extend(ctx)
 	case p.options.Abort != nil:
 	case p.paused && idle > p.pausePatience():
 		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())

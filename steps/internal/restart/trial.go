@@ -118,7 +118,7 @@ func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int,
 		if !p.tried.Has(ordinal) || t.JailHeight > 0 || c.Streak(v.Identity.Address) > 0 {
 			return missing, nil
 		}
-		if blocks := gate.MayMiss(ctx, p.s, v); blocks >= 0 {
+		if blocks := gate.MayMiss(ctx, p.s, c, v); blocks >= 0 {
 			return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.Height, t.JailHeight = c.Height, c.Height+blocks })
 		}
 		return missing, nil
@@ -148,7 +148,7 @@ func (g *Runner) setLateDeadline(ctx context.Context, c *census.Census, v *censu
 	if synced, _ := c.Synced(v); !synced && !fails || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
 		return nil
 	}
-	blocks := gate.MayMiss(ctx, g.s, v)
+	blocks := gate.MayMiss(ctx, g.s, c, v)
 	if blocks < g.RestartBlocks(c) || !fails && blocks < 2*g.RestartBlocks(c) {
 		return nil
 	}

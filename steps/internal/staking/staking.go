@@ -54,7 +54,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 		if err != nil {
 			return step.Outcome{}, err
 		}
-		p, err := pick(c)
+		p, err := pickConfirmed(c, pick)
 		if err != nil || len(p.Left) == 0 {
 			batch = nil
 			return step.Done(), err
@@ -84,6 +84,18 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 		return step.Waiting(step.Quote(ctx, p.Refusal)), nil
 	})
 	return batch, err
+}
+
+// pickConfirmed limits a batch to what the latest signatures allow. A shortfall there is no refusal: within a few blocks,
+// the validators in question either sign or count as stopped.
+func pickConfirmed(c *census.Census, pick func(*census.Census) (Pick, error)) (Pick, error) {
+	p, err := pick(c)
+	if confirmed := c.Confirmed(); err == nil && p.Refusal == nil && p.WaitFor == "" && confirmed.Power != c.Power {
+		if p, err = pick(confirmed); p.Refusal != nil {
+			p.WaitFor = "the next votes of the validators that were late"
+		}
+	}
+	return p, err
 }
 
 // answered reports whether the nodes of all of this network's members responded. On an idle chain

@@ -101,6 +101,7 @@ type Chain struct {
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block
+	crowd    []chain.Member   // at the end of each set
 	nodes    []*Node
 	results  map[string]result
 	vote     *chain.Upgrade  // takes effect in the next block
@@ -121,6 +122,18 @@ func New(id string, validators []Validator, height int64, now time.Time, interva
 		c.sets = append(c.sets, set)
 	}
 	return c
+}
+
+// AddCrowd adds members that always vote, and have neither a node nor a staking record. It must directly follow New.
+func (c *Chain) AddCrowd(members []chain.Member) {
+	c.crowd = members
+	set := slices.Concat(c.sets[1], members)
+	for height := 1; height < len(c.sets); height++ {
+		c.sets[height] = set
+	}
+	for _, m := range members {
+		c.blocks[1].Votes[m.Address] = chain.ForBlock // the blocks of New share their votes
+	}
 }
 
 // Height returns the height of the last decided block.
@@ -213,11 +226,15 @@ func (c *Chain) Advance(now time.Time) bool {
 			votes[m.Address], power, n.Disk.Signed = chain.ForBlock, power+m.Power, height
 		}
 	}
-	if 3*power <= 2*set.Power() {
+	for _, m := range c.crowd {
+		votes[m.Address], power = chain.ForBlock, power+m.Power
+	}
+	total := set.Power()
+	if 3*power <= 2*total {
 		return false
 	}
 	for _, m := range set.Members {
-		if c.Late != nil && votes[m.Address] == chain.ForBlock && 3*(power-m.Power) > 2*set.Power() && c.Late() {
+		if c.Late != nil && votes[m.Address] == chain.ForBlock && 3*(power-m.Power) > 2*total && c.Late() {
 			votes[m.Address], power = chain.Absent, power-m.Power
 		}
 	}
@@ -239,7 +256,7 @@ func (c *Chain) commit(commit chain.Commit, twice []string, forked bool) {
 	c.seat(&b.state)
 	c.endUnbondings(&b)
 	c.blocks = append(c.blocks, b)
-	c.sets = append(c.sets, b.members())
+	c.sets = append(c.sets, append(b.members(), c.crowd...))
 }
 
 func (c *Chain) execute(b *block) {

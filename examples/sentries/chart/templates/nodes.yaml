@@ -25,7 +25,7 @@ spec:
     metadata:
       labels: {{ toJson $labels }}
     spec:
-      securityContext: {fsGroup: 65532}
+      securityContext: {fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: node
           image: {{ $.Values.image.repository }}:{{ $.Values.image.tag }}

@@ -14,8 +14,8 @@ import (
 
 // addDefects makes the application diverge or panic at the heights that the environment specifies.
 func addDefects(a *runtime.App) error {
-	divergeAt, badDiverge := defectHeight("DEMO_CHAIN_DIVERGE")
-	panicAt, badPanic := defectHeight("DEMO_CHAIN_PANIC")
+	divergeAt, badDiverge := defectValue("DEMO_CHAIN_DIVERGE")
+	panicAt, badPanic := defectValue("DEMO_CHAIN_PANIC")
 	if err := errors.Join(badDiverge, badPanic); err != nil || divergeAt == 0 && panicAt == 0 {
 		return err
 	}
@@ -31,17 +31,17 @@ func addDefects(a *runtime.App) error {
 	return nil
 }
 
-// defectHeight reads HEIGHT or POD[,POD]:HEIGHT. It returns 0 if this node does not have the defect.
-func defectHeight(variable string) (int64, error) {
+// defectValue reads NUMBER or POD[,POD]:NUMBER. It returns 0 if this node does not have the defect.
+func defectValue(variable string) (int64, error) {
 	text := os.Getenv(variable)
-	if pods, height, named := strings.Cut(text, ":"); text == "" || named && !slices.Contains(strings.Split(pods, ","), os.Getenv("POD_NAME")) {
+	if pods, number, named := strings.Cut(text, ":"); text == "" || named && !slices.Contains(strings.Split(pods, ","), os.Getenv("POD_NAME")) {
 		return 0, nil
 	} else if named {
-		text = height
+		text = number
 	}
-	height, err := strconv.ParseInt(text, 10, 64)
+	number, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s must be HEIGHT or POD:HEIGHT: %w", variable, err)
+		return 0, fmt.Errorf("%s must be NUMBER or POD:NUMBER: %w", variable, err)
 	}
-	return height, nil
+	return number, nil
 }

@@ -60,7 +60,7 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 			}
 			v := c.Get(m.Ordinal)
 			id = v.Identity
-			if stuck := pods.Watch(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
+			if stuck := pods.Follow(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
 				return step.Failed(stuck), nil
 			}
 			synced, why := c.Synced(v)

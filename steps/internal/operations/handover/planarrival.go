@@ -136,7 +136,7 @@ func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	if err := cmp.Or(MayArrive(s, ordinal, id, r), s.RefuseStaleKey(ctx, ordinal)); err != nil {
 		return err
 	}
-	jailer, jails := s.Adapter.(chain.Jailer)
+	_, jails := s.Adapter.(chain.Jailer)
 	// Without a stated restart time, the source network's check is at least as strict.
 	if !jails || r.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
 		return nil
@@ -145,13 +145,9 @@ func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	if err != nil {
 		return err
 	}
-	mayMiss, err := jailer.MayMiss(ctx, chain.Identity{Operator: id.Operator, Address: cmp.Or(r.Address, id.Address)})
-	switch {
-	case chain.Elsewhere(err) || fault.Is(err, fault.TimedOut):
+	mayMiss, err := gate.ArrivalBudget(ctx, s, c, ordinal, chain.Identity{Operator: id.Operator, Address: cmp.Or(r.Address, id.Address)})
+	if err != nil || mayMiss < 0 {
 		return err
-	case err != nil: // the chain rejects the query
-		s.Log.Warn("the number of blocks until the validator is jailed is unknown", "validator", s.ID(ordinal), "error", err)
-		return nil
 	}
 	return plan.RefuseSlowArrival(s.Network, c, ordinal, mayMiss)
 }

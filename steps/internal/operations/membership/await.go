@@ -118,6 +118,9 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 				then.HeldBack = units
 			}
 			known.Observe(ctx, units, localMembers(s))
+			if slices.ContainsFunc(localMembers(s), known.Advances) {
+				step.Extend(ctx)
+			}
 			missing = podsMissing(units, localMembers(s), known)
 			if !enough(missing, joining) || hasGap(units, localMembers(s)) {
 				if stuck := known.Failed(); stuck != nil {

@@ -61,7 +61,7 @@ func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) 
 				return step.Outcome{}, err
 			}
 			then.HeldBack = u
-			if stuck := pods.Watch(ctx, u, started); stuck != nil {
+			if stuck := pods.Follow(ctx, u, started); stuck != nil {
 				return step.Failed(stuck), nil
 			}
 			_, err = r.Census(ctx)

@@ -231,7 +231,13 @@ func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 			return progress{}, err
 		}
 	}
-	return jobProgress(job, pods, r.job(), log.Sync), nil
+	p := jobProgress(job, pods, r.job(), log.Sync)
+	if len(pods) > 0 { // the Job has the node's fsGroup
+		if phase := workload.OwnershipChange(ctx, r.s.ClientsOf(r.ordinal), newest(pods)); phase != "" {
+			p.Waiting, p.mark = p.Waiting+": "+phase, phase
+		}
+	}
+	return p, nil
 }
 
 func newest(pods []corev1.Pod) *corev1.Pod {
@@ -294,8 +300,7 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 	return gate.StartNode(ctx, r.s, admission.Resync, r.ordinal)
 }
 
-// revertStagedImage restores the node's revision if its pod template has got the image of a future upgrade. Without a
-// replica, a StatefulSet takes every template for its current revision, so no partition holds that image back.
+// revertStagedImage applies rollout.Facts.BeforeStart. The user may have declared the upgrade during this run.
 func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
 	n, err := r.s.Store.Get(ctx)
 	if err != nil || len(rollout.FutureUpgrades(n)) == 0 {
@@ -305,12 +310,10 @@ func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t, unit := r.Pending(r.ordinal), u.Each[r.ordinal]
-	staged := slices.ContainsFunc(rollout.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == unit.Image })
-	if t == nil || !staged || unit.Asked || unit.Template == t.ToRevision || rollout.Predates(n, t.ToRevision, "") != nil {
+	plans := rollout.Of(n, u).BeforeStart(r.ordinal)
+	if len(plans) == 0 {
 		return nil
 	}
-	plans := []workload.SetPlan{{Node: r.ordinal, Base: t.ToRevision}}
 	if err := r.Apply(ctx, plans); err != nil {
 		return err
 	}

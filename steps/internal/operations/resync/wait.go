@@ -39,6 +39,8 @@ type progress struct {
 	step.Outcome
 	mark   string        // changes whenever the work advances
 	report *nodeapi.Sync // the last one on the request, if any
+	// unresponsive is true while the node should start on its data, and has not opened its RPC port.
+	unresponsive bool
 	// abortable is true while the node can return to its previous data, and untouched if nothing has
 	// to be undone for that.
 	abortable, untouched bool
@@ -76,7 +78,8 @@ const longestResync = 24 * time.Hour
 // follow polls a validator's resync for as long as it advances, and returns the last report. poll
 // gets no census if none is possible.
 func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll func(context.Context, workload.Unit, *census.Census) (progress, error)) (*nodeapi.Sync, error) {
-	pods, advanced := gate.NewProof(rs.s, rs.Patience), time.Now()
+	pods, advanced, one := gate.NewProof(rs.s, rs.Patience), time.Now(), roster.Ordinals{ordinal}
+	starts := rs.NewStarts(pods)
 	var p progress
 	var mark string
 	err := rs.Await(ctx, what, step.Limit{Floor: longestResync}, rs.Patience.ReadyPoll,
@@ -95,7 +98,13 @@ func (rs *resyncer) follow(ctx context.Context, ordinal int, what string, poll f
 			if p, err = poll(ctx, unit, c); err != nil {
 				return step.Outcome{}, err
 			}
-			stuck := pods.Watch(ctx, u, roster.Ordinals{ordinal})
+			stuck := pods.Watch(ctx, u, one)
+			if pods.Advances(one) || p.unresponsive && starts.Progress(u, nil, one) {
+				advanced = time.Now()
+			}
+			if phase := pods.Phase(ordinal); phase != "" && p.report == nil {
+				p.Waiting += "; " + phase
+			}
 			if trouble := pods.Trouble(ordinal); trouble != "" { // a node that starts over reports new progress each time
 				p.Waiting = trouble
 			} else if p.mark != mark {
@@ -165,22 +174,18 @@ func (rs *resyncer) awaitOwnRevision(ctx context.Context, ordinal int) error {
 // awaitSync waits until a validator's node has caught up with its new data. amend adds what the
 // replacer knows about the volume to each poll.
 func (rs *resyncer) awaitSync(ctx context.Context, ordinal int, amend func(context.Context, *corev1.Pod, *progress) error) error {
-	least, starts, one := int64(math.MaxInt64), rs.NewStarts(), roster.Ordinals{ordinal}
-	var started time.Time // when the node was last seen to be starting
+	least := int64(math.MaxInt64)
 	_, err := rs.follow(ctx, ordinal, rs.s.Order.Title(ordinal)+" to catch up",
 		func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-			p, nodes := progress{Outcome: step.Waiting("a node that reports the chain's state")}, rs.NodesOf(ctx, c, one)
-			node, responds := nodes[ordinal]
-			if !responds && starts.Progress(&workload.Units{Each: map[int]workload.Unit{ordinal: unit}}, nodes, one) {
-				started = time.Now()
-			}
+			node, responds := rs.NodesOf(ctx, c, roster.Ordinals{ordinal})[ordinal]
+			p := progress{Outcome: step.Waiting("a node that reports the chain's state"), unresponsive: !responds}
 			if c != nil {
 				if responds { // a node that is slower than the chain never catches up
 					least = min(least, c.Height-node.Height)
 				}
 				p.Waiting, p.Done = rs.missingSync(c, ordinal, unit)
 			}
-			p.mark = fmt.Sprint(least, started)
+			p.mark = fmt.Sprint(least)
 			if err := amend(ctx, unit.Pod, &p); err != nil {
 				return p, err
 			}

@@ -235,13 +235,13 @@ func (r *roller) hasTime(c *census.Census) bool {
 // no validator was chosen.
 func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator, refusal error) (_ step.Outcome, err error) {
 	if v := t.mayResume(c, chosen); v != nil && !pulse.Idle() {
-		pulse.Extend()
+		step.Extend(ctx)
 		return step.Waiting(c.Title(v.Ordinal) + " to sign again after the previous restart"), nil
 	}
 	dependent := plan.Redial(t.s.Network, c, refusal, t.redialed, t.maxRedials(c))
 	switch t.redials = dependent != nil; {
 	case t.redials && restart.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
-		pulse.Extend()
+		step.Extend(ctx)
 		return step.Waiting("DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers"), nil
 	case t.redials:
 		chosen, refusal = []census.Validator{*dependent}, nil
@@ -287,7 +287,7 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 	if atOnce := r.pace.Size(c, left); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
 		r.s.ReadZones(ctx, c)
 	}
-	batch, waitFor, err := r.pace.Next(r.s.Network, c, r.Rolling, left)
+	batch, waitFor, err := r.pace.Next(r.s.Network, c.Confirmed(), r.Rolling, left)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).
 			Hint("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))

@@ -20,7 +20,8 @@ func (r *roller) fellSilent(c *census.Census) (again roster.Ordinals) {
 		if r.times[v.Ordinal] == 0 || r.times[v.Ordinal] >= attempts || v.Member == nil || n < lately {
 			continue
 		}
-		if !slices.ContainsFunc(c.Commits[n-lately:], func(k chain.Commit) bool { return k.Signed(v.Identity.Address) }) {
+		signed := func(k chain.Commit) bool { return k.Signed(v.Identity.Address) }
+		if c.Stopped(v.Identity.Address) && !slices.ContainsFunc(c.Commits[n-lately:], signed) {
 			again = append(again, v.Ordinal)
 		}
 	}

@@ -108,8 +108,8 @@ func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit
 			proof = "is in the set of the next block; the chain produces blocks only for transactions"
 			return step.Done(), nil
 		}
-		proof = fmt.Sprintf("signed %d blocks in a row up to height %d", need, c.Height-1)
-		return step.DoneIf(signed >= need, fmt.Sprintf("%d blocks in a row (%d so far)", need, signed)), nil
+		proof = fmt.Sprintf("signed %s up to height %d", c.DescribeStreak(need), c.Height-1)
+		return step.DoneIf(signed >= need, fmt.Sprintf("%s (%d so far)", c.DescribeStreak(need), signed)), nil
 	})
 	if step.Expired(err, what) {
 		err = s.AskForSigners(err, []int{ordinal})

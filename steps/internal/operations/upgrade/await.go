@@ -116,11 +116,11 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, e
 	if !w.started {
 		return w.pollBeforeStart(ctx, f)
 	}
-	return w.pollAfterStart(ctx, pulse, f, changed)
+	return w.pollAfterStart(ctx, f, changed)
 }
 
 // pollAfterStart finds further pods to replace, and otherwise proves the upgrade. changed is true if its image has changed.
-func (w *waiter) pollAfterStart(ctx context.Context, pulse *step.Pulse, f *Facts, changed bool) (_ step.Outcome, err error) {
+func (w *waiter) pollAfterStart(ctx context.Context, f *Facts, changed bool) (_ step.Outcome, err error) {
 	if err := w.gate.Baselines.CompareData(ctx, f.Units, f.Nodes, transitions(w.s.Network)); err != nil {
 		return w.failOn(err)
 	}
@@ -133,8 +133,12 @@ func (w *waiter) pollAfterStart(ctx context.Context, pulse *step.Pulse, f *Facts
 	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.next.returned || w.reverted(f.Units) {
 		return step.Done(), nil
 	}
-	if w.starts.Progress(f.Units, f.Nodes, transitions(w.s.Network).Without(w.unbonded)) || w.gate.Reconnecting() {
-		pulse.Extend()
+	starting := transitions(w.s.Network).Without(w.unbonded)
+	if w.proof.Advances(starting) { // the next measurement may be minutes away
+		w.deadline = time.Now().Add(w.gate.StartLimit())
+	}
+	if w.starts.Progress(f.Units, f.Nodes, starting) || w.gate.Reconnecting() {
+		step.Extend(ctx)
 		if extended := time.Now().Add(time.Minute); extended.After(w.deadline) {
 			w.deadline = extended
 		}

@@ -51,12 +51,12 @@ func deploy(
 		return outcome{}, err
 	}
 	d := &deployment{
-		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience), starts: g.NewStarts(), scope: Scope(ctx,
-			s, units).And(units.Unknown()),
+		s: s, gate: g, handovers: handovers, stragglers: stragglers, proof: gate.NewProof(s, g.Patience),
+		scope:  Scope(ctx, s, units).And(units.Unknown()),
 		record: v1alpha1.UpgradeStatus{Name: u.Name, Height: u.Height}, replaced: map[int]int{}, refused: map[int]refusedStop{},
 		reported: map[string]bool{}, retry: requested, deadline: time.Now().Add(g.StartLimit()),
 	}
-	d.reachable = d.scope
+	d.reachable, d.starts = d.scope, g.NewStarts(d.proof)
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && !requested
 	}

@@ -264,7 +264,7 @@ func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope r
 		return 0
 	}
 	for _, o := range scope {
-		if blocks := gate.MayMiss(ctx, s, c.Get(o)); blocks >= 0 {
+		if blocks := gate.MayMiss(ctx, s, c, c.Get(o)); blocks >= 0 {
 			if ttl := plan.TTLBefore(s.Network, c.Lasts(blocks)); ttl > 0 && (seconds == 0 || ttl < seconds) {
 				seconds = ttl
 			}

@@ -29,7 +29,7 @@ func (w *waiter) whileHalted(ctx context.Context, f *Facts, subjects roster.Ordi
 	waiting := cmp.Or(fault.Several(troubles), fmt.Sprintf("a block above height %d", w.record.Height))
 	if !plan.HoldAThird(w.s.Network, crashing, subjects) && (len(starting) > 0 || reconnecting) {
 		if w.stuck = (time.Time{}); len(troubles) == 0 && len(starting) > 0 {
-			return step.Waiting(fault.Names(f.Units.Order.Names(starting)) + " to start and to run the migrations")
+			return step.Waiting(joinNotes(fault.Names(f.Units.Order.Names(starting))+" to start and to run the migrations", w.proof.Phase(starting[0])))
 		}
 		return step.Waiting(waiting)
 	}

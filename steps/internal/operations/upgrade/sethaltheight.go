@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
@@ -45,19 +45,21 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	}
 	if err == nil {
 		s.ReadHaltHeights(ctx, c)
-		err = refuseEdited(ctx, s, c.Units, h)
+	}
+	if err == nil && h.Height > 0 && s.Common.Resume {
+		err = recheckTemplates(ctx, s, c, h.Pods)
 	}
 	return c, h, err
 }
 
-// refuseEdited ends a run whose pod template was edited since the admission of a halt height. Its plan would include that edit.
-func refuseEdited(ctx context.Context, s *step.Session, u *workload.Units, h plan.HaltHeightChange) error {
-	if h.Height == 0 || !s.Common.Resume {
-		return nil
-	}
-	for _, o := range h.Pods {
-		if edited, err := workload.PendingChange(ctx, s.Clients, u.Each[o]); err != nil || edited {
-			return cmp.Or[error](err, fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", u.Order.Title(o)).Hint("%s", remedy.CommandAgain))
+// recheckTemplates ends a run whose pod template was edited since the admission of a halt height. Its plan would include that edit.
+func recheckTemplates(ctx context.Context, s *step.Session, c *census.Census, nodes roster.Ordinals) error {
+	for _, o := range nodes {
+		if err := checkTemplate(ctx, s, c, o); fault.Is(err, fault.Refused) { // the next attempt omits the halt height
+			return fault.New(fault.Transient, "the pod template of %s was changed while the halt height was set", c.Title(o)).
+				Hint("%s", remedy.CommandAgain)
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,0 +1,124 @@
+package census
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// modelVotes has the commits of members with equal power, whose addresses are their numbers.
+type modelVotes struct {
+	chain.Adapter
+	set     chain.Set
+	commits []chain.Commit
+	read    int
+}
+
+func newModelVotes(members, blocks int, signs func(member, block int) bool) *modelVotes {
+	m := &modelVotes{}
+	for i := range members {
+		m.set.Members = append(m.set.Members, chain.Member{Address: fmt.Sprint(i), Power: 1})
+	}
+	for block := range blocks {
+		k := chain.Commit{Height: int64(block + 1), Time: time.Unix(int64(block), 0), Votes: map[string]chain.Vote{}}
+		for i, member := range m.set.Members {
+			if k.Votes[member.Address] = chain.Absent; signs(i, block) {
+				k.Votes[member.Address] = chain.ForBlock
+			}
+		}
+		m.commits = append(m.commits, k)
+	}
+	return m
+}
+
+func (m *modelVotes) Commits(_ context.Context, _ chain.Endpoint, from, to int64) ([]chain.Commit, error) {
+	m.read += int(to - from + 1)
+	return m.commits[from-1 : to], nil
+}
+
+func (m *modelVotes) taker() *Taker { return &Taker{Adapter: m, Network: &v1alpha1.ValidatorNetwork{}} }
+
+func (m *modelVotes) censusAt(ctx context.Context, t *Taker, height int) *Census {
+	c := &Census{Set: m.set, Commits: m.commits[height-Window : height]}
+	t.readHistory(ctx, c, "node")
+	for _, member := range m.set.Members {
+		if c.Power.Total++; c.Alive(member.Address) {
+			c.Power.Live++
+		}
+	}
+	return c
+}
+
+func TestAHealthyChainWithLateVotesIsSteady(t *testing.T) {
+	t.Parallel()
+	const readings = 1000
+	for _, share := range []float64{0.7, 0.8, 0.9} {
+		random := rand.New(rand.NewPCG(1, 2))
+		m := newModelVotes(5, HistoryWindow+readings, func(int, int) bool { return random.Float64() < share })
+		alarms := 0
+		for i := range readings {
+			if c := m.censusAt(t.Context(), m.taker(), HistoryWindow+i); c.Power.Live < c.Power.Total {
+				alarms++
+			}
+		}
+		require.LessOrEqual(t, alarms, readings/100, "share %v", share)
+	}
+}
+
+func TestAMemberIsJudgedByItsOwnShare(t *testing.T) {
+	t.Parallel()
+	half := strings.Repeat(".S", 30)
+	for name, c := range map[string]struct {
+		votes            string
+		alive, confirmed bool
+	}{
+		"half of the commits":           {half, true, true},
+		"a gap that late votes explain": {half + ".....", true, false},
+		"a longer gap":                  {half + strings.Repeat(".", 14), false, false},
+		"the longest tolerated gap":     {strings.Repeat("....S", 12) + strings.Repeat(".", MaxSilence), false, false},
+		"two votes after an outage":     {half + strings.Repeat(".", 25) + "S..S", false, false},
+		"three votes after an outage":   {half + strings.Repeat(".", 25) + "S..S.S", true, true},
+		"a punctual member stops":       {strings.Repeat("S", 60) + "..", false, false},
+		"it stops after a restart":      {strings.Repeat("S", 50) + "....SSSSSS..", false, false},
+		"a crash loop":                  {strings.Repeat("........SSS", 6) + "..", false, false},
+	} {
+		m := newModelVotes(4, len(c.votes), func(member, block int) bool { return member > 0 || c.votes[block] == 'S' })
+		found := &Census{Set: m.set}
+		found.SetHistory(m.commits)
+		require.Equal(t, c.alive, found.Alive("0"), name)
+		require.Equal(t, c.confirmed, c.alive && found.Confirmed().Power == found.Power, name)
+	}
+}
+
+func TestOnlyNewSignaturesProveALateMember(t *testing.T) {
+	t.Parallel()
+	m := newModelVotes(4, 100, func(member, block int) bool { return member > 0 || block%2 == 1 })
+	c := m.censusAt(t.Context(), m.taker(), 100)
+	require.Equal(t, 2, c.SignedSince("0", 96))
+	require.Equal(t, Window, c.SignedSince("0", 80), "the longest proof")
+	require.InDelta(t, 0.5, c.UsualMisses("0"), 0.02)
+	require.Zero(t, c.UsualMisses("1"))
+}
+
+func TestOlderCommitsAreReadOnceAndOnlyForLateVotes(t *testing.T) {
+	t.Parallel()
+	complete := newModelVotes(150, 100, func(member, _ int) bool { return member > 0 })
+	complete.censusAt(t.Context(), complete.taker(), 100)
+	require.Zero(t, complete.read)
+
+	late := newModelVotes(150, 300, func(member, block int) bool { return (member+block)%4 > 0 })
+	taker := late.taker()
+	for _, c := range []struct{ height, read int }{{100, 50}, {101, 0}, {116, 5}, {300, 50}} {
+		late.read = 0
+		require.Equal(t, late.commits[c.height-HistoryWindow:c.height], late.censusAt(t.Context(), taker, c.height).history)
+		require.Equal(t, c.read, late.read, "height %d", c.height)
+	}
+}

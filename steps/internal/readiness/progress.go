@@ -1,0 +1,145 @@
+package readiness
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// This file measures the progress of slow starts. The timeout of a wait for a pod counts from its last progress.
+
+// probeEvery is the time between two measurements of a pod.
+const probeEvery = 5 * time.Second
+
+// slowStart is what is known about the start of one pod.
+type slowStart struct {
+	pod      types.UID
+	due      time.Time // of the next measurement
+	finished bool      // its node has synced
+	phase    string    // for users; empty if nothing is known
+	advanced bool      // at the last measurement
+	// reportsWork is true while rollcall-node reports the work of the chain binary, so that no progress means a hang.
+	reportsWork bool
+
+	marks    map[string]string // the last measurement of each kind
+	restarts int32             // at the first of them
+	leastLag time.Duration
+}
+
+// note takes a measurement, which changes whenever the work advances.
+func (s *slowStart) note(p *corev1.Pod, kind, mark, phase string) {
+	if s.marks == nil {
+		s.marks, s.restarts = map[string]string{}, workload.RestartCount(p)
+	}
+	startsOver := workload.RestartCount(p) > s.restarts+1 // a crash loop repeats the same work
+	s.advanced = s.advanced || s.marks[kind] != mark && !startsOver
+	s.marks[kind], s.phase = mark, phase
+}
+
+// noteBlockSync counts only a gain on the chain, because a slower node never catches up.
+func (s *slowStart) noteBlockSync(node chain.Node, now time.Time) {
+	if s.phase = fmt.Sprintf("syncing blocks, at height %d", node.Height); node.BlockTime.IsZero() {
+		return
+	}
+	lag := now.Sub(node.BlockTime)
+	s.phase += fmt.Sprintf(" and %s behind", lag.Round(time.Second))
+	if s.advanced = lag < s.leastLag; s.advanced || s.leastLag == 0 {
+		s.leastLag = lag
+	}
+}
+
+func (s *slowStart) noteLog(p *corev1.Pod, log string) {
+	var sync nodelog.StateSync
+	for line := range strings.Lines(log) {
+		sync.Scan(line)
+	}
+	if sync.Chunks > 0 {
+		s.note(p, "chunks", fmt.Sprint(sync.Chunks), sync.Phase())
+	}
+	reports := nodeapi.ReadLog(log)
+	if r := reports.Sync; r != nil && r.Phase == nodeapi.Downloading {
+		s.note(p, "archive", fmt.Sprint(r.Bytes), r.Detail)
+	}
+	if s.reportsWork = reports.Work != nil; s.reportsWork {
+		s.note(p, "work", fmt.Sprint(reports.Work.BusySeconds), reports.Work.Phase)
+	}
+}
+
+// slowStarts measures the pods that have not started within an ordinary time.
+type slowStarts struct {
+	s        *step.Session
+	ordinary time.Duration
+	pods     map[int]*slowStart
+}
+
+func (x *slowStarts) see(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, now time.Time) {
+	var running roster.Ordinals
+	for _, o := range ordinals {
+		p, start := u.Each[o].Pod, x.pods[o]
+		switch {
+		case p == nil || p.DeletionTimestamp != nil:
+			delete(x.pods, o)
+		case start == nil || start.pod != p.UID:
+			x.pods[o] = &slowStart{pod: p.UID, due: now.Add(x.ordinary)}
+		case !start.finished && !now.Before(start.due):
+			start.due, start.phase, start.advanced, start.reportsWork = now.Add(probeEvery), "", false, false
+			if workload.NodeStatus(p).State.Running != nil && !workload.NodeLost(p) {
+				running = append(running, o)
+			} else if phase := workload.OwnershipChange(ctx, x.s.Clients, p); phase != "" {
+				start.note(p, "owner", phase, phase)
+			}
+		}
+	}
+	if len(running) > 0 {
+		x.measureNodes(ctx, u, running)
+	}
+}
+
+func (x *slowStarts) measureNodes(ctx context.Context, u *workload.Units, running roster.Ordinals) {
+	nodes, _ := x.s.Nodes(ctx, running) // a node opens its RPC port only at the end of its start
+	for _, o := range running {
+		switch p, start, node := u.Each[o].Pod, x.pods[o], nodes[o]; {
+		case node.Height == 0:
+			log, _ := workload.LogTail(ctx, x.s.Clients, p) // without the permission, the progress is unknown
+			start.noteLog(p, log)
+		case node.CatchingUp || !workload.Ready(p):
+			start.noteBlockSync(node, x.s.Now())
+			if !node.CatchingUp && !start.advanced { // something else keeps the pod from being ready
+				start.phase = ""
+			}
+		default:
+			start.finished = true
+		}
+	}
+}
+
+// Advances reports whether the start of an observed pod had progressed at its last measurement.
+func (w *Watcher) Advances(ordinal int) bool {
+	start := w.starts.pods[ordinal]
+	return start != nil && start.advanced
+}
+
+// ReportsWork reports whether Advances would notice any work of a node that does not respond yet.
+func (w *Watcher) ReportsWork(ordinal int) bool {
+	start := w.starts.pods[ordinal]
+	return start != nil && start.reportsWork
+}
+
+// Phase returns what a slow start is doing, and how far it has come; empty if that is unknown.
+func (w *Watcher) Phase(ordinal int) string {
+	if start := w.starts.pods[ordinal]; start != nil && start.phase != "" {
+		return "pod " + w.troubles.order.Pod(ordinal) + ": " + start.phase
+	}
+	return ""
+}
