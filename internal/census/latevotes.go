@@ -126,11 +126,18 @@ func (t *Taker) needsHistory(c *Census) bool {
 	for _, e := range t.Network.Status.Roster {
 		starting[e.Address] = starting[e.Address] || e.Transition != nil
 	}
-	return slices.ContainsFunc(c.Set.Members, func(m chain.Member) bool {
+	unexplainedGaps := 0
+	for _, m := range c.Set.Members {
 		a := attendanceOf(c.Commits, m.Address)
 		explained := starting[m.Address] || c.Joined(m.Address) || a.commits == 0 && !managed[m.Address]
-		return a.gaps > 1 || !explained && !c.Alive(m.Address)
-	})
+		if a.gaps > 1 || !explained && !c.Alive(m.Address) {
+			return true
+		}
+		if !explained {
+			unexplainedGaps += a.gaps
+		}
+	}
+	return unexplainedGaps > 1
 }
 
 // readHistory adds older commits to a census that needs them. Without them, every missing vote counts.

@@ -41,6 +41,9 @@ func (c *Census) Stopped(address string) bool {
 	return len(c.Commits) >= minSilence && !c.signedWithin(address, max(minSilence, c.silences[address]))
 }
 
+// Absent reports whether a member is losing blocks now. That excludes a member that has just returned, or has missed one vote.
+func (c *Census) Absent(address string) bool { return c.Streak(address) == 0 && !c.Alive(address) }
+
 // SignedLast reports whether the latest commit has a member's signature.
 func (c *Census) SignedLast(address string) bool { return c.signedWithin(address, 1) }
 

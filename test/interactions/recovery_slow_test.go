@@ -4,8 +4,7 @@ package interactions
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -39,9 +38,14 @@ func TestRecoveryTellsASlowImportFromAHang(t *testing.T) {
 
 // A missing directory delays the pod's volumes, and the test replays the kubelet's events for a large volume meanwhile.
 func TestRecoveryWaitsForTheChangeOfAVolumesOwner(t *testing.T) {
-	const ordinal, mountAfter, eventEvery = 3, 50 * time.Second, 10 * time.Second
+	const ordinal, mountAfter, eventEvery, mostEvents = 3, 50 * time.Second, 10 * time.Second, 18
 	n := recoveryStart(t, recoveryOptions{options: options{name: "owner", jailAfter: 900}})
-	dir := filepath.Join(n.dir, "large")
+	dir := "/tmp/" + n.namespace // of the Kubernetes node
+	createDirectory := sync.OnceFunc(func() {
+		n.kubectl(t, "run", "mkdir", "--image="+rollcallImage, "--restart=Never", "--override-type=strategic", fmt.Sprintf(`--overrides={"spec": {
+			"volumes": [{"name": "large", "hostPath": {"path": %q, "type": "DirectoryOrCreate"}}],
+			"containers": [{"name": "mkdir", "command": ["rollcall", "--help"], "volumeMounts": [{"name": "large", "mountPath": "/large"}]}]}}`, dir))
+	})
 	n.kubectl(t, "label", "namespace", n.namespace, "pod-security.kubernetes.io/enforce=privileged", "--overwrite")
 	n.kubectl(t, "patch", "statefulset", "validator", "-p", fmt.Sprintf(`{"spec": {"template": {"spec": {
 		"securityContext": {"fsGroupChangePolicy": null},
@@ -54,9 +58,9 @@ func TestRecoveryWaitsForTheChangeOfAVolumesOwner(t *testing.T) {
 	began, events := time.Now(), 0
 	n.during(t, roll, "the start of the pod", func() bool {
 		if time.Since(began) > mountAfter {
-			require.NoError(t, os.MkdirAll(dir, 0o755))
+			createDirectory()
 		}
-		if time.Since(began) > time.Duration(events)*eventEvery {
+		if time.Since(began) > time.Duration(events)*eventEvery && events < mostEvents {
 			events++
 			replayOwnershipEvent(t, n, pod, 1000*events)
 		}

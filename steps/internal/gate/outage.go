@@ -65,7 +65,7 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 // JailIsNear reports whether a validator has missed so many blocks that only the time for a
 // rollback is left. It gets the time of one restart, unless its new template keeps the pod from starting.
 func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
-	if t.JailHeight == 0 || transition.Of(t).Returns || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
+	if t.JailHeight == 0 || transition.Of(t).Returns || v == nil || c.Interval <= 0 || !c.Absent(v.Identity.Address) {
 		return false
 	}
 	outage := g.RestartBlocks(c)

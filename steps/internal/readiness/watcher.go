@@ -197,10 +197,7 @@ func (w *Watcher) Text(ordinal int) string {
 // Report is Text for a progress message. It also covers a first crash, the full disk of a running node and the
 // phase of a slow start, which are no evidence that the pod cannot start.
 func (w *Watcher) Report(ordinal int) string {
-	if w.Advances(ordinal) { // an earlier warning is outdated
-		return w.Phase(ordinal)
-	}
-	return cmp.Or(w.Text(ordinal), w.troubles.failures[ordinal].String(), w.Phase(ordinal))
+	return cmp.Or(w.troubles.failures[ordinal].String(), w.Phase(ordinal), w.Text(ordinal))
 }
 
 func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {

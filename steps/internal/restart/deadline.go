@@ -13,7 +13,7 @@ import (
 func (g *Runner) outOfBlocks(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
 	silent := slices.DeleteFunc(slices.Clone(t.Dependents), func(name string) bool {
 		o, known := c.Units.Order.Ordinal(name)
-		return !known || c.Get(o) == nil || c.Streak(c.Get(o).Identity.Address) > 0
+		return !known || c.Get(o) == nil || !c.Absent(c.Get(o).Identity.Address)
 	})
 	late := fault.New(fault.TimedOut, "%s is not signing: waited for it %s", c.Title(v.Ordinal), missing)
 	if len(silent) > 0 {

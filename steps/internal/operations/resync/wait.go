@@ -152,7 +152,7 @@ func (rs *resyncer) interruption(
 // returnIsDue reports whether a validator must return to its previous data now to escape jailing. The
 // return takes a restart, perhaps a Job, and the time to catch up from that data.
 func (rs *resyncer) returnIsDue(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
-	if t.JailHeight == 0 || v == nil || c.Interval <= 0 || c.Streak(v.Identity.Address) > 0 {
+	if t.JailHeight == 0 || v == nil || c.Interval <= 0 || !c.Absent(v.Identity.Address) {
 		return false
 	}
 	// Data on which the node has caught up is a better chance than data with which it was silent.
