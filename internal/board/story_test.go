@@ -27,7 +27,7 @@ func TestTheNewsOfAValidator(t *testing.T) {
 		"silent":                           {line: gone, note: "missed last 12 blocks", told: "signed 8 of 20 blocks, missed 182, 183, 184, 185, 186 and earlier blocks", wrong: true},
 		"silent for as long as is known":   {line: strings.Repeat("A", 20), note: "missed last 20+ blocks", told: "signed 0 of 20 blocks, missed 182, 183, 184, 185, 186 and earlier blocks", wrong: true},
 		"votes for no block":               {line: "SSSSSSSSSSSSSSSSSNNN", note: "missed last 3 blocks", told: "signed 17 of 20 blocks, missed 184, 185, 186", wrong: true},
-		"signs now and then":               {line: "SSASASASASASASASASAS", note: "missed 9 of 20", told: "signed 11 of 20 blocks, missed 177, 179, 181, 183, 185 and earlier blocks", wrong: true},
+		"is often late":                    {line: "SSASASASASASASASASAS", note: "missed 9 of 20", told: "signed 11 of 20 blocks, missed 177, 179, 181, 183, 185 and earlier blocks"},
 		"is in the set and not proven yet": {line: newer, run: true, note: "joining: 2 of 5 signed", told: "signed 2 of 3 blocks, missed 184, was not in the set for 17"},
 		"is proven":                        {line: "---------------SSSSS", run: true, note: "signing since block 182", told: "signed 5 of 5 blocks, was not in the set for 15"},
 		"is new":                           {line: "--SSSSSSSSSSSSSSSSSS", note: "signing since block 169", told: "signed 18 of 18 blocks, was not in the set for 2"},

@@ -10,7 +10,7 @@ import (
 )
 
 // A proposer includes only the votes that it has received in time, so a fast chain omits healthy validators
-// from many commits. This file tells such late votes from an outage.
+// from many commits. This file distinguishes such late votes from an outage.
 
 const (
 	// HistoryWindow is the number of commits from which a member's usual share is estimated.

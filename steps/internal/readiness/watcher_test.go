@@ -125,6 +125,7 @@ func TestAFirstCrashIsReportedButIsNoTrouble(t *testing.T) {
 	const want = "pod validator-4, container node exited 1: fake logs"
 	api, exit := fake.NewClientset(), &corev1.ContainerStateTerminated{ExitCode: 1, FinishedAt: metav1.Now()}
 	w := &Watcher{troubles: newTroubles(time.Minute, roster.Order{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
+	w.starts = slowStarts{ordinary: time.Hour, pods: map[int]*slowStart{}}
 	observe := func(s corev1.PodStatus) {
 		s.ContainerStatuses[0].LastTerminationState.Terminated = exit
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "validator-4"}, Status: s}
