@@ -17,8 +17,10 @@ import (
 var three = history.World{Stakes: history.Stakes{100, 100, 100}}
 
 var _ = addScenarios(map[string]history.History{
-	"pause-rollback": scenario(in(three), action{Kind: history.RollSilent, AllowPause: true}),
-	"stuck-round":    scenario(history.Setup{InternalWAL: true, World: three}, action{Kind: history.RollTemplate, AllowPause: true}),
+	"pause-rollback": scenario(history.Setup{Sole: true, World: history.World{Stakes: history.Stakes{300, 100, 100, 100, 100}}},
+		action{Kind: history.RollSilent, AllowPause: true}),
+	"silent-template-in-a-pause": scenario(in(three), action{Kind: history.RollSilent, AllowPause: true}),
+	"stuck-round":                scenario(history.Setup{InternalWAL: true, World: three}, action{Kind: history.RollTemplate, AllowPause: true}),
 })
 
 func TestNodesThatAreStuckInARoundAreRestartedAgain(t *testing.T) {
