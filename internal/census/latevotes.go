@@ -152,6 +152,8 @@ func (t *Taker) readHistory(ctx context.Context, c *Census, e chain.Endpoint) {
 	} else {
 		known = nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout) // a slow witness must not delay a rollback
+	defer cancel()
 	older, err := t.last(ctx, e, first-1, int(first-from))
 	if err != nil {
 		return

@@ -19,8 +19,12 @@ import (
 
 // This file measures the progress of slow starts. The timeout of a wait for a pod counts from its last progress.
 
-// probeEvery is the time between two measurements of a pod.
-const probeEvery = 5 * time.Second
+const (
+	// probeEvery is the time between two measurements of a pod.
+	probeEvery = 5 * time.Second
+	// leastGain is by how much a node must gain on the chain. The lag of any node varies by a block time.
+	leastGain = 10 * time.Second
+)
 
 // slowStart is what is known about the start of one pod.
 type slowStart struct {
@@ -54,7 +58,7 @@ func (s *slowStart) noteBlockSync(node chain.Node, now time.Time) {
 	}
 	lag := now.Sub(node.BlockTime)
 	s.phase += fmt.Sprintf(" and %s behind", lag.Round(time.Second))
-	if s.advanced = lag < s.leastLag; s.advanced || s.leastLag == 0 {
+	if s.advanced = s.leastLag > 0 && lag < s.leastLag-leastGain; s.advanced || s.leastLag == 0 {
 		s.leastLag = lag
 	}
 }

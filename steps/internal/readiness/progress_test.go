@@ -19,7 +19,7 @@ func TestABlockSyncAdvancesWhileItGainsOnTheChain(t *testing.T) {
 	for i, c := range []struct {
 		lag      time.Duration
 		advances bool
-	}{{3 * time.Hour, false}, {2 * time.Hour, true}, {4 * time.Hour, false}, {3 * time.Hour, false}, {time.Hour, true}} {
+	}{{3 * time.Hour, false}, {2 * time.Hour, true}, {4 * time.Hour, false}, {2*time.Hour - time.Second, false}, {time.Hour, true}} {
 		s.noteBlockSync(chain.Node{Height: int64(100 + i), BlockTime: now.Add(-c.lag)}, now)
 		require.Equal(t, c.advances, s.advanced, "measurement %d", i)
 	}
