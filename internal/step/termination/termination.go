@@ -62,8 +62,8 @@ func OneLine(text string) string {
 }
 
 // Encode returns the message as JSON, and whether all of its text is included. What does not fit
-// is dropped in this order: the tasks, the outputs, the repetitions, and the end of the text. A text that is
-// cut ends with an ellipsis, and keeps its hints in Next. Commands take at most half of a full message.
+// is dropped in this order: the tasks, the outputs, the repetitions, the end of the cause, and the end of the hints.
+// An ellipsis marks each cut. Commands take at most half of a full message.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
@@ -86,11 +86,34 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 			return encoded, true, err
 		}
 	}
+	if short, ok := m.withWholeHint(next); ok {
+		encoded, err = json.Marshal(short)
+		return encoded, short.Text == text, err
+	}
 	// JSON makes some characters up to six times as long.
 	for keep := maxSize; keep >= 0 && !fits(); keep -= maxSize / 32 {
 		m.Text, m.Next = clip(text, keep), clip(next, keep/2)
 	}
 	return encoded, false, err
+}
+
+// withWholeHint returns a message that fits without cutting the hint at the end of its text, because half a command is
+// of no use. It shortens the cause, and then drops the Commands, which only add the user's flags.
+func (m Message) withWholeHint(next string) (_ Message, ok bool) {
+	cause, found := strings.CutSuffix(m.Text, "; "+next)
+	if !found {
+		return m, false
+	}
+	for _, room := range []int{maxSize / 2, maxSize / 8, 0} {
+		m.Commands = within(m.Commands, room)
+		for keep := maxSize; keep >= maxSize/4; keep -= maxSize / 32 {
+			m.Text, m.NextLength = clip(cause, keep)+"; "+next, len(next)
+			if encoded, err := json.Marshal(m); err == nil && len(encoded) <= maxSize {
+				return m, true
+			}
+		}
+	}
+	return m, false
 }
 
 // within returns the commands that fit into a number of bytes, without the tasks, which need no flags.

@@ -77,3 +77,14 @@ func TestTheCommandsSurviveACauseOfAnyLength(t *testing.T) {
 		require.Contains(t, m.Report().Text(remedy.Caller{Namespace: "ns"}), "run kubectl rollcall resync a -n ns, or kubectl rollcall roll -n ns", words)
 	}
 }
+
+func TestALongHintIsNotCutBeforeItsCommand(t *testing.T) {
+	t.Parallel()
+	digest := strings.Repeat("f", 64)
+	for words := 0; words < 400; words += 10 {
+		err := fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", words)).
+			Hint("%s; run %s, then %s", strings.Repeat(digest, 6), remedy.Kubectl("set image sts/a node=chain@%s", digest), remedy.Roll())
+		m, _ := roundTrip(t, err)
+		require.Contains(t, m.Report().Text(remedy.Caller{}), err.Advice.String(), words)
+	}
+}
