@@ -16,6 +16,12 @@ import (
 // warmUp is the time after which the recent commits all have late votes.
 const warmUp = 70 * time.Second
 
+var publicChain = history.Setup{Witnesses: true, NoBudget: true, World: history.World{Stakes: history.Stakes{100}, Crowd: 149, MissedVotes: 20, Window: 400}}
+
+var _ = addScenarios(map[string]history.History{
+	"rollback-among-late-votes": scenario(publicChain, on(history.RollSilent, 0).during(0, warmUp)),
+})
+
 // requireExitCodes plays a history with up to 200 seeds. Its last command must have the code in 99% of them.
 func requireExitCodes(t *testing.T, h history.History, want fault.Code) {
 	t.Helper()
@@ -35,15 +41,14 @@ func requireExitCodes(t *testing.T, h history.History, want fault.Code) {
 }
 
 func TestLateVotes(t *testing.T) {
-	public := history.Setup{Witnesses: true, NoBudget: true, World: history.World{Stakes: history.Stakes{100}, Crowd: 149, MissedVotes: 20, Window: 400}}
 	small := history.Setup{World: history.World{MissedVotes: 30, Window: 400}}
 	roll := on(history.RollTemplate, 0)
 	for name, c := range map[string]struct {
 		history history.History
 		code    fault.Code
 	}{
-		"a roll among 150":  {scenario(public, roll.during(0, warmUp)), fault.OK},
-		"a stake among 150": {scenario(public, scaleTo(2).during(0, warmUp)), fault.OK},
+		"a roll among 150":  {scenario(publicChain, roll.during(0, warmUp)), fault.OK},
+		"a stake among 150": {scenario(publicChain, scaleTo(2).during(0, warmUp)), fault.OK},
 		"a roll of five":    {scenario(small, roll.during(0, warmUp)), fault.OK},
 		"a scale-up":        {scenario(small, scaleTo(7).during(0, warmUp)), fault.OK},
 		"a scale-down":      {scenario(small, scaleTo(4).during(0, warmUp)), fault.OK},
