@@ -91,7 +91,7 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 func pickConfirmed(c *census.Census, pick func(*census.Census) (Pick, error)) (Pick, error) {
 	p, err := pick(c)
 	if confirmed := c.Confirmed(); err == nil && p.Refusal == nil && p.WaitFor == "" && confirmed.Power != c.Power {
-		if p, err = pick(confirmed); p.Refusal != nil {
+		if p, err = pick(confirmed); err == nil && p.Refusal != nil {
 			p.WaitFor = "the next votes of the validators that were late"
 		}
 	}
