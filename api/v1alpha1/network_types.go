@@ -227,8 +227,29 @@ type DriftSpec struct {
 	Policy DriftPolicy `json:"policy,omitempty"`
 	// Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
 	// each resumes signing. The rollout is deferred while the chain plans or votes on an upgrade.
+	// It has no effect under the policy report, or if templates is set.
 	// +optional
 	Roll bool `json:"roll,omitempty"`
+	// Templates specifies how reconcile responds to a changed pod template, under every policy. With
+	// pause, it keeps the StatefulSets' rollouts paused, and only reports the change. With roll, it also
+	// deploys the change to one node at a time. Neither value allows a transaction.
+	// +optional
+	Templates TemplatePolicy `json:"templates,omitempty"`
+}
+
+// TemplatePolicy specifies how reconcile responds to a changed pod template.
+// +kubebuilder:validation:Enum=pause;roll
+type TemplatePolicy string
+
+// Template policies.
+const (
+	TemplatesPause TemplatePolicy = "pause"
+	TemplatesRoll  TemplatePolicy = "roll"
+)
+
+// Rolls reports whether reconcile deploys a changed pod template.
+func (d DriftSpec) Rolls() bool {
+	return d.Templates == TemplatesRoll || d.Templates == "" && d.Roll && d.Policy != DriftReport
 }
 
 // ClustersSpec lists the member clusters of a network that spans several clusters. Decisions
@@ -560,6 +581,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Upgrades []UpgradeStatus `json:"upgrades,omitempty"`
+	// TriedImages are the images of future entries of spec.upgrades that a Kubernetes node has pulled and tried.
+	// +kubebuilder:validation:MaxItems=64
+	// +listType=atomic
+	// +optional
+	TriedImages []string `json:"triedImages,omitempty"`
 	// Transactions are the payments, proposals and votes whose outcome is not known yet.
 	// +kubebuilder:validation:MaxItems=2000
 	// +listType=atomic

@@ -24,6 +24,8 @@ const ConditionKeyReturned = "KeyReturned"
 const (
 	ReasonOperation         = "Operation" // a run is in progress
 	ReasonRetrying          = "Retrying"
+	ReasonRolloutPending = "RolloutPending"
+	ReasonRolloutBlocked = "RolloutBlocked"
 	ReasonSucceeded         = "Succeeded"
 	ReasonTransitionStalled = "TransitionStalled"
 )
@@ -68,6 +70,7 @@ const (
 	ReasonFollowerDown          = "FollowerDown"
 	ReasonMixedRevisions        = "MixedRevisions"
 	ReasonStrategyOverridden    = "StrategyOverridden"
+	ReasonRolloutUnpaused = "RolloutUnpaused"
 	ReasonClusterChanged        = "ClusterChanged"
 	ReasonOrderChanged          = "OrderChanged"
 	ReasonOrderContradictsChain = "OrderContradictsChain"
@@ -86,6 +89,7 @@ const (
 	ReasonNothingToDeploy   = "NothingToDeploy"
 	ReasonPreflightFailed   = "PreflightFailed"
 	ReasonHaltHeightRefused = "HaltHeightRefused"
+	ReasonImageFailed = "ImageFailed"
 	ReasonProposalInVoting  = "ProposalInVoting"
 	ReasonCosmovisor        = "Cosmovisor" // the condition is false
 

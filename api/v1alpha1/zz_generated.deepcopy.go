@@ -870,6 +870,11 @@ func (in *ValidatorNetworkStatus) DeepCopyInto(out *ValidatorNetworkStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.TriedImages != nil {
+		in, out := &in.TriedImages, &out.TriedImages
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Transactions != nil {
 		in, out := &in.Transactions, &out.Transactions
 		*out = make([]InFlightTx, len(*in))

@@ -25,7 +25,7 @@ spec:
     # Reverts a manual change of the StatefulSet's replicas.
     policy: restore
     # Deploys a changed pod template to one validator at a time.
-    roll: true
+    templates: roll
   # The image for the upgrade plan "v2", once governance has approved it.
   upgrades:
     - {name: v2, image: "registry.example.com/chain:v2"}

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Gives the cluster of "make up" what the chart needs: two releases of the chain, and the namespace my-chain with
 # keys and a genesis. The chart's values and the operator keys are written to out/sentries.
+# The argument NAMESPACE replaces both names. CANDIDATE names a further pod that gets keys and funds, but no stake.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-out=out/sentries
+namespace=${1:-my-chain}
+out=out/${1:-sentries}
 genesis=$out/genesis/config/genesis.json
 
 # chain HOME ARGUMENT... runs the chain's binary, and prints its output only if it fails.
@@ -22,8 +24,8 @@ release() {
 # node POD [FLAG...] creates a node's keys and its Secret.
 node() {
 	chain "$1" init "$1" --chain-id my-chain
-	kubectl -n my-chain create secret generic "$1-keys" --from-file "$out/$1/config/node_key.json" "${@:2}"
-	echo "    - \"$(demo-chain comet show-node-id --home "$out/$1")\"" >>$out/values.yaml
+	kubectl -n "$namespace" create secret generic "$1-keys" --from-file "$out/$1/config/node_key.json" "${@:2}"
+	echo "    - \"$(demo-chain comet show-node-id --home "$out/$1")\"" >>"$out/values.yaml"
 }
 
 # stake POD makes a node a validator of the genesis.
@@ -35,25 +37,31 @@ stake() {
 }
 
 command -v demo-chain >/dev/null || { echo "prepare.sh: run make up, and then: eval \"\$(make -s env)\"" >&2; exit 1; }
-kubectl create namespace my-chain # fails before the keys of an existing chain are overwritten
-rm -rf $out
-mkdir -p $out/gentx
+kubectl create namespace "$namespace" # fails before the keys of an existing chain are overwritten
+rm -rf "$out"
+mkdir -p "$out/gentx"
 release v1
 release v2 --env DEMO_CHAIN_UPGRADES=v2
 
 chain genesis init genesis --chain-id my-chain
-printf 'nodeIDs:\n  validator:\n' >$out/values.yaml
+printf 'nodeIDs:\n  validator:\n' >"$out/values.yaml"
 for pod in validator-{0..3}; do
 	node "$pod" --from-file "$out/$pod/config/priv_validator_key.json"
 	stake "$pod"
 done
-echo '  sentry:' >>$out/values.yaml
+if [ -n "${CANDIDATE:-}" ]; then
+	node "$CANDIDATE" --from-file "$out/$CANDIDATE/config/priv_validator_key.json"
+	demo-chain keys add "$CANDIDATE" --home "$out/genesis" --keyring-backend test --output json | sed -E 's/.*"mnemonic":"([^"]*)".*/\1/' |
+		kubectl -n "$namespace" create secret generic "$CANDIDATE-operator" --from-file operator.mnemonic=/dev/stdin
+	chain genesis genesis add-genesis-account "$CANDIDATE" 1000000000stake --keyring-backend test
+fi
+echo '  sentry:' >>"$out/values.yaml"
 node sentry-0
 node sentry-1
-chain genesis genesis collect-gentxs --gentx-dir $out/gentx
+chain genesis genesis collect-gentxs --gentx-dir "$out/gentx"
 
 # One validator can pass a proposal in two seconds, and a validator may miss 300 blocks.
 for setting in voting_period=2s expedited_voting_period=1s quorum=0.1 signed_blocks_window=600; do
-	sed -i -E "s/(\"${setting%=*}\": *)\"[^\"]*\"/\1\"${setting#*=}\"/" $genesis
+	sed -i -E "s/(\"${setting%=*}\": *)\"[^\"]*\"/\1\"${setting#*=}\"/" "$genesis"
 done
-kubectl -n my-chain create configmap genesis --from-file $genesis
+kubectl -n "$namespace" create configmap genesis --from-file "$genesis"

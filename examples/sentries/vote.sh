@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Passes the first proposal of the chain that prepare.sh has created: the upgrade v2, 45 blocks from now.
+# It takes the same argument.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+namespace=${1:-my-chain} out=out/${1:-sentries}
 governance=cosmos10d07y265gmmuvt4z0w9aw880jnsr700j6zn9kn # the account of x/gov
 
-wallet() { demo-chain "$@" --home out/sentries/genesis --keyring-backend test; }
-sentry() { kubectl -n my-chain exec -i sentry-0 -- demo-chain "$@" --home /home/node --output json; }
+wallet() { demo-chain "$@" --home "$out/genesis" --keyring-backend test; }
+sentry() { kubectl -n "$namespace" exec -i sentry-0 -- demo-chain "$@" --home /home/node --output json; }
 
 operator=$(wallet keys show validator-0 --address)
 height=$(sentry status </dev/null | grep -oP '"latest_block_height":"\K\d+')

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -125,9 +126,9 @@ func (a *adoption) checkSharedSet() {
 	if a.shared == nil {
 		return
 	}
-	if release := a.shared.Annotations[releaseAnnotation]; release != "" {
+	if release := a.shared.Annotations[releaseAnnotation]; release != "" && fieldmanager.GitOps(a.shared) == "" {
 		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators", a.shared.Name, release),
-			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/gitops.md)"))
+			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/manifests.md)"))
 	}
 	for _, v := range a.nodes {
 		switch {

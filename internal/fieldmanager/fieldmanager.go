@@ -67,10 +67,15 @@ func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) 
 	return out
 }
 
-// LastWithin names the one who wrote last of those who own something within a field; empty
-// when there is none. The API server's times are whole seconds.
-func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) (name string) {
-	var last time.Time
+// LastWithin returns the manager that wrote last among those that own something within a field; empty
+// if there is none.
+func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) string {
+	name, _ := LastWrite(fields, path...)
+	return name
+}
+
+// LastWrite is LastWithin with the time of that write, in whole seconds.
+func LastWrite(fields []metav1.ManagedFieldsEntry, path ...string) (name string, last time.Time) {
 	for _, e := range fields {
 		s, ok := fieldSet(e)
 		if !ok || e.Time == nil || e.Time.Time.Before(last) {
@@ -83,7 +88,7 @@ func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) (name string
 			name, last = e.Manager, e.Time.Time
 		}
 	}
-	return name
+	return name, last
 }
 
 // Has reports whether a field is in an entry.

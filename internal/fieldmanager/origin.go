@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
 // The field managers of the GitOps tools that apply plain manifests.
@@ -16,7 +18,9 @@ const (
 	ArgoCD = "argocd-controller"
 )
 
-var toolsByManager = map[string]string{Flux: "Flux", "helm-controller": "Flux", ArgoCD: "Argo CD", "helm": "Helm"}
+const fluxHelm = "helm-controller"
+
+var toolsByManager = map[string]string{Flux: "Flux", fluxHelm: "Flux", ArgoCD: "Argo CD", "helm": "Helm"}
 
 // marks are the labels and annotations by which tools recognize their objects.
 var marks = []struct{ key, tool string }{
@@ -105,4 +109,44 @@ func GitOps(o metav1.Object) string {
 		}
 	}
 	return ""
+}
+
+// ofGitOps reports whether Flux or Argo CD has written an entry.
+func ofGitOps(e metav1.ManagedFieldsEntry) bool {
+	return e.Manager == Flux || e.Manager == fluxHelm || e.Manager == ArgoCD
+}
+
+// AppliedAt returns when Flux or Argo CD last changed an object; zero if neither has.
+func AppliedAt(o metav1.Object) (at time.Time) {
+	for _, e := range o.GetManagedFields() {
+		if ofGitOps(e) && e.Time != nil && e.Time.After(at) {
+			at = e.Time.Time
+		}
+	}
+	return at
+}
+
+// ShareWithGitOps makes Flux or Argo CD a manager of the fields that runs own below a path. A server-side apply
+// removes only its own fields, so no commit could remove them otherwise.
+func ShareWithGitOps(fields []metav1.ManagedFieldsEntry, path ...string) []metav1.ManagedFieldsEntry {
+	tool := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
+		return ofGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply
+	})
+	run := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return Of(e).Kind == Run })
+	if tool < 0 || run < 0 {
+		return fields
+	}
+	applied, okApplied := fieldSet(fields[tool])
+	written, okWritten := fieldSet(fields[run])
+	if !okApplied || !okWritten {
+		return fields
+	}
+	elsewhere := written.RecursiveDifference(fieldpath.NewSet(fieldPath(path)))
+	raw, err := applied.Union(written.Difference(elsewhere)).ToJSON()
+	if err != nil {
+		return fields
+	}
+	fields = slices.Clone(fields)
+	fields[tool].FieldsV1 = metav1.NewFieldsV1(string(raw))
+	return fields
 }

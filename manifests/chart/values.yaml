@@ -89,6 +89,9 @@ admissionPolicy:
 # Denies deleting the StatefulSet of a validator that is in consensus.
 deleteGuard:
   enabled: false
+# Flux and Argo CD cannot revert a rollback or an upgrade, or stop a validator.
+gitopsGuard:
+  enabled: false
 # Applying a manifest keeps the replicas that Rollcall set. Requires Kubernetes 1.36.
 keepReplicas:
   enabled: false

@@ -193,7 +193,17 @@ spec:
                     description: |-
                       Roll makes reconcile roll out a changed pod template, one validator at a time, and verify that
                       each resumes signing. The rollout is deferred while the chain plans or votes on an upgrade.
+                      It has no effect under the policy report, or if templates is set.
                     type: boolean
+                  templates:
+                    description: |-
+                      Templates specifies how reconcile responds to a changed pod template, under every policy. With
+                      pause, it keeps the StatefulSets' rollouts paused, and only reports the change. With roll, it also
+                      deploys the change to one node at a time. Neither value allows a transaction.
+                    enum:
+                    - pause
+                    - roll
+                    type: string
                 type: object
               keys:
                 default: {}
@@ -2342,6 +2352,14 @@ spec:
                   - until
                   type: object
                 maxItems: 2000
+                type: array
+                x-kubernetes-list-type: atomic
+              triedImages:
+                description: TriedImages are the images of future entries of spec.upgrades
+                  that a Kubernetes node has pulled and tried.
+                items:
+                  type: string
+                maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
               upgrades:

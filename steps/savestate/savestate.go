@@ -46,6 +46,9 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		network.Record(n, c)
 		msg = fmt.Sprintf("%s done at height %d: %d bonded, %d signing", operation.Of(s.Common.Operation).Subject(len(s.Wanted)), c.Height, n.Status.Bonded, n.Status.Signing)
 		network.Succeed(n, s.Common.RunUID, s.Step, msg, s.Now())
+		if s.Common.Repair || s.Common.Resume {
+			network.KeepStall(n)
+		}
 		return true
 	})
 	if err != nil {

@@ -155,28 +155,65 @@ func (d *demo) rollWithOneSilent(t *testing.T) time.Duration {
 	return longestPause(d.chain().blocks(t, from, d.chain().heightNow(t)))
 }
 
-// benchUpgrades compares how long the chain stands at an upgrade's height: with a run, and with
-// a hand that is awake at that moment.
+// benchUpgrades compares the halt at an upgrade's height with that under a script. One halt varies by several seconds, because a
+// restarted node dials its peers after a random delay, and again five seconds later if they were not up yet.
 func (d *demo) benchUpgrades(t *testing.T) {
+	const each = 3
 	d.at(t, 4)
 	d.settledChain(t, 4)
 	from := d.chain().heightNow(t)
-	image, height := d.plannedRelease(t, "v2", blocksForVote+blocksForWorkflow)
-	d.ok(t, "kubectl", "rollcall", "-n", namespace, "upgrade", image)
-	run := d.stood(t, height)
+	var upgrades []string
+	var halts, reactions [2][]time.Duration
+	for i := range 2 * each {
+		upgrades = append(upgrades, fmt.Sprint("v", i+2))
+		side := i / each
+		image, height := d.plannedRelease(t, strings.Join(upgrades, " "), []int64{blocksForVote + blocksForWorkflow, blocksForVote}[side])
+		deleted := d.firstDeletion(t)
+		if side == 0 {
+			d.ok(t, "kubectl", "rollcall", "-n", namespace, "upgrade", image)
+		} else {
+			d.upgradeByScript(t, image, height)
+		}
+		halts[side] = append(halts[side], d.stood(t, height))
+		committed := d.chain().blocks(t, height+1, height+1)[0].Time // a header has the time of the previous commit
+		reactions[side] = append(reactions[side], (<-deleted).Sub(committed))
+	}
+	bench.Report(t, bench.AtMost("time without a block in an upgrade, over the baseline", bench.Time, median(halts[0])/median(halts[1]), 1.1, "times",
+		fmt.Sprintf("medians of %s s and %s s; of that, until the first deletion: %s s and %s s",
+			list(halts[0]), list(halts[1]), list(reactions[0]), list(reactions[1]))))
+	d.benchFaults(t, "the upgrades", from)
+}
 
-	image, height = d.plannedRelease(t, "v2 v3", blocksForVote)
+const validatorPods = "app.kubernetes.io/component=validator"
+
+func (d *demo) upgradeByScript(t *testing.T, image string, height int64) {
+	t.Helper()
 	d.patch(t, "statefulset/"+statefulSet, m{"spec": m{"updateStrategy": m{"type": "OnDelete", "rollingUpdate": nil}}})
 	eventuallyEvery(t, 100*time.Millisecond, runLimit, "the upgrade's height", func(ctx context.Context) (bool, string) {
 		h, err := d.chain().Height(ctx)
 		return err == nil && h == height, fmt.Sprintf("height %d (%v)", h, err)
 	})
 	d.kubectl(t, "set", "image", "statefulset/"+statefulSet, d.set(t).Spec.Template.Spec.Containers[0].Name+"="+image)
-	d.kubectl(t, "delete", "pods", "-l", "app.kubernetes.io/component=validator", "--wait=false")
-	hand := d.stood(t, height)
-	bench.Report(t, bench.AtMost("time without a block in an upgrade, over the baseline", bench.Time, run.Seconds()/hand.Seconds(), 1.1, "times",
-		fmt.Sprintf("%.1f s and %.1f s", run.Seconds(), hand.Seconds())))
-	d.benchFaults(t, "the upgrades", from)
+	d.kubectl(t, "delete", "pods", "-l", validatorPods, "--wait=false")
+}
+
+// firstDeletion delivers the time at which the next pod of a validator is deleted.
+func (d *demo) firstDeletion(t *testing.T) <-chan time.Time {
+	t.Helper()
+	events, err := d.kube.CoreV1().Pods(namespace).Watch(t.Context(), metav1.ListOptions{LabelSelector: validatorPods})
+	require.NoError(t, err)
+	at := make(chan time.Time, 1)
+	go func() {
+		defer close(at)
+		defer events.Stop()
+		for e := range events.ResultChan() {
+			if pod, ok := e.Object.(metav1.Object); ok && pod.GetDeletionTimestamp() != nil {
+				at <- time.Now()
+				return
+			}
+		}
+	}()
+	return at
 }
 
 // How many one-second blocks an upgrade's preparation takes: the vote lasts 10 seconds, and the

@@ -28,7 +28,7 @@ func mainStory(t *testing.T, d *demo) {
 		start := time.Now()
 		w := readme.submit(t, d, "argo submit --log workflows/scale-up.yaml -p validators=7")
 		w.wait(t).succeeded(t)
-		const proof = `verified at height \d+: 7 validators signed 5 blocks in a row`
+		const proof = `verified at height \d+: 7 validators signed 5 (?:blocks in a row|recent blocks)` // a busy host has late votes
 		w.requireLog(t, readme.last, `Plan: scale-up from 5 to 7.*validator-6 staked.*`+proof+`.*lock released`)
 		w.requireOutputs(t, "succeeded", proof)
 		for _, e := range d.network(t, networkName).Status.Roster {

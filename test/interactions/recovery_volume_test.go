@@ -1,4 +1,4 @@
-//go:build e2e && (recovery || shared || matrix || layouts)
+//go:build e2e && (recovery || shared || matrix || layouts || gitops)
 
 package interactions
 
@@ -175,6 +175,12 @@ func recoveryPublish(t *testing.T, archives map[string][]byte) string {
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(archives[strings.TrimPrefix(r.URL.Path, "/")]))
 	}))
 	t.Cleanup(s.Close)
+	return reachFromCluster(t, s)
+}
+
+// reachFromCluster returns the URL at which the cluster reaches a server of the test.
+func reachFromCluster(t *testing.T, s *httptest.Server) string {
+	t.Helper()
 	at, err := url.Parse(s.URL)
 	require.NoError(t, err)
 	return "http://" + strings.TrimSpace(execute(t, "", "cluster", clusterArgs("reach", at.Port())...)) + "/"

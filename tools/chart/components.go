@@ -25,6 +25,7 @@ var components = []component{
 	{dir: "components/cronjob", value: "cronjob"},
 	{dir: "components/delete-guard", value: "deleteGuard"},
 	{dir: "components/drain-guard", value: "drainGuard"},
+	{dir: "components/gitops-guard", value: "gitopsGuard"},
 	{dir: "components/keep-replicas", value: "keepReplicas"},
 	{dir: "components/monitoring", value: "monitoring"},
 	{dir: "components/own-workloads", value: "ownWorkloads"},

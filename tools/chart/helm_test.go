@@ -159,7 +159,7 @@ func TestAnUninstallKeepsTheCRDsAndTheNetwork(t *testing.T) {
 		})
 		h.run(t, "install", "rollcall", chart, "-n", "second", "--create-namespace")
 		h.run(t, "upgrade", "rollcall", chart, "-n", site.NS, "--reset-then-reuse-values", "--set",
-			"drainGuard.enabled=true,monitoring.enabled=true,ownWorkloads.enabled=true,admissionPolicy.enabled=true,deleteGuard.enabled=true,keepReplicas.enabled=true")
+			"drainGuard.enabled=true,monitoring.enabled=true,ownWorkloads.enabled=true,admissionPolicy.enabled=true,deleteGuard.enabled=true,gitopsGuard.enabled=true,keepReplicas.enabled=true")
 
 		h.run(t, "uninstall", "rollcall", "-n", "second")
 		h.run(t, "uninstall", "rollcall", "-n", site.NS, "--wait")

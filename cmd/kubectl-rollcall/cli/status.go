@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -34,6 +35,8 @@ type picture struct {
 	Diagnosis *haltCause `json:"diagnosis,omitempty"`
 	// Failures explain the first few pods whose nodes do not work.
 	Failures []podFailure `json:"failures,omitempty"`
+	// StaleSettings are the ConfigMaps that have changed since nodes started with them.
+	StaleSettings []restartcheck.StaleSetting `json:"staleSettings,omitempty"`
 	// Remedies are those of the network's status and of the diagnosis, for this caller.
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
@@ -87,6 +90,9 @@ remedies has the commands that the conditions and the diagnosis advise.`,
 				p.census, p.unread = live.Census(ctx, d, n)
 				p.diagnosis = cmp.Or(live.Diagnose(ctx, d, n, p.census, p.unread), live.DiagnoseCutOff(ctx, d, n, p.census))
 				p.Failures = p.readFailures(ctx, explainer)
+				if p.census != nil {
+					p.StaleSettings = d.Checks(p.census.Units).StaleSettings(ctx)
+				}
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p.withLiveValues())
 				}

@@ -19,6 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -60,6 +61,9 @@ func (p picture) writeText(w io.Writer) error {
 	p.followerRows(w, row)
 	for _, f := range p.Failures {
 		row("Failure", paint(w, red, "pod "+f.Pod+", "+f.Message))
+	}
+	for _, stale := range p.StaleSettings {
+		row("Settings", paint(w, yellow, p.caller.Render(remedy.New("%s; run: %s", stale, remedy.Roll(stale.Nodes...)))))
 	}
 	p.diagnosisRows(w, row)
 	p.domainRows(w, row)

@@ -4,6 +4,8 @@ image:
   tag: v1
 # The Cosmos SDK's pruning strategy.
 pruning: default
+# With a number, an upgrade of the release keeps the validators' current replicas. With 0, each node ID gets a pod.
+initialValidators: 0
 storage: 1Gi
 resources:
   requests: {cpu: 10m}

@@ -25,6 +25,8 @@ const (
 	PeersByPodName  Kind = "peer addresses"
 	UnreadyAddress  Kind = "RPC Services"
 	SelfHeal        Kind = "GitOps self-heal"
+	// HealthChecks is reported by Results.
+	HealthChecks Kind = "GitOps results"
 )
 
 // Node is a validator's workload.
@@ -87,7 +89,7 @@ func located(cluster string, findings []Finding) []Finding {
 
 // findIn is Find for the nodes of one cluster.
 func findIn(ctx context.Context, c *kube.Clients, nodes []Node) Report {
-	s := &search{clients: c, nodes: nodes, configMaps: map[string]*corev1.ConfigMap{}}
+	s := newSearch(c, nodes)
 	if l, err := c.Kube.CoreV1().Services(c.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
 		s.unchecked(UnreadyAddress, "cannot list Services: %v", err)
 	} else {
@@ -101,19 +103,27 @@ func findIn(ctx context.Context, c *kube.Clients, nodes []Node) Report {
 		if n.Set != nil && !slices.Contains(sets, n.workload()) {
 			sets = append(sets, n.workload())
 			s.podManagement(n.Set)
-			s.selfHeal(ctx, n.Set)
+			s.gitOps(ctx, n)
 		}
 	}
+	s.guard(ctx)
 	return s.Report
 }
 
 // search is the state of one call of Find.
 type search struct {
 	Report
-	clients    *kube.Clients
-	nodes      []Node
-	services   []corev1.Service
-	configMaps map[string]*corev1.ConfigMap // that were requested, by name
+	clients     *kube.Clients
+	nodes       []Node
+	services    []corev1.Service
+	configMaps  map[string]*corev1.ConfigMap // that were requested, by name
+	managers    map[manager]*managerObject   // that were requested
+	needsGuard  bool                         // a GitOps tool applies a StatefulSet
+	resetsCount bool                         // and may apply an earlier count of validators
+}
+
+func newSearch(c *kube.Clients, nodes []Node) *search {
+	return &search{clients: c, nodes: nodes, configMaps: map[string]*corev1.ConfigMap{}, managers: map[manager]*managerObject{}}
 }
 
 func (s *search) add(f Finding) {

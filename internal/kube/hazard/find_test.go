@@ -8,10 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
@@ -163,35 +160,4 @@ func TestOrderedReadyIsAHazardForSeveralPods(t *testing.T) {
 	require.Contains(t, MakeParallel(set).String(), "deploy the staged pod template")
 	set.Spec.Replicas = new(int32(1))
 	require.Empty(t, Find(t.Context(), fakeCluster(nil), nodesOf(set)).Findings)
-}
-
-func TestToolsThatSelfHeal(t *testing.T) {
-	t.Parallel()
-	const argo, application = "annotations: {argocd.argoproj.io/tracking-id: 'chain:apps/StatefulSet:ns/val'}", "apiVersion: argoproj.io/v1alpha1, kind: Application"
-	const flux, kustomization = "labels: {kustomize.toolkit.fluxcd.io/name: chain}", "apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization"
-	const helm, release = "labels: {helm.toolkit.fluxcd.io/name: chain}", "apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease"
-	const ignores = "ignoreDifferences: [{kind: StatefulSet, name: val, jsonPointers: [/spec/replicas, /spec/updateStrategy]}], "
-	for name, c := range map[string]struct{ metadata, kind, spec, want string }{
-		"manual sync":             {argo, application, "", ""},
-		"self-heal":               {argo, application, "syncPolicy: {automated: {selfHeal: true}}", "self-heals: "},
-		"ignored only in diffs":   {argo, application, ignores + "syncPolicy: {automated: {selfHeal: true}}", "self-heals: "},
-		"ignored":                 {argo, application, ignores + "syncPolicy: {automated: {selfHeal: true}, syncOptions: [RespectIgnoreDifferences=true]}", ""},
-		"in another cluster":      {argo, release, "", "unreadable"},
-		"Kustomization":           {flux, kustomization, "", "self-heals: "},
-		"Kustomization, ignored":  {flux, kustomization, "ignore: [{paths: [/spec/updateStrategy]}]", ""},
-		"HelmRelease":             {helm, release, "", ""},
-		"HelmRelease, correcting": {helm, release, "driftDetection: {mode: enabled}", "self-heals: "},
-	} {
-		set := parallelSet(t, "{containers: [{name: node}]}")
-		set.ObjectMeta = parse[appsv1.StatefulSet](t, "metadata: {name: val, "+c.metadata+"}").ObjectMeta
-		m, _ := managerOf(set)
-		clients := fakeCluster(nil)
-		clients.Dynamic = dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{m.resource: m.kind + "List"},
-			parse[unstructured.Unstructured](t, "{"+c.kind+", metadata: {name: chain, namespace: tools}, spec: {"+c.spec+"}}"))
-		found := Find(t.Context(), clients, nodesOf(set)).Findings
-		if require.Equal(t, c.want != "", len(found) == 1, name); c.want != "" {
-			require.Contains(t, found[0].Message, c.want, name)
-			require.Contains(t, found[0].Fix.String(), "/spec/updateStrategy", name)
-		}
-	}
 }

@@ -29,6 +29,8 @@ type Finding struct {
 	Kind Kind
 	// Staged is true if only a running pod has the hazard, and its pod template does not.
 	Staged bool
+	// StopsMembers is true if a routine commit can stop validators that are in consensus.
+	StopsMembers bool
 }
 
 // Strategy reports a StatefulSet whose controller restarts validators when the pod template
@@ -40,6 +42,9 @@ func Strategy(set *appsv1.StatefulSet) (Finding, bool) {
 	}
 	if r := strategy.RollingUpdate; r != nil && ptr.Deref(r.Partition, 0) >= max(ptr.Deref(set.Spec.Replicas, 1), 1) {
 		return Finding{}, false
+	}
+	if fieldmanager.GitOps(set) != "" && metav1.GetControllerOf(set) == nil { // the chart need not have a value for the partition
+		return Finding{Message: Unpaused([]string{set.Name}), Fix: remedy.New("%s; reconcile then pauses the rollout", templatesAdvice)}, true
 	}
 	return Finding{
 		Message: Unpaused([]string{set.Name}),

@@ -1,8 +1,8 @@
 // Package pullpod builds the pod that makes a validator's Kubernetes node pull images, and reads the
 // result from its status.
 //
-// The pod's command does not exist, so it needs no shell and runs nothing from the images. It has no
-// volume and no token, and meets the restricted Pod Security Standard.
+// Except in a trial, the pod's command does not exist, so it needs no shell and runs nothing from the images.
+// It has no volume and no token, and meets the restricted Pod Security Standard.
 package pullpod
 
 import (

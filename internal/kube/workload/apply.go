@@ -97,6 +97,7 @@ func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.S
 			generation++
 		}
 		e.strategy, unpinned = overrideFor(s, p.Strategy)
+		e.restores = restores
 		return e
 	})
 	switch {
@@ -128,14 +129,29 @@ func overrideFor(s *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins 
 type setWrite struct {
 	template map[string]any // a strategic merge patch
 	strategy *Override      // the reason for OnDelete; empty for the partition
+	restores bool           // the template is that of an earlier revision
+}
+
+// marked adds the hold to a write that gives lost pods a template which a GitOps tool could replace.
+func (e setWrite) marked(s *appsv1.StatefulSet, annotations map[string]string) map[string]string {
+	switch {
+	case e.strategy == nil || *e.strategy != OverridePinned:
+		return annotations
+	case e.template == nil:
+		return withHold(annotations, s, gitOpsOf(s).SetAside())
+	case e.restores:
+		return withHold(annotations, s, s.Status.UpdateRevision)
+	}
+	return withHold(annotations, s, "")
 }
 
 // write changes the template, the strategy and their annotations in one fenced patch. Between two patches, a pod
 // could be lost, or a GitOps tool could apply its template again. It returns the StatefulSet once its controller
 // has observed the change, and gives up the ownership of what was written.
 func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.StatefulSet) setWrite) (*appsv1.StatefulSet, error) {
+	var e setWrite
 	_, err := w.change(ctx, "update", c, func(s *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
-		e := to(s)
+		e = to(s)
 		if e.strategy == nil && e.template != nil && !paused(s) { // a manifest was applied since the last pause
 			e.strategy = new(Override(""))
 		}
@@ -147,7 +163,7 @@ func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.State
 			maps.Copy(both, spec)
 			spec = both
 		}
-		return spec, annotations
+		return spec, e.marked(s, annotations)
 	})
 	if err != nil {
 		return nil, err
@@ -156,5 +172,5 @@ func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.State
 	if err != nil {
 		return nil, err
 	}
-	return s, w.disown(ctx, s, c)
+	return s, w.disown(ctx, s, e.restores, c)
 }

@@ -14,13 +14,18 @@ import (
 )
 
 // disown removes Rollcall as a field manager of the update strategy and the pod template. A
-// server-side apply that changes them, such as Helm 4's, would otherwise fail with a conflict.
-func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
+// server-side apply that changes them, such as Helm 4's, would otherwise fail with a conflict. A restored template
+// becomes that of the GitOps tool.
+func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, restored bool, c Change) error {
 	return w.object().setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if onDelete(s) && s.Annotations[OverrideAnnotation] == "" && override(s) != "" {
 			return nil, false // only the ownership shows that this OnDelete is Rollcall's
 		}
-		return fieldmanager.Release(s.ManagedFields, []string{"spec", "updateStrategy"}, []string{"spec", "template"})
+		fields := s.ManagedFields
+		if restored {
+			fields = fieldmanager.ShareWithGitOps(fields, "spec", "template")
+		}
+		return fieldmanager.Release(fields, []string{"spec", "updateStrategy"}, []string{"spec", "template"})
 	})
 }
 

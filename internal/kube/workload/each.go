@@ -64,7 +64,7 @@ func listSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.Stateful
 		for i := range l.Items {
 			s := &l.Items[i]
 			s.Spec.Template = corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{templateNode(s)}}}
-			if !onDelete(s) { // otherwise they show who chose the strategy
+			if !onDelete(s) && fieldmanager.GitOps(s) == "" { // otherwise they show who chose the strategy, or when the tool wrote
 				s.ManagedFields = nil
 			}
 			sets[s.Name] = s

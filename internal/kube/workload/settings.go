@@ -17,11 +17,15 @@ type SetSettings struct {
 	MinReadySeconds int32
 	// PrunesRevisions is true if Kubernetes deletes a revision as soon as no pod uses it.
 	PrunesRevisions bool
+	GitOps          GitOps
 }
 
 func settingsOf(s *appsv1.StatefulSet) SetSettings {
 	limit := s.Spec.RevisionHistoryLimit
-	settings := SetSettings{Controller: controllerOf(s), Replicas: Replicas(s), MinReadySeconds: s.Spec.MinReadySeconds, PrunesRevisions: limit != nil && *limit == 0}
+	settings := SetSettings{
+		Controller: controllerOf(s), Replicas: Replicas(s), MinReadySeconds: s.Spec.MinReadySeconds,
+		PrunesRevisions: limit != nil && *limit == 0, GitOps: gitOpsOf(s),
+	}
 	for i := range s.Spec.VolumeClaimTemplates {
 		settings.Claims = append(settings.Claims, s.Spec.VolumeClaimTemplates[i].Name)
 	}

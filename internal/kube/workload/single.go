@@ -240,7 +240,11 @@ func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.State
 			return nil, nil
 		}
 		changed = Replicas(s) != replicas
-		return map[string]any{"replicas": replicas}, map[string]string{OrderAnnotation: strconv.Itoa(replicas)}
+		annotations := map[string]string{OrderAnnotation: strconv.Itoa(replicas)}
+		if c.holds {
+			annotations = withHold(annotations, s, "")
+		}
+		return map[string]any{"replicas": replicas}, annotations
 	})
 	if err != nil || s == nil {
 		return false, err

@@ -66,6 +66,8 @@ type Change struct {
 	Network string
 	// CopyImage is the Units.CopyImage that the caller of Run has checked; empty to copy any image.
 	CopyImage string
+
+	holds bool // a GitOps tool must not restore the replicas
 }
 
 // before returns the change whose Check also fails with ErrLate after a deadline; zero is none.

@@ -10,8 +10,6 @@ package drift
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,13 +17,9 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
-	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
-	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -55,6 +49,7 @@ const (
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not proven, and no run continues it
 	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
 	StrategyOverridden Kind = "StrategyOverridden" // a StatefulSet still has the OnDelete that a run has set
+	RolloutUnpaused    Kind = "RolloutUnpaused"    // Kubernetes would deploy a template, although spec.drift.templates is set
 	NodeLost           Kind = "NodeLost"           // the Kubernetes node of a validator's pod does not respond
 	UpgradePending     Kind = "UpgradePending"     // the height of an entry of spec.upgrades is near
 	UpgradeIncomplete  Kind = "UpgradeIncomplete"  // a node lacks the binary of a started upgrade, or would lose it
@@ -64,7 +59,7 @@ const (
 var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
-	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused, FollowerDown,
+	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused, FollowerDown, RolloutUnpaused,
 }
 
 // Options of a comparison.
@@ -138,6 +133,11 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f.restarts()
 	f.template()
 	f.upgradeDue()
+	if f.Repair != nil {
+		f.Rollout.Other = "reconcile is starting the " + f.Repair.String()
+	} else if o.Upgrades.Trying != "" {
+		f.Rollout.Other = "image " + o.Upgrades.Trying + " is being tried"
+	}
 	return f.Report
 }
 
@@ -209,7 +209,16 @@ func (f *finder) died(op *v1alpha1.Operation) {
 		found += ": " + f.o.Dead + ", and still holds the lock"
 	}
 	f.needed = true
-	f.add(RunDied, strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), found, f.answer("repair: take over the lock and finish the operation"))
+	answer := remedy.Text("repair: take over the lock and finish the operation")
+	if !f.mayFinish(op) {
+		answer = f.answer("")
+	}
+	f.add(RunDied, strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), found, answer)
+}
+
+// mayFinish reports whether the policy lets reconcile continue an operation whose run has died.
+func (f *finder) mayFinish(op *v1alpha1.Operation) bool {
+	return f.n.Spec.Drift.Policy != v1alpha1.DriftReport || op.Type == operation.Roll && f.n.Spec.Drift.Rolls()
 }
 
 // resumes reports whether an operation's run died, and its own kind is to finish it.
@@ -247,7 +256,7 @@ func (f *finder) decide() {
 		f.Blocked = remedy.Text(why)
 		return
 	}
-	if op := f.n.Status.LastOperation; resumes(op) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport {
+	if op := f.n.Status.LastOperation; resumes(op) && f.mayFinish(op) {
 		// First: its plan is lost once another operation begins.
 		f.Repair = rest(op)
 		return
@@ -280,87 +289,4 @@ func (f *finder) decide() {
 // stopped reports whether a scale-up is not worth a run. One that cannot succeed may still resume a halted chain.
 func (f *finder) stopped(r *Repair) bool {
 	return operation.Of(r.Operation).OnlyStakes() && len(f.stops) > 0 && !plan.LacksPods(f.n, f.c, f.wanted)
-}
-
-// template reports pending templates. It has them brought to the pods when there is nothing
-// else to repair.
-func (f *finder) template() {
-	lack, pods := map[string]int{}, 0 // by StatefulSet
-	var waiting roster.Ordinals
-	for _, o := range f.rolled() {
-		// A pod from before an upgrade is reported with that upgrade.
-		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && rollout.PodPredates(f.n, unit) == nil {
-			lack[f.order.Workload(o).String()]++
-			pods, waiting = pods+1, append(waiting, o)
-		}
-	}
-	if pods == 0 {
-		return
-	}
-	answer, rolls := f.mayRoll(waiting)
-	for _, set := range slices.Sorted(maps.Keys(lack)) {
-		f.add(TemplateWaits, set, "has a new pod template that is pending for "+plan.Count(lack[set], "pod"), answer)
-	}
-	switch {
-	case f.Repair != nil || f.needed: // the number of validators first
-	case rolls:
-		f.Repair, f.Blocked = &Repair{Operation: operation.Roll, Wanted: f.Target, Changes: pods}, remedy.None
-	case f.n.Spec.Drift.Roll:
-		f.Blocked = cmp.Or(f.Blocked, answer)
-	}
-}
-
-// mayRoll describes what is done about a template that waits, and whether that is a roll.
-func (f *finder) mayRoll(waiting roster.Ordinals) (answer remedy.Advice, rolls bool) {
-	var refusal error
-	for _, o := range waiting {
-		refusal = cmp.Or(refusal, plan.RefuseRevision(f.n, f.c.Units, o, f.c.Units.Each[o].Template, chain.Upgrade{}))
-	}
-	switch {
-	case refusal != nil && len(f.n.Status.Upgrades)+len(f.n.Spec.Upgrades) > 0:
-		return remedy.New("not repaired: %s", fault.Message(refusal)), false
-	case len(f.o.Restarts.Roll) > 0:
-		return remedy.New("not repaired: %s", f.o.Restarts.Roll[0].Fix), false
-	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
-		return f.answer(""), false
-	case !f.n.Spec.Drift.Roll:
-		return remedy.New("not repaired: run %s, or set spec.drift.roll", f.roll(waiting)), false
-	case f.o.Upgrades.Planned != "":
-		return remedy.Text("deferred until after " + f.o.Upgrades.Planned), false
-	case slices.ContainsFunc(plan.Covered(f.n, f.c, f.wanted), func(o int) bool { return rollout.PodPredates(f.n, f.c.Units.Each[o]) != nil }):
-		return remedy.Text("deferred until all nodes have the binary of the last upgrade"), false // the roll would be refused
-	case f.awaitedCluster() != "":
-		return remedy.Text("deferred while " + f.awaitedCluster()), false
-	case f.halted() || f.stalled:
-		return remedy.Text("deferred until all validators are signing"), false
-	case f.failed(waiting):
-		return remedy.New("not repaired: a roll of this template failed; fix the template, or run %s", f.roll(waiting)), false
-	case f.o.Upgrades.Hold != "":
-		return remedy.New("deferred while %s; if the template does not belong to an upgrade, run %s", f.o.Upgrades.Hold, f.roll(waiting)), false
-	case len(plan.Indispensable(f.c, waiting)) > 0:
-		return remedy.New("not repaired: a restart would pause the chain; run %s", f.roll(waiting).With(operation.ParamAllowPause, true)), false
-	}
-	return remedy.Text("repair: roll out to one validator at a time"), true
-}
-
-// roll returns the command that deploys the pending templates of some nodes, as they were requested.
-func (f *finder) roll(waiting roster.Ordinals) remedy.Command {
-	return remedy.Roll().With(operation.ParamNoRollback, slices.ContainsFunc(waiting, rollout.Of(f.n, f.c.Units).Irreversible))
-}
-
-// failed reports whether a validator did not sign with one of the waiting templates. Tried again
-// and again, that would have it jailed.
-func (f *finder) failed(waiting roster.Ordinals) bool {
-	if control.Disabled("failed-revisions") {
-		return false
-	}
-	if rollout.Of(f.n, f.c.Units).FailedBefore(waiting...) {
-		return true
-	}
-	// Earlier releases recorded a failed template only in the last operation.
-	if !f.lastFailed(operation.Roll, fault.TimedOut) {
-		return false
-	}
-	p, err := plan.Recorded(f.n.Status.LastOperation)
-	return err == nil && p.Rolling != nil && p.Rolling.Template == f.c.Units.Templates(p.Rolling.Ordinals)
 }

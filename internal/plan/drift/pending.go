@@ -32,6 +32,8 @@ type Upgrades struct {
 	HaltRefusal remedy.Advice
 	// Hold is why a pod template may belong to an upgrade that is not planned yet; empty if it cannot.
 	Hold string
+	// Trying is the image of an entry of spec.upgrades whose trial has no result yet.
+	Trying string
 }
 
 // accepted reports the work that a user has requested and that no run is doing, and returns the
@@ -106,7 +108,8 @@ func (f *finder) strategies() (correctable bool) {
 		return false
 	}
 	facts := rollout.Of(f.n, units)
-	pins := facts.Pins()
+	pins, pauses := facts.Pins(), facts.Pauses(f.wanted)
+	mayPin := f.n.Spec.Drift.Policy != v1alpha1.DriftReport || f.n.Spec.Drift.Rolls()
 	var reported []string
 	for _, o := range units.AskedNodes() {
 		unit, set := units.Each[o], units.Order.Workload(o).String()
@@ -116,9 +119,12 @@ func (f *finder) strategies() (correctable bool) {
 		case unit.OverrideEnded():
 			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
+		case f.n.Spec.Drift.Templates != "" && units.Order.Editable(o) && slices.Contains(pauses, workload.SetPlan{Node: o, Strategy: workload.Pause}):
+			f.add(RolloutUnpaused, set, "would restart its pods without a quorum check if its pod template changed", remedy.Text("repair: pause the rollout"))
+			correctable = true
 		case !facts.Exposed(o):
 			continue
-		case slices.Contains(pins, workload.SetPlan{Node: o, Strategy: workload.Pin}) && f.n.Spec.Drift.Policy != v1alpha1.DriftReport:
+		case slices.Contains(pins, workload.SetPlan{Node: o, Strategy: workload.Pin}) && mayPin:
 			f.add(MixedRevisions, set, "would recreate a lost pod from an earlier revision, because a pod is not ready or not updated",
 				remedy.Text("repair: set OnDelete until all pods are ready"))
 			correctable = true

@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Difference is one thing that isn't as it should be.
@@ -64,6 +65,8 @@ type Report struct {
 	Others int
 	// Blocked is why there is no repair although one is needed; empty otherwise.
 	Blocked remedy.Advice
+	// Rollout is the state of the pending pod templates.
+	Rollout network.RolloutProgress
 }
 
 // Summary is the text of Message.

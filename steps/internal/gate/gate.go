@@ -186,14 +186,15 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	if err != nil {
 		return nil, err
 	}
-	pauses := g.Facts(u).Pauses(g.s.WantedNodes())
-	if len(pauses) == 0 {
-		return u, nil
+	if pauses := g.Facts(u).Pauses(g.s.WantedNodes()); len(pauses) > 0 {
+		if err := g.Apply(ctx, pauses); err != nil {
+			return nil, err
+		}
+		if u, err = g.Units(ctx); err != nil {
+			return nil, err
+		}
 	}
-	if err := g.Apply(ctx, pauses); err != nil {
-		return nil, err
-	}
-	return g.Units(ctx)
+	return g.releaseHolds(ctx, u)
 }
 
 // Settle leaves each StatefulSet with the strategy under which a lost pod keeps its revision.

@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -88,6 +89,7 @@ type slowStarts struct {
 }
 
 func (x *slowStarts) see(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, now time.Time) {
+	maps.DeleteFunc(x.pods, func(o int, start *slowStart) bool { return !ordinals.Has(o) && now.After(start.due.Add(probeEvery)) })
 	var running roster.Ordinals
 	for _, o := range ordinals {
 		p, start := u.Each[o].Pod, x.pods[o]

@@ -142,6 +142,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 		}
 		return o, err
 	}
+	markSets(ctx, s, o.found.Units, o.Report, after.Info.Token)
 	return toRepair(s, c, o, after)
 }
 
@@ -205,6 +206,10 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if err := c.Recorded.unlessRepeated(s, "no census", func() error { return recordUnreachable(ctx, s, cause) }); err != nil {
 		return o, errors.Join(cause, err)
 	}
+	units, unlisted := s.Workload.List(ctx) // accepted work continues without them
+	if unlisted == nil {
+		defer func() { markSets(ctx, s, units, o.Report, is.Info.Token) }()
+	}
 	if errors.Is(cause, census.ErrReset) {
 		return o, cause // the accepted work belongs to the previous chain
 	}
@@ -213,10 +218,8 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 		s.Log.Warn("the state of upgrades is unknown", "error", err)
 	}
 	options := drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades, Now: s.Now()}
-	if errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
-		if units, err := s.Workload.List(ctx); err == nil { // accepted work continues without them
-			options.Units = units
-		}
+	if unlisted == nil && errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
+		options.Units = units
 	}
 	var resumes bool
 	if o.Report, resumes = drift.Resume(s.Network, options); !resumes {

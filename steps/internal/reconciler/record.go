@@ -23,9 +23,10 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
 	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Message())
-	review := func(n *v1alpha1.ValidatorNetwork) bool { // of the last operation's failure
+	review := func(n *v1alpha1.ValidatorNetwork) bool { // of Reconciling and Stalled
 		gaveUp := network.GiveUpRetry(n, s.Now())
-		return upgrade.ClearWithdrawn(n, found) || gaveUp
+		withdrawn := upgrade.ClearWithdrawn(n, found)
+		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp
 	}
 	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
 		!network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {

@@ -33,6 +33,9 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	switch {
 	case !g.Baselines.Remedy(err).Empty():
 		return g.Baselines.Remedy(err)
+	case errors.Is(err, errWrongRevision) && unit.GitOps.Tool != "":
+		return remedy.New("%s keeps replacing the pod template; %s in Git, then run: %s%s",
+			unit.OtherWriter(), remedy.FixTemplate.As("revert the template"), remedy.Roll(names...), g.unjailHint(ordinals))
 	case errors.Is(err, errKeyless) && transition.Of(t).ChangesKey:
 		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.As("restore the private key of the rotation in the Secret"), remedy.Roll(names...))
 	case errors.Is(err, errKeyless):

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -81,7 +82,8 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 		fault.Is(err, fault.Refused):
 		return err // the next run continues
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
-		return fault.New(fault.TimedOut, "another writer keeps reverting the rollback of %s%s", all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
+		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
+			units.Each[ordinals[0]].OtherWriter(), all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
 			Hint("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
 				g.s.Order.Workload(ordinals[0]), remedy.FixTemplate.As("revert the pod template"), remedy.Wait.As("reconcile continues the rollback"), remedy.Status())
 	default:
@@ -135,6 +137,7 @@ func (g *Runner) revertInTurn(ctx context.Context, nodes roster.Ordinals) (prove
 		signing, _, err := g.Prove(ctx, left.Without(refused), ProofOptions{})
 		if proven = proven.And(signing); errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
 			attempt++
+			g.s.Warn(remedy.New("%s has reverted the rollback of %s; %s", g.Last.Units.Each[left[0]].OtherWriter(), g.Names(left), hazard.SelfHealAdvice))
 		} else if err != nil {
 			return proven, err
 		}

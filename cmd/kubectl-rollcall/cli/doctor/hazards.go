@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/adopt"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/hazard"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -49,6 +51,20 @@ func (x *examination) hazards(ctx context.Context) {
 	}
 	x.claims(ctx, sets)
 	x.emergencies(ctx, x.restarts(ctx))
+	if fieldmanager.GitOps(x.n) != "" {
+		x.results(ctx, slices.SortedFunc(maps.Values(sets), func(a, b *appsv1.StatefulSet) int { return cmp.Compare(a.Name, b.Name) }))
+	}
+	for _, stale := range x.d.Checks(x.units).StaleSettings(ctx) {
+		x.add("node settings", Warning, x.plugin(remedy.Roll(stale.Nodes...)), "%s", stale)
+	}
+}
+
+// results checks that the GitOps tool which applies the network shows the result of a commit.
+func (x *examination) results(ctx context.Context, sets []*appsv1.StatefulSet) {
+	r := hazard.Results(ctx, x.d.Clients, x.n, sets)
+	if x.addHazards(r); len(r.Findings)+len(r.Unchecked) == 0 {
+		x.note(string(hazard.HealthChecks), OK, "%s shows the result of each commit", fieldmanager.GitOps(x.n))
+	}
 }
 
 // strategies reports the StatefulSets whose rollouts are not paused, with one command for several if adopt can pause them.
@@ -123,9 +139,13 @@ func (x *examination) emergencies(ctx context.Context, hindered bool) {
 	case len(r.Findings)+len(r.Unchecked) == 0 && !hindered:
 		x.note(checkEmergencies, OK, "no visible setting hinders an upgrade or a recovery")
 	}
+	x.addHazards(r)
+}
+
+func (x *examination) addHazards(r hazard.Report) {
 	for _, f := range r.Findings {
 		result := Warning
-		if f.Kind == hazard.DoubleSignCheck {
+		if f.Kind == hazard.DoubleSignCheck || f.StopsMembers {
 			result = Failed
 		}
 		x.add(string(f.Kind), result, f.Fix, "%s", f.Message)

@@ -48,12 +48,12 @@ func (x *examination) manifests(ctx context.Context) {
 	}
 	var by []string
 	for _, w := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
-		if w.Kind == fieldmanager.Manifest {
+		if w.Kind == fieldmanager.Manifest && fieldmanager.GitOps(set) == "" { // the field's owner shows nothing about those tools' settings
 			by = append(by, w.Name)
 		}
 	}
 	if len(by) == 0 {
-		if desired.Copied == "" && desired.Overridden == nil {
+		if desired.Copied == "" && desired.Overridden == nil && fieldmanager.GitOps(set) == "" {
 			x.note(check, OK, "no manifest sets a conflicting validator count")
 		}
 		return
@@ -66,7 +66,7 @@ func (x *examination) manifests(ctx context.Context) {
 	case kept:
 		x.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
 	default:
-		x.add(check, Failed, remedy.New("configure the tool to ignore the field (docs/guides/gitops.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
+		x.add(check, Failed, remedy.New("keep the number in the manifest current, or remove it safely (docs/guides/manifests.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
 			remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}

@@ -17,7 +17,11 @@ metadata:
   name: {{ $role }}
 spec:
   serviceName: nodes
+  {{- if and (eq $role "validator") $.Values.initialValidators }}
+  replicas: {{ dig "spec" "replicas" $.Values.initialValidators (lookup "apps/v1" "StatefulSet" $.Release.Namespace $role) }}
+  {{- else }}
   replicas: {{ len $ids }}
+  {{- end }}
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{ toJson $labels }}

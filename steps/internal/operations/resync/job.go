@@ -199,6 +199,9 @@ func (r *jobReplacer) stop(ctx context.Context) error {
 		return err
 	}
 	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+		if unit.Asked {
+			return r.startedByAnother(unit, "before its data was replaced"), nil
+		}
 		return progress{Outcome: step.DoneIf(unit.Pod == nil, "its pod to be gone")}, nil
 	})
 	return err
@@ -208,11 +211,16 @@ func (r *jobReplacer) stop(ctx context.Context) error {
 func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, error) {
 	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
 		if unit.Asked {
-			return progress{Outcome: step.Failed(fault.New(fault.Refused, "another writer has started the pod while Job %s used its volume", r.name()).
-				Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain))}, nil
+			return r.startedByAnother(unit, "while Job "+r.name()+" used its volume"), nil
 		}
 		return r.poll(ctx)
 	})
+}
+
+// startedByAnother ends a resync whose workload has got its replica back.
+func (r *jobReplacer) startedByAnother(unit workload.Unit, when string) progress {
+	return progress{Outcome: step.Failed(fault.New(fault.Refused, "%s has started the pod %s", unit.OtherWriter(), when).
+		Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain))}
 }
 
 func (r *jobReplacer) poll(ctx context.Context) (progress, error) {

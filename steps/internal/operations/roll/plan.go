@@ -162,8 +162,9 @@ func changedSincePlan() error {
 // rolling decides which validators this run restarts.
 func rolling(s *step.Session, c *census.Census, request Request, before plan.Plan) (r plan.Rolling) {
 	names, b := s.Common.Names, before.Rolling
+	reportsOnly := s.Network.Spec.Drift.Policy == v1alpha1.DriftReport && !s.Network.Spec.Drift.Rolls()
 	switch resume := s.Common.Resume; {
-	case resume && (s.Network.Spec.Drift.Policy == v1alpha1.DriftReport || b == nil && before.Asked == nil):
+	case resume && (reportsOnly || b == nil && before.Asked == nil):
 		// Only transitions were left.
 	case resume && b != nil && b.Fresh && b.Template != c.Units.Templates(b.Ordinals):
 		// No user has asked for the template that is there now.

@@ -117,10 +117,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 }
 
 func (r *roller) result() step.Result {
-	restarted := 0
-	for _, times := range r.times {
-		restarted += times
-	}
+	restarted := len(r.times)
 	res := Result(restarted, r.gate)
 	if slices.ContainsFunc(r.Ordinals, roster.IsFollower) {
 		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s",
@@ -315,7 +312,8 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 	batch := map[int]*v1alpha1.Transition{}
 	for _, v := range chosen {
 		if r.times[v.Ordinal] >= attempts {
-			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: another writer resets the StatefulSet's update strategy", c.Title(v.Ordinal), attempts).
+			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: %s resets the StatefulSet's update strategy",
+				c.Title(v.Ordinal), attempts, c.Units.Each[v.Ordinal].OtherWriter()).
 				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
 					hazard.SelfHealAdvice, remedy.Roll())
 		}

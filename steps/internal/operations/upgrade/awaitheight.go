@@ -121,7 +121,7 @@ func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) 
 	u.Upgrade = next.Upgrade
 	unset, admitted := Admit(ctx, s, &u)
 	reason, message, err := Unprepared(u.Name, u.Height, admitted)
-	if err == nil && (reason != "" || !reminded(s.Network)) {
+	if err == nil && (reason != "" || !reminded(s.Network) && failedImage(s.Network).Empty()) {
 		reason, message = votes{unknown: true}.announce(s, reason, message) // only reconcile reads the votes
 		err = RecordUnprepared(ctx, s, reason, message)
 	}

@@ -56,10 +56,10 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 		}
 		return out, nil
 	}
-	return out, d.gate.Stall(ctx, d.stallable(last.unproven),
-		fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s",
-			d.record.Name, d.record.Height, fault.Several(last.missed)).
-			Hint("%s", d.stragglerHint(ctx, last)))
+	missed := fault.New(fault.TimedOut, "upgrade %q is applied at height %d, but the run timed out waiting for %s",
+		d.record.Name, d.record.Height, fault.Several(last.missed)).Hint("%s", d.stragglerHint(ctx, last))
+	// A node below the height has no transition.
+	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.About(missed, fault.Subject{Validators: d.s.Order.Names(last.unproven)}))
 }
 
 // stragglerHint is the remedy for the first desired validator that an applied upgrade has left behind.

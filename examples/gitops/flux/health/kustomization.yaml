@@ -1,0 +1,4 @@
+# Empty: cluster/health.yaml only waits.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources: []

@@ -1,0 +1,1 @@
+../../common/rollcall-values.yaml

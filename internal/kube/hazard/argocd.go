@@ -1,0 +1,97 @@
+package hazard
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
+
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+var application = managerKind{
+	tool: "Argo CD", kind: "Application", lacks: applicationLacks,
+	resource: schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "applications"},
+}
+
+type argoSpec struct {
+	IgnoreDifferences []argoRule
+	SyncPolicy        struct {
+		Automated   *struct{ Enabled *bool }
+		SyncOptions []string
+		Retry       struct {
+			Limit   int64
+			Refresh bool
+		}
+	}
+}
+
+type argoRule struct {
+	Group, Kind, Name, Namespace    string
+	JSONPointers, JQPathExpressions []string
+}
+
+func (r argoRule) ignores(set *appsv1.StatefulSet, path string) bool {
+	ofKind := (r.Group == "*" || r.Group == "apps") && (r.Kind == "*" || r.Kind == "StatefulSet")
+	named := cmp.Or(r.Name, set.Name) == set.Name && cmp.Or(r.Namespace, set.Namespace) == set.Namespace
+	return ofKind && named && (slices.Contains(r.JSONPointers, path) || slices.Contains(r.JQPathExpressions, strings.ReplaceAll(path, "/", ".")))
+}
+
+func applicationOf(o metav1.Object) (manager, bool) {
+	name, _, _ := strings.Cut(o.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
+	if slices.ContainsFunc(o.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Manager == fieldmanager.ArgoCD }) {
+		name = cmp.Or(name, o.GetLabels()["argocd.argoproj.io/instance"], o.GetLabels()["app.kubernetes.io/instance"]) // tracking by label
+	}
+	if namespace, own, qualified := strings.Cut(name, "_"); qualified {
+		return manager{&application, namespace, own}, true
+	}
+	return manager{&application, "", name}, name != ""
+}
+
+// applicationLacks also applies without self-healing, because the sync of any commit applies all fields.
+func applicationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		return slices.ContainsFunc(spec.IgnoreDifferences, func(r argoRule) bool { return r.ignores(set, path) })
+	})
+	if len(paths) > 0 {
+		rule := fmt.Sprintf("ignoreDifferences: [{group: apps, kind: StatefulSet, name: %s, jsonPointers: [%s]}]", set.Name, strings.Join(paths, ", "))
+		all = append(all, setting{rule, reverts(set, paths)})
+	}
+	policy := spec.SyncPolicy
+	if !slices.Contains(policy.SyncOptions, "RespectIgnoreDifferences=true") {
+		all = append(all, setting{"syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}", "applies ignored fields at each sync"})
+	}
+	if automated := policy.Automated != nil && ptr.Deref(policy.Automated.Enabled, true); automated && (policy.Retry.Limit >= 0 || !policy.Retry.Refresh) {
+		all = append(all, setting{"syncPolicy: {retry: {limit: -1, refresh: true}}", "may never apply a commit that arrives during a restart"})
+	}
+	return all
+}
+
+// argoHealth checks the health checks of the installation that has an Application.
+func (s *search) argoHealth(ctx context.Context, m manager) {
+	object := s.readManager(ctx, m)
+	if object == nil {
+		return
+	}
+	namespace := cmp.Or(object.Status.ControllerNamespace, object.Metadata.Namespace)
+	settings, err := s.clients.Kube.CoreV1().ConfigMaps(namespace).Get(ctx, "argocd-cm", metav1.GetOptions{})
+	if err != nil {
+		s.unchecked(HealthChecks, "cannot read Argo CD's health checks: %v", err)
+		return
+	}
+	for _, kind := range []string{"rollcall.dev_ValidatorNetwork", "apps_StatefulSet"} {
+		if key := "resource.customizations.health." + kind; settings.Data[key] == "" {
+			s.add(Finding{
+				Kind: HealthChecks, Message: "Argo CD can report a commit as healthy that is not deployed",
+				Fix: remedy.New("add %s from examples/gitops/argocd/health.yaml to ConfigMap %s/argocd-cm", key, namespace),
+			})
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package hazard
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+var (
+	kustomization = managerKind{
+		tool: "Flux", kind: "Kustomization", lacks: kustomizationLacks,
+		resource: schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"},
+	}
+	helmRelease = managerKind{
+		tool: "Flux", kind: "HelmRelease", lacks: releaseLacks,
+		resource: schema.GroupVersionResource{Group: "helm.toolkit.fluxcd.io", Version: "v2", Resource: "helmreleases"},
+	}
+)
+
+type fluxSpec struct {
+	Ignore           []fluxRule
+	DependsOn        []fluxReference
+	Wait             bool
+	HealthChecks     []fluxReference
+	HealthCheckExprs []fluxReference
+
+	DriftDetection struct {
+		Mode   string
+		Ignore []fluxRule
+	}
+	PostRenderers []struct{ Kustomize struct{ Patches []fluxPatch } }
+	Upgrade       struct {
+		DisableWait bool
+		Strategy    struct{ Name string }
+	}
+}
+
+type fluxReference struct{ Kind, Name string }
+
+type fluxRule struct {
+	Paths  []string
+	Target fluxTarget
+}
+
+type fluxPatch struct {
+	Patch  string
+	Target fluxTarget
+}
+
+// fluxTarget selects objects. Kind, Name and Namespace are regular expressions.
+type fluxTarget struct{ Kind, Name, Namespace, LabelSelector, AnnotationSelector string }
+
+func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
+	matches := func(pattern, text string) bool {
+		found, _ := regexp.MatchString("^(?:"+pattern+")$", text) // an invalid pattern selects nothing
+		return found || pattern == ""
+	}
+	has := func(selector string, all labels.Set) bool {
+		s, err := labels.Parse(selector)
+		return err == nil && s.Matches(all)
+	}
+	return matches(t.Kind, "StatefulSet") && matches(t.Name, set.Name) && matches(t.Namespace, set.Namespace) &&
+		has(t.LabelSelector, set.Labels) && has(t.AnnotationSelector, set.Annotations)
+}
+
+// missingRule returns the rule for the paths that no rule ignores, within a format.
+func missingRule(format string, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
+	})
+	if len(paths) == 0 {
+		return nil
+	}
+	rule := fmt.Sprintf("ignore: [{paths: [%s], target: {kind: StatefulSet, name: %s}}]", strings.Join(paths, ", "), set.Name)
+	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths)}}
+}
+
+func kustomizationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting {
+	return missingRule("%s", spec.Ignore, set, paths)
+}
+
+// releaseLacks requires a manifest without the update strategy, because a Helm upgrade disregards the ignore rules.
+func releaseLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
+	removed := false
+	for _, r := range spec.PostRenderers {
+		removed = removed || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool { return p.Target.selects(set) && p.removesStrategy() })
+	}
+	chosen := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OverrideAnnotation] == ""
+	if !removed && !chosen {
+		all = append(all, setting{
+			`postRenderers: [{kustomize: {patches: [{target: {kind: StatefulSet}, ` +
+				`patch: "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: all}, spec: {updateStrategy: null}}"}]}}]`,
+			"resets the update strategy at each Helm upgrade, if its chart has that field",
+		})
+	}
+	if !spec.Upgrade.DisableWait {
+		all = append(all, setting{"upgrade: {disableWait: true}", "fails every commit while one node crashes"})
+	}
+	if spec.Upgrade.Strategy.Name != "RetryOnFailure" {
+		all = append(all, setting{"upgrade: {strategy: {name: RetryOnFailure}}", "abandons or rolls back a commit that arrives during a restart"})
+	}
+	if spec.DriftDetection.Mode == "enabled" && slices.Contains(paths, replicasPath) {
+		all = append(all, missingRule("driftDetection: {%s}", spec.DriftDetection.Ignore, set, []string{replicasPath})...)
+	}
+	return all
+}
+
+// removesStrategy accepts a JSON patch and a strategic merge patch.
+func (p fluxPatch) removesStrategy() bool {
+	type edit struct{ Op, Path string }
+	var edits []edit
+	if yaml.Unmarshal([]byte(p.Patch), &edits) == nil {
+		return slices.Contains(edits, edit{"remove", strategyPath})
+	}
+	var merged struct{ Spec map[string]json.RawMessage }
+	return yaml.Unmarshal([]byte(p.Patch), &merged) == nil && string(merged.Spec["updateStrategy"]) == "null"
+}
+
+// fluxHealth checks the Kustomization that waits for a network. owner applies that network.
+func (s *search) fluxHealth(ctx context.Context, owner manager, name string, statefulSets []*appsv1.StatefulSet) {
+	all, err := s.listManagers(ctx, owner, "")
+	if err != nil {
+		s.unchecked(HealthChecks, "cannot read Flux's health checks: %v", err)
+		return
+	}
+	const example = "examples/gitops/flux/cluster/health.yaml"
+	i := slices.IndexFunc(all, func(k managerObject) bool { return k.awaits(fluxReference{"ValidatorNetwork", name}, owner) })
+	if i < 0 {
+		s.add(Finding{
+			Kind: HealthChecks, Message: "no Flux Kustomization waits for the network, so Flux reports success after a rollback",
+			Fix: remedy.New("add a Kustomization with healthChecks for ValidatorNetwork %s, like %s", name, example),
+		})
+		return
+	}
+	health := all[i]
+	lacks := func(format string, args ...any) {
+		message := "Flux Kustomization " + health.Metadata.Name + " can report success for a commit that is not deployed"
+		s.add(Finding{Kind: HealthChecks, Message: message, Fix: remedy.New(format, args...)})
+	}
+	for _, kind := range []string{"ValidatorNetwork", "StatefulSet"} {
+		if !slices.Contains(health.Spec.HealthCheckExprs, fluxReference{Kind: kind}) {
+			lacks("add the healthCheckExprs for %s from %s", kind, example)
+		}
+	}
+	for _, set := range statefulSets {
+		m, _ := managerOf(set)
+		if !health.awaits(fluxReference{"StatefulSet", set.Name}, m) {
+			lacks("omit wait, and add to its healthChecks: {apiVersion: apps/v1, kind: StatefulSet, name: %s, namespace: %s}", set.Name, set.Namespace)
+		}
+		if m.managerKind == &helmRelease {
+			release := m
+			if m = s.awaiterOf(ctx, all, release); m.name == "" {
+				lacks("in the Kustomization that applies the release, add to healthChecks: "+
+					"{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: %s, namespace: %s}", release.name, release.namespace)
+			}
+		}
+		for _, earlier := range []string{owner.name, m.name} {
+			if earlier != "" && earlier != health.Metadata.Name && !slices.Contains(health.Spec.DependsOn, fluxReference{Name: earlier}) {
+				lacks("add to its spec: dependsOn: [{name: %s}]", earlier)
+			}
+		}
+	}
+}
+
+// awaits reports whether a Kustomization checks the health of an object. With wait, it checks only its own objects.
+func (k managerObject) awaits(object fluxReference, owner manager) bool {
+	if k.Spec.Wait {
+		return owner.managerKind == &kustomization && owner.name == k.Metadata.Name
+	}
+	return slices.Contains(k.Spec.HealthChecks, object)
+}
+
+// awaiterOf returns the Kustomization that waits for a HelmRelease; the zero value if there is none.
+func (s *search) awaiterOf(ctx context.Context, all []managerObject, release manager) manager {
+	var owner manager
+	if object := s.readManager(ctx, release); object != nil {
+		owner, _ = managerOf(&object.Metadata)
+	}
+	for _, k := range all {
+		if k.awaits(fluxReference{release.kind, release.name}, owner) {
+			return manager{&kustomization, k.Metadata.Namespace, k.Metadata.Name}
+		}
+	}
+	return manager{}
+}

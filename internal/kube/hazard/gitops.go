@@ -1,0 +1,177 @@
+package hazard
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file compares the settings of Flux and Argo CD with those of examples/gitops.
+
+const (
+	strategyPath = "/spec/updateStrategy"
+	replicasPath = "/spec/replicas"
+
+	guardName = "gitops-guard.rollcall.dev"
+	guide     = "docs/guides/gitops.md"
+)
+
+// SelfHealAdvice is the fix for a StatefulSet whose changes a tool reverts.
+const SelfHealAdvice = "give the tool the settings of " + guide + ", and install the GitOps guard"
+
+// manager identifies the object by which a GitOps tool applies another object.
+type manager struct {
+	*managerKind
+	namespace, name string // the namespace is empty if it is unknown
+}
+
+func (m manager) String() string { return m.tool + " " + m.kind + " " + m.name }
+
+type managerKind struct {
+	tool, kind string
+	resource   schema.GroupVersionResource
+	// lacks returns the settings that a spec needs for a StatefulSet. paths are the fields that Rollcall sets there.
+	lacks func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting
+}
+
+// setting is a missing part of a spec, in YAML, and the consequence of its absence.
+type setting struct{ yaml, consequence string }
+
+// managerSpec has the relevant fields of an Application, a Kustomization and a HelmRelease.
+type managerSpec struct {
+	argoSpec
+	fluxSpec
+}
+
+type managerObject struct {
+	Metadata metav1.ObjectMeta
+	Spec     managerSpec
+	Status   struct{ ControllerNamespace string }
+}
+
+func managerOf(o metav1.Object) (manager, bool) {
+	if m, found := applicationOf(o); found {
+		return m, true
+	}
+	for _, kind := range []*managerKind{&kustomization, &helmRelease} {
+		if group := kind.resource.Group; o.GetLabels()[group+"/name"] != "" {
+			return manager{kind, o.GetLabels()[group+"/namespace"], o.GetLabels()[group+"/name"]}, o.GetAnnotations()[group+"/reconcile"] != "disabled"
+		}
+	}
+	return manager{}, false
+}
+
+// gitOps reports the settings without which a tool reverts Rollcall's changes of a node's workload.
+func (s *search) gitOps(ctx context.Context, n Node) {
+	m, managed := managerOf(n.Set)
+	if !managed {
+		return
+	}
+	object := s.readManager(ctx, m)
+	if workload.Of(n.Set).Kind == roster.Deployment { // an image that is committed early would restart the pod
+		s.add(Finding{
+			Kind:    SelfHeal,
+			Message: fmt.Sprintf("%s may revert the image of Deployment %s during an upgrade, and so restart the previous binary", m, n.Set.Name),
+			Fix:     remedy.New("suspend %s %s before an upgrade, a recovery or a resync, and commit the new image before you resume it", m.kind, m.name),
+		})
+		return
+	}
+	if s.needsGuard = true; object == nil {
+		return
+	}
+	paths := []string{replicasPath, strategyPath}
+	if n.Follower && workload.Replicas(n.Set) > 1 { // neither a scale nor a resync changes its replicas
+		paths = paths[1:]
+	}
+	if scaled := !n.Follower && workload.Replicas(n.Set) > 1; scaled && (m.managerKind == &helmRelease || len(m.lacks(object.Spec, n.Set, paths[:1])) > 0) {
+		s.resetsCount = true
+	}
+	for _, missing := range m.lacks(object.Spec, n.Set, paths) {
+		s.add(Finding{Kind: SelfHeal, Message: m.String() + " " + missing.consequence, Fix: remedy.New("add to its spec: %s", missing.yaml)})
+	}
+}
+
+// guard reports the absence of the admission policy. No setting of a tool protects a pod template.
+func (s *search) guard(ctx context.Context) {
+	if !s.needsGuard {
+		return
+	}
+	_, err := s.clients.Kube.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Get(ctx, guardName, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		s.add(Finding{
+			Kind: SelfHeal, StopsMembers: s.resetsCount,
+			Message: "the GitOps guard is not installed, so a commit or a drift correction can stop a validator, or defeat a rollback or an upgrade",
+			Fix:     remedy.Text("add to the values of Rollcall's chart: gitopsGuard: {enabled: true}"),
+		})
+	case err != nil:
+		s.unchecked(SelfHeal, "cannot check that the GitOps guard is installed: %v", err)
+	}
+}
+
+// readManager returns nil for an object that cannot be read. It is often in another namespace or cluster.
+func (s *search) readManager(ctx context.Context, m manager) *managerObject {
+	if object, known := s.managers[m]; known {
+		return object
+	}
+	all, err := s.listManagers(ctx, m, "metadata.name="+m.name)
+	all = slices.DeleteFunc(all, func(o managerObject) bool { return o.Metadata.Name != m.name })
+	if s.managers[m] = nil; err == nil && len(all) == 1 {
+		s.managers[m] = &all[0]
+	} else {
+		s.unchecked(SelfHeal, "%s is unreadable, so its settings were not compared with %s", m, guide)
+	}
+	return s.managers[m]
+}
+
+func (s *search) listManagers(ctx context.Context, m manager, selector string) (all []managerObject, _ error) {
+	l, err := s.clients.Dynamic.Resource(m.resource).Namespace(m.namespace).List(ctx, metav1.ListOptions{FieldSelector: selector})
+	if err != nil {
+		return nil, err
+	}
+	raw, err := json.Marshal(l.Items)
+	if err == nil {
+		err = json.Unmarshal(raw, &all)
+	}
+	return all, err
+}
+
+// Results reports what keeps the tool that applies a network from deploying a commit, or from showing its result.
+func Results(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
+	s := newSearch(c, nil)
+	m, managed := managerOf(n)
+	if !managed {
+		return Report{}
+	}
+	if n.Spec.Drift.Templates == "" && !n.Spec.Drift.Rolls() {
+		s.add(Finding{Kind: HealthChecks, Message: "a commit only stages a pod template, and " + m.tool + " reports that as success", Fix: templatesAdvice})
+	}
+	switch m.managerKind {
+	case &application:
+		s.argoHealth(ctx, m)
+	case &kustomization:
+		s.fluxHealth(ctx, m, n.Name, statefulSets)
+	default: // the Kustomization of a HelmRelease may be in any namespace
+		s.fluxHealth(ctx, manager{managerKind: &kustomization}, n.Name, statefulSets)
+	}
+	return s.Report
+}
+
+var templatesAdvice = remedy.Text("add to the ValidatorNetwork's spec: drift: {templates: roll}, or {templates: pause} to deploy by command")
+
+func reverts(set *appsv1.StatefulSet, paths []string) string {
+	return "reverts " + strings.Join(paths, " and ") + " of StatefulSet " + set.Name + ", which Rollcall sets"
+}

@@ -1,0 +1,93 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
+)
+
+// checkDeclared tries the images of spec.upgrades, one at a time and each once, and returns the message for an image that has
+// failed. The run of a due upgrade pulls its image itself.
+func checkDeclared(ctx context.Context, s *step.Session, c *census.Census, u *drift.Upgrades) remedy.Advice {
+	earlier := failedImage(s.Network)
+	for _, entry := range rollout.FutureUpgrades(s.Network) {
+		if entry.Image == "" || slices.Contains(s.Network.Status.TriedImages, entry.Image) {
+			continue
+		}
+		var trial imagepull.Trial
+		if c != nil && !u.Due {
+			trial = try(ctx, s, c.Units, entry)
+		}
+		switch subject := fmt.Sprintf("image %s of upgrade %q is unusable", entry.Image, entry.Name); {
+		case slices.Contains(s.Network.Status.TriedImages, entry.Image):
+			continue
+		case !trial.Passed && strings.HasPrefix(earlier.String(), subject): // the kubelet alternates between the cause and its back-off
+			return earlier
+		case trial.Cause != "":
+			return remedy.New("%s: %s; publish the image, or correct the entry or the pull secret: %s",
+				subject, fault.Clip(trial.Cause, 400), edit.Network(s.Network))
+		case trial.Running:
+			u.Trying = entry.Image
+		}
+		return remedy.None
+	}
+	if !earlier.Empty() && c != nil {
+		imagepull.EndTrial(ctx, s, c.Units)
+	}
+	return remedy.None
+}
+
+// try only logs a failed request, so that it delays no repair.
+func try(ctx context.Context, s *step.Session, u *workload.Units, entry v1alpha1.UpgradeSpec) imagepull.Trial {
+	trial, err := imagepull.Try(ctx, s, u, entry.Image)
+	if trial.Passed {
+		err = recordTried(ctx, s, entry.Image)
+	}
+	if slices.Contains(s.Network.Status.TriedImages, entry.Image) {
+		imagepull.EndTrial(ctx, s, u)
+	}
+	if err != nil {
+		s.Log.Warn("the image of upgrade "+entry.Name+" has not been tried", "error", err)
+	}
+	return trial
+}
+
+// failedImage returns the stored message of checkDeclared.
+func failedImage(n *v1alpha1.ValidatorNetwork) remedy.Advice {
+	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); c != nil && c.Reason == v1alpha1.ReasonImageFailed {
+		return network.Advice(n, c.Message)
+	}
+	return remedy.None
+}
+
+func recordTried(ctx context.Context, s *step.Session, image string) error {
+	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
+		var tried []string
+		for _, e := range rollout.FutureUpgrades(n) {
+			if e.Image == image || slices.Contains(n.Status.TriedImages, e.Image) {
+				tried = append(tried, e.Image)
+			}
+		}
+		n.Status.TriedImages = tried
+		return true
+	})
+	if err == nil {
+		s.Network = n
+	}
+	return err
+}
