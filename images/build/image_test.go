@@ -351,3 +351,13 @@ func TestIndexGivesEachPlatformItsImageUnderOneDigest(t *testing.T) {
 	_, err = build.ReadOCI(folder)
 	require.ErrorContains(t, err, "want one image")
 }
+
+func TestABinaryForAnotherSystemIsRefused(t *testing.T) {
+	t.Parallel()
+	for system, magic := range map[string]string{"macOS": "\xcf\xfa\xed\xfe", "Windows": "MZ\x90\x00"} {
+		file := filepath.Join(t.TempDir(), "rollcall")
+		require.NoError(t, os.WriteFile(file, []byte(magic), 0o755))
+		_, err := build.ParseFile(file + ":/usr/bin/rollcall")
+		require.ErrorContains(t, err, "a binary for "+system)
+	}
+}

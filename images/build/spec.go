@@ -3,6 +3,7 @@ package build
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -89,7 +90,22 @@ func ParseFile(s string) (File, error) {
 	if err != nil {
 		return File{}, fmt.Errorf("parse file %q: %w", s, err)
 	}
+	if system := foreignSystem(source); system != "" {
+		return File{}, fmt.Errorf("%s is a binary for %s, which cannot run in a Linux image: build it with GOOS=linux", source, system)
+	}
 	return File{Source: source, Target: target, Executable: info.Mode()&0o100 != 0}, nil
+}
+
+// foreignSystem returns the operating system of a binary that is not for Linux; empty for any other file.
+func foreignSystem(file string) string {
+	f, err := os.Open(file)
+	if err != nil {
+		return "" // the build reports that
+	}
+	defer f.Close()
+	var magic [4]byte
+	_, _ = io.ReadFull(f, magic[:]) // a shorter file is no binary
+	return map[string]string{"\xcf\xfa\xed\xfe": "macOS", "MZ\x90\x00": "Windows"}[string(magic[:])]
 }
 
 // ParseLink reads "PATH=TARGET".
