@@ -24,7 +24,7 @@ comma := ,
 
 # These two targets and `make test` prefer a prebuilt Kubernetes. The other suites test the newest,
 # built from source.
-demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4; CLUSTERS=4
+demo: ## start the embedded cluster with a chain of 4 validators and scale it to 5; CHAIN=cosmos, cometbft or exec; WORKLOADS=each; NODES=4; CLUSTERS=4; KUBE_CONTEXT=NAME uses your own cluster
 	@KUBERNETES=$${KUBERNETES:-auto} test/demo/demo.sh demo
 
 up: ## only start the cluster, Argo, the chain and Rollcall
@@ -50,7 +50,7 @@ CI_BESIDE = lint-static test-fuzz
 E2E_BESIDE = test-installation test-lock-sample
 LONG_SUITES = test-race test-sim test-sim-controls test-mutants test-chains test-lock test-steps-long test-e2e-all test-names \
 	test-interactions test-live test-recovery test-adopt test-shared test-foreign test-layouts test-nodes test-clusters test-soak test-soak-nodes test-fuzz \
-	test-browser test-keys test-daemons test-matrix test-versions test-release test-production test-gitops
+	test-browser test-keys test-daemons test-matrix test-versions test-release test-production test-gitops test-laptop
 
 test: ## the tests for every change, cheapest first: the product's unit tests, the documentation, a sample of the simulator, a real API server and a real chain
 	@PART=quick KUBERNETES=$${KUBERNETES:-auto} test/phases.sh $(QUICK_SUITES)
@@ -162,6 +162,11 @@ test-gitops: ### examples/gitops under the real Flux and the real Argo CD; ONLY=
 	$(call say,Flux and Argo CD on the embedded cluster)
 	$(call need,redis-server,redis-server)
 	@test/interactions/run.sh gitops '^TestGitOps$$$(if $(ONLY),/$(ONLY))'
+
+test-laptop: ### make demo, make dist and the real Tilt, without root, Argo and GNU's own tools; needs micromamba
+	$(call say,the commands for a laptop)
+	$(call need,bsdtar,libarchive-tools)
+	@test/interactions/run.sh laptop
 
 test-layouts: ### small and unequal networks, sentries, a chain without x/staking, and Horcrux, on the embedded cluster; ONLY=REGEXP selects tests
 	$(call say,other layouts on the embedded cluster)
@@ -386,7 +391,7 @@ lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vul
 	@$(GO) run ./tools/vulncheck "$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,clusters,daemons,e2e,foreign,gitops,integration,layouts,live,long,matrix,nodes,record,recovery,shared,soak
+LINT_TAGS = adopt,bench,browser,chain,clusters,daemons,e2e,foreign,gitops,integration,laptop,layouts,live,long,matrix,nodes,record,recovery,shared,soak
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

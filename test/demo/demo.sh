@@ -41,10 +41,10 @@ Usage: test/demo/demo.sh COMMAND
   env      print the shell settings that point kubectl and argo at the cluster
 
 Variables:
-  KUBE_CONTEXT      use this cluster instead of the embedded cluster; it must have
-                    Argo Workflows
-  LOAD              command that loads an image archive into that cluster, for example
-                    "kind load image-archive"
+  KUBE_CONTEXT      use this cluster instead of the embedded cluster; that needs neither
+                    root nor Linux, and without Argo Workflows the runs are Jobs
+  LOAD              command that loads an image archive into that cluster; known for
+                    the contexts of kind, k3d and minikube
   ROLLCALL_CLUSTER  name of the embedded cluster
   CHAIN             cosmos (default): a Cosmos SDK chain; cometbft: CometBFT's kvstore;
                     exec: the Cosmos SDK chain through its command-line tool
@@ -68,10 +68,10 @@ Variables:
 HELP
 }
 
-# compile MODULE_DIR PACKAGE...: builds binaries into bin/. One command links them in parallel.
+# compile MODULE_DIR PACKAGE...: builds binaries into bin/, or into the directory INTO. One command links them in parallel.
 compile() {
-	mkdir -p bin
-	go -C "$1" build -ldflags "-s -w -X github.com/rollcall-dev/rollcall/internal/version.Version=$VERSION" -o "$PWD/bin/" "${@:2}"
+	mkdir -p "${INTO:-bin}"
+	go -C "$1" build -ldflags "-s -w -X github.com/rollcall-dev/rollcall/internal/version.Version=$VERSION" -o "$PWD/${INTO:-bin}/" "${@:2}"
 }
 
 cluster_tool() {
@@ -173,8 +173,28 @@ control_plane() {
 
 build() {
 	kind_of_chain
-	build_binaries
+	if [ -z "$CONTEXT" ] && [ "$(go env GOHOSTOS)" = linux ]; then build_binaries; else cross_compile; fi
 	pack_chain
+}
+
+# The images get the binaries in image_bin, which are for this architecture; empty for that of the host.
+image_bin=bin image_arch=''
+
+# pack NAME ARCHIVE TAG [FLAG...]
+pack() {
+	"images/$1/image.sh" "$image_bin" ${image_arch:+--arch "$image_arch"} --tag "local.test/$3:dev" --output "out/$2.tar" "${@:4}" >"out/$2.image"
+}
+
+# cross_compile is build_binaries for a cluster whose platform may differ from the host's.
+cross_compile() {
+	phase "building Rollcall and the demo chain for Linux" "first run: about 10 min"
+	image_bin=out/linux image_arch=${image_arch:-$(go env GOHOSTARCH)}
+	compile . ./cmd/rollcall ./cmd/kubectl-rollcall
+	GOOS=linux GOARCH=$image_arch INTO=$image_bin compile . ./cmd/rollcall ./cmd/rollcall-node
+	GOOS=linux GOARCH=$image_arch INTO=$image_bin compile images/demo-chain .
+	STEPS=$(bin/rollcall --list-steps)
+	export STEPS
+	pack rollcall rollcall rollcall
 }
 
 # build_binaries compiles Rollcall and the demo chain. It packs Rollcall's image while the precompiler still runs.
@@ -182,17 +202,15 @@ build_binaries() {
 	phase "building Rollcall" "first run: about 1 min"
 	mkdir -p out
 	compile . ./cmd/rollcall ./cmd/rollcall-node ./cmd/kubectl-rollcall
-	images/rollcall/image.sh bin --tag local.test/rollcall:dev --output out/rollcall.tar >out/rollcall.image
+	pack rollcall rollcall rollcall
 	build_chain
 	install -m 0755 "$(cat out/demo-chain.path)" bin/demo-chain
 }
 
 # pack_chain writes the images that contain the demo chain.
 pack_chain() {
-	if [ "$CHAIN" = exec ]; then
-		images/rollcall/image.sh bin --file "$PWD/bin/demo-chain:/usr/bin/demo-chain" --tag local.test/rollcall-exec:dev --output out/rollcall-exec.tar >out/rollcall-exec.image
-	fi
-	images/demo-chain/image.sh bin --tag local.test/rollcall-demo-chain:dev --output out/demo-chain.tar >out/demo-chain.image
+	[ "$CHAIN" != exec ] || pack rollcall rollcall-exec rollcall-exec --file "$PWD/$image_bin/demo-chain:/usr/bin/demo-chain"
+	pack demo-chain demo-chain rollcall-demo-chain
 }
 
 # The cluster outlives this script, and must not keep the caller's output open.
@@ -249,14 +267,29 @@ up_context() {
 	local archive
 	phase "checking cluster $CONTEXT"
 	target
-	kubectl get crd workflows.argoproj.io >/dev/null || die "Argo Workflows is not installed in cluster $CONTEXT"
-	[ -n "$IMAGES" ] || build
+	has_argo || note "cluster $CONTEXT has no Argo Workflows, so the runs are Jobs"
+	if [ -z "$IMAGES" ]; then
+		image_arch=$(kubectl get nodes -o 'jsonpath={.items[0].status.nodeInfo.architecture}')
+		build
+	fi
+	case $CONTEXT in
+	kind-*) LOAD=${LOAD-kind load image-archive --name ${CONTEXT#kind-}} ;;
+	k3d-*) LOAD=${LOAD-k3d image import --cluster ${CONTEXT#k3d-}} ;;
+	minikube) LOAD=${LOAD-minikube image load} ;;
+	esac
 	if [ -z "${LOAD:-}" ]; then
 		note "not loading images: set LOAD to the command that loads an archive into $CONTEXT"
 		return
 	fi
 	phase "loading the images"
 	for archive; do $LOAD "$archive"; done
+}
+
+has_argo() {
+	[ -n "$CONTEXT" ] || return 0
+	local found
+	found=$(kubectl get crd workflows.argoproj.io --ignore-not-found -o name) || die "cannot read the CRDs of cluster $CONTEXT"
+	[ -n "$found" ]
 }
 
 # target sets kubectl's and argo's cluster.
@@ -300,29 +333,27 @@ kind_of_chain() {
 
 # manifest prints the demo's objects.
 manifest() {
-	local dir=$OVERLAY
-	if [ "$RECONCILE" = false ]; then
-		dir=out/without-reconcile
-		mkdir -p $dir
-		cat >$dir/kustomization.yaml <<EOF
-resources: [../../$OVERLAY]
-patches:
-  - target: {name: "reconcile|rollcall-(reconcile|watch)(-base)?"}
-    patch: '{\$patch: delete, kind: any, metadata: {name: any}}'
-EOF
-	fi
-	kubectl kustomize "$dir"
+	local dir=out/overlay omit="patch: '{\$patch: delete, kind: any, metadata: {name: any}}'"
+	mkdir -p $dir
+	{
+		printf 'resources: [../../%s]\npatches:\n' "$OVERLAY"
+		[ "$RECONCILE" = true ] || echo "  - {target: {name: 'reconcile|rollcall-(reconcile|watch)(-base)?'}, $omit}"
+		has_argo || echo "  - {target: {group: argoproj.io}, $omit}"
+	} >$dir/kustomization.yaml
+	kubectl kustomize $dir
 }
 
 up() {
 	kind_of_chain
 	local folder archives archive
-	folder=$(realpath -m "${IMAGES:-out}")
+	folder=${IMAGES:-out}
+	[[ $folder == /* ]] || folder=$PWD/$folder
 	archives=("$folder/rollcall.tar" "$folder/demo-chain.tar")
 	[ "$CHAIN" != exec ] || archives+=("$folder/rollcall-exec.tar")
 	for archive in "${archives[@]}"; do
 		[ -z "$IMAGES" ] || [ -f "$archive" ] || die "IMAGES: $archive does not exist; make build writes it to out/"
 	done
+	[ -n "$CONTEXT" ] || [ "$(uname)" = Linux ] || die "the embedded cluster needs Linux; use a cluster of your own: make demo KUBE_CONTEXT=kind-kind"
 	[ -n "$CONTEXT" ] || [ "$EUID" = 0 ] || die "the embedded cluster needs root; use sudo, or set KUBE_CONTEXT to a cluster of your own"
 	check_clusters
 	if [ -z "${VERBOSE:-}" ]; then
@@ -462,7 +493,9 @@ await_genesis() {
 # await_signatures: a validator that has just started misses some blocks, and a plan counts it as silent.
 await_signatures() {
 	have_plugin
-	timeout --foreground 60 bin/kubectl-rollcall -n $NS verify >/dev/null 2>&1 ||
+	local limit=''
+	! command -v timeout >/dev/null || limit='timeout --foreground 60' # macOS lacks it, and verify has a longer limit of its own
+	$limit bin/kubectl-rollcall -n $NS verify >/dev/null 2>&1 ||
 		note "some validators are not signing; to list them, run: kubectl rollcall verify"
 }
 
@@ -517,10 +550,10 @@ run() {
 	wanted=$(number statefulset/validator .spec.replicas)
 	[ "$WORKLOADS" = one ] || wanted=$(number vnet/demo .status.wanted)
 	[ "$wanted" -ge 5 ] || wanted=5
-	if ! has_members && command -v argo >/dev/null; then
+	if ! has_members && has_argo && command -v argo >/dev/null; then
 		submit "$wanted"
 	else
-		has_members || note "argo is not on the PATH, so the plugin submits the workflow"
+		has_members || ! has_argo || note "argo is not on the PATH, so the plugin submits the workflow"
 		plugin "about 25 s" scale "$wanted" --reason demo
 	fi
 	phase "kubectl get vnet"

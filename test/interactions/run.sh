@@ -4,7 +4,7 @@
 # selects two short scenarios. NETWORKS is the number of networks that run at the same time.
 #
 # run.sh soak: plays random histories instead, from seed SEED (default 1) for the time SOAK (20m).
-# run.sh live|recovery|adopt|foreign|layouts|matrix|shared|gitops|nodes|clusters [REGEXP]: runs the tests behind that build tag, whose names
+# run.sh live|recovery|adopt|foreign|layouts|matrix|shared|gitops|laptop|nodes|clusters [REGEXP]: runs the tests behind that build tag, whose names
 # start with TestLive, TestRecovery and so on. REGEXP selects some, as for "go test -run".
 #
 # NODES is the number of Kubernetes nodes: 4 for the suite "nodes", otherwise 1 by default.
@@ -19,7 +19,7 @@ export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-interactions}
 known=$(sed -n 's/^\t*scenario{"\([a-z-]*\)",.*/\1/p' test/interactions/suite_test.go)
 suite='' pattern=''
 case ${1:-} in
-soak | live | recovery | adopt | foreign | layouts | matrix | shared | gitops | nodes | clusters)
+soak | live | recovery | adopt | foreign | layouts | matrix | shared | gitops | laptop | nodes | clusters)
 	suite=$1 pattern=${2:-^Test${1^}} known=''
 	set --
 	;;
@@ -70,10 +70,10 @@ remove # a run that was killed leaves its cluster behind
 if [ "$suite" = clusters ]; then
 	CLUSTERS=4 NAMESPACE=demo test/demo/clusters.sh up out/rollcall.tar out/demo-chain.tar
 	eval "$(test/demo/clusters.sh env)"
-elif [ "$suite" = gitops ]; then # the examples install the CRDs
+elif [[ $suite == gitops || $suite == laptop ]]; then # these install Rollcall themselves, without Argo
 	cluster up
 	eval "$(test/demo/demo.sh env)"
-	cluster load out/rollcall.tar
+	[ "$suite" = laptop ] || cluster load out/rollcall.tar
 else
 	cluster up
 	eval "$(test/demo/demo.sh env)"

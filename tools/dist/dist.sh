@@ -57,6 +57,15 @@ program() {
 		-ldflags "-s -w -X $module/internal/version.Version=$VERSION -X $module/cmd/kubectl-rollcall/cli.imageRepository=$IMAGE" "$3"
 }
 
+# archive DIRECTORY FILE... prints a tar archive without the host's users and times, with GNU tar or BSD tar.
+archive() {
+	local flags=(--owner=0 --group=0)
+	[[ $(tar --version) != *bsdtar* ]] || flags=(--uid 0 --gid 0)
+	(cd "$1" && TZ=UTC touch -t 197001010000 "${@:2}" && COPYFILE_DISABLE=1 tar -c --format=ustar "${flags[@]}" --numeric-owner -f - "${@:2}")
+}
+
+command -v sha256sum >/dev/null || sha256sum() { shasum -a 256 "$@"; }
+
 # The list of steps is asked of a program that runs here.
 mkdir "$tmp/native"
 program "$(go env GOOS)" "$(go env GOARCH)" ./cmd/rollcall "$tmp/native/rollcall"
@@ -90,7 +99,7 @@ for platform in $PLUGINS; do
 	program "$os" "$arch" ./cmd/kubectl-rollcall "$tmp/$name/$binary"
 	cp LICENSE "$tmp/$name"
 	install -m 0755 cmd/kubectl-rollcall/kubectl_complete-rollcall "$tmp/$name"
-	tar -C "$tmp/$name" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -cf - LICENSE "$binary" kubectl_complete-rollcall | gzip -n9 >"$OUT/$name.tar.gz"
+	archive "$tmp/$name" LICENSE "$binary" kubectl_complete-rollcall | gzip -n9 >"$OUT/$name.tar.gz"
 	platforms+="  - selector: {matchLabels: {os: $os, arch: $arch}}
     uri: $URL/$name.tar.gz
     sha256: $(sha256sum "$OUT/$name.tar.gz" | cut -d' ' -f1)
