@@ -237,7 +237,7 @@ test-chains: ### the conformance suite on every adapter: a table of cases and ad
 	$(call say,conformance of every chain adapter)
 	@test/chains.sh
 
-test-browser: ### the board's page in a browser, on a real chain; pictures of it in out/board/
+test-browser: ### the board's page in a browser, on a real chain; pictures of it in out/board/; RECORD=1 also renews README's
 	$(call say,the board in a browser)
 	$(call need,chromium,chromium fonts-dejavu-core)
 	@rm -rf out/board

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -70,6 +71,11 @@ func TestBoard(t *testing.T) {
 	w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
 	v.awaits(20, "All 4 validators are signing")
 	v.photograph("all sign")
+	if os.Getenv("RECORD") != "" {
+		v.Open(address, 1200, false)
+		v.awaits(20, "All 4 validators are signing")
+		v.Picture(filepath.Join(root, "docs", "board.png"))
+	}
 
 	// A reason and a name that want to be more than text.
 	who, why := strings.Repeat("x", 200), "<img src=x onerror=document.title='bad'>"

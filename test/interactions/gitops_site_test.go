@@ -66,6 +66,11 @@ func newGitOpsSite(t *testing.T, name string, tool gitOpsTool) *gitOpsSite {
 	return s
 }
 
+func (s *gitOpsSite) plugin(t *testing.T, command string) string {
+	t.Helper()
+	return execute(t, "", "kubectl-rollcall", "-n", s.namespace, command)
+}
+
 func (s *gitOpsSite) git(t *testing.T, args ...string) string {
 	t.Helper()
 	return execute(t, "", "git", append([]string{"-C", s.checkout, "-c", "user.name=test", "-c", "user.email=test@example.com"}, args...)...)
@@ -187,7 +192,8 @@ func (s *gitOpsSite) killWatcher(t *testing.T) {
 func (s *gitOpsSite) logFailure(t *testing.T) {
 	t.Helper()
 	if t.Failed() {
-		s.logState(t)
+		t.Log(tryExecute(t, "", "kubectl", "-n", s.namespace, "get", "pods", "--label-columns=controller-revision-hash"))
+		t.Log(s.status(t).Conditions)
 		t.Log(tryExecute(t, "", "kubectl", "-n", s.namespace, "logs", "deployment/rollcall-watch", "--tail=60"))
 		t.Log(s.tool.report(t, s))
 	}

@@ -66,7 +66,7 @@ func TestGitOps(t *testing.T) {
 
 func (s *gitOpsSite) doctorPasses(t *testing.T) {
 	s.until(t, "the first repair to end", func() bool { return s.message(t, v1alpha1.ConditionDrifted) == "" })
-	out := s.kubectl(t, "rollcall", "doctor")
+	out := s.plugin(t, "doctor")
 	require.Regexp(t, `GitOps results +ok`, out)
 	require.NotRegexp(t, `GitOps self-heal|node settings`, out)
 }
@@ -229,7 +229,7 @@ func (s *gitOpsSite) upgrade(t *testing.T) {
 }
 
 func (s *gitOpsSite) changedConfigMap(t *testing.T) {
-	require.NotContains(t, s.kubectl(t, "rollcall", "status"), "older settings")
+	require.NotContains(t, s.plugin(t, "status"), "older settings")
 	s.edit(t, "charts/sentries/files/start.sh", `"10ms"`, `"20ms"`)
 	s.edit(t, "charts/sentries/Chart.yaml", `(?m)^version: .*`, "version: 0.2.0")
 	s.commit(t, "another start script")
@@ -237,7 +237,7 @@ func (s *gitOpsSite) changedConfigMap(t *testing.T) {
 		m, err := s.kube.CoreV1().ConfigMaps(s.namespace).Get(t.Context(), "start", metav1.GetOptions{})
 		return err == nil && strings.Contains(m.Data["start.sh"], "20ms")
 	})
-	require.Regexp(t, `ConfigMap start, and may run older settings; run: kubectl rollcall roll validator-0 .* rpc-0`, s.kubectl(t, "rollcall", "status"))
+	require.Regexp(t, `ConfigMap start, and may run older settings; run: kubectl rollcall roll validator-0 .* rpc-0`, s.plugin(t, "status"))
 }
 
 // The crashing validator keeps its StatefulSet pinned, so a lost pod gets whatever template the tool applies.

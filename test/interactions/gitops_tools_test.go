@@ -3,6 +3,7 @@
 package interactions
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -18,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
 // commitResult is what a GitOps tool shows for a commit.
@@ -65,7 +68,10 @@ func installCRDs(t *testing.T, namespace string, source ...string) {
 	t.Helper()
 	execute(t, "", "kubectl", "create", "namespace", namespace)
 	names := execute(t, "", "kubectl", append([]string{"apply", "--server-side", "-o", "name"}, source...)...)
-	execute(t, "", "kubectl", append([]string{"wait", "--for=condition=Established"}, strings.Fields(names)...)...)
+	observe.Until(t, limit, pollInterval, "the CRDs", func(context.Context) error { // kubectl wait fails while a CRD has no conditions
+		_, err := tryExecute(t, "", "kubectl", append([]string{"wait", "--for=condition=Established"}, strings.Fields(names)...)...)
+		return err
+	})
 }
 
 // statusOf returns the zero value for an object that does not exist yet.

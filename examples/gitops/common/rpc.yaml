@@ -14,7 +14,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/instance: chain, app.kubernetes.io/component: rpc}
     spec:
-      securityContext: {fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch}
+      securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: node
           image: local.test/my-chain:v1

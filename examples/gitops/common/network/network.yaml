@@ -16,9 +16,9 @@ spec:
   workload:
     statefulSet: validator
     followers:
-      - {name: sentry-0, statefulSet: sentry}
-      - {name: sentry-1, statefulSet: sentry, replica: 1}
-      - {name: rpc-0, statefulSet: rpc}
+      - {name: sentry-0, statefulSet: sentry, rpc: "http://{pod}.nodes.{namespace}:26657"}
+      - {name: sentry-1, statefulSet: sentry, replica: 1, rpc: "http://{pod}.nodes.{namespace}:26657"}
+      - {name: rpc-0, statefulSet: rpc, rpc: "http://{pod}.nodes.{namespace}:26657"}
   keys:
     secret: "{pod}-keys"
     operatorSecret: "{pod}-operator"
