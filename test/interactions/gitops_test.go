@@ -42,13 +42,13 @@ func TestGitOps(t *testing.T) {
 				run  func(*testing.T)
 			}{
 				{"doctor", s.doctorPasses},
-				{"silent-change", s.silentChange},
 				{"scale", s.scale},
 				{"crashing-change", s.crashingChange},
 				{"change", s.change},
 				{"resync", s.resync},
 				{"mistyped-image", s.mistypedImage},
 				{"upgrade", s.upgrade},
+				{"silent-change", s.silentChange},
 				{"changed-configmap", s.changedConfigMap},
 				{"upgrade-with-a-crashing-validator", s.upgradeWithACrash},
 			} {
@@ -106,16 +106,17 @@ func (s *gitOpsSite) silentChange(t *testing.T) {
 	s.commit(t, "an RPC node without peers")
 	s.until(t, "the rollback", func() bool {
 		require.NotEqual(t, commitHealthy, s.tool.result(t, s))
-		return s.holds(t) || s.starts["rpc-0"] > 1
+		return strings.Contains(fmt.Sprint(s.sets(t)[0].Spec.Template.Spec.Containers[0].Env), "$(SENTRIES)") && s.starts["rpc-0"] > 0
 	})
+	delete(s.starts, "rpc-0") // the roll has first restarted the node again, so that it dials its peers
 	s.killWatcher(t)
 	s.until(t, "the end of the rollback", func() bool {
 		require.NotEqual(t, commitHealthy, s.tool.result(t, s))
-		require.LessOrEqual(t, s.starts["rpc-0"], 2, "the tool has defeated the rollback")
+		require.LessOrEqual(t, s.starts["rpc-0"], 1, "the tool has defeated the rollback")
 		return strings.Contains(s.message(t, v1alpha1.ConditionStalled), "was rolled back")
 	})
 	s.awaitResult(t, commitFailed)
-	s.requireStarts(t, "rpc-0", "rpc-0")
+	s.requireStarts(t, "rpc-0")
 	s.awaitRPCNode(t)
 	s.revert(t)
 	s.awaitResult(t, commitHealthy)
