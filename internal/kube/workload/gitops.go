@@ -53,6 +53,7 @@ type GitOps struct {
 	AppliedAt time.Time
 	// Known is true once it has TokenAnnotation, by which the guard and the health checks recognize it.
 	Known bool
+	Token int64
 	Marks
 }
 
@@ -62,7 +63,7 @@ func gitOpsOf(s *appsv1.StatefulSet) GitOps {
 		return GitOps{}
 	}
 	marks := Marks{Hold: a[HoldAnnotation], ScaledBy: a[scaledByAnnotation], OutdatedImages: a[outdatedAnnotation], Reported: a[reportedAnnotation]}
-	return GitOps{Tool: tool, AppliedAt: fieldmanager.AppliedAt(s), Known: a[TokenAnnotation] != "", Marks: marks}
+	return GitOps{Tool: tool, AppliedAt: fieldmanager.AppliedAt(s), Known: a[TokenAnnotation] != "", Token: claimOf(s).Token, Marks: marks}
 }
 
 // withHold adds the hold to the annotations of a write. setAside is the revision that a rollback replaces.

@@ -142,7 +142,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 		}
 		return o, err
 	}
-	markSets(ctx, s, o.found.Units, o.Report, after.Info.Token)
+	markSets(ctx, s, o.found.Units, o.Report)
 	return toRepair(s, c, o, after)
 }
 
@@ -207,8 +207,8 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 		return o, errors.Join(cause, err)
 	}
 	units, unlisted := s.Workload.List(ctx) // accepted work continues without them
-	if unlisted == nil {
-		defer func() { markSets(ctx, s, units, o.Report, is.Info.Token) }()
+	if unlisted == nil && stillIdle(ctx, s, units, is) {
+		defer func() { markSets(ctx, s, units, o.Report) }()
 	}
 	if errors.Is(cause, census.ErrReset) {
 		return o, cause // the accepted work belongs to the previous chain
