@@ -7,6 +7,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
@@ -57,9 +58,14 @@ type GitOps struct {
 	Marks
 }
 
+// Has reports whether Mark would change nothing.
+func (g GitOps) Has(m Marks) bool { return g.Known && g.Marks == m }
+
 func gitOpsOf(s *appsv1.StatefulSet) GitOps {
 	tool, a := fieldmanager.GitOps(s), s.Annotations
-	if tool == "" || controllerOf(s) != "" || Of(s).Kind != roster.StatefulSet {
+	// A field manager remains after the tool has given up an object. Argo CD may track its objects by any label.
+	tracked := tool == "Argo CD" || fieldmanager.GitOps(&metav1.ObjectMeta{Labels: s.Labels}) != ""
+	if !tracked || controllerOf(s) != "" || Of(s).Kind != roster.StatefulSet {
 		return GitOps{}
 	}
 	marks := Marks{Hold: a[HoldAnnotation], ScaledBy: a[scaledByAnnotation], OutdatedImages: a[outdatedAnnotation], Reported: a[reportedAnnotation]}

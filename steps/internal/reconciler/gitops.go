@@ -9,7 +9,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 	"github.com/rollcall-dev/rollcall/internal/step"
-	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
 // markSets updates the annotations for Flux and Argo CD. It follows the write of the conditions, because a health check relies
@@ -18,17 +17,17 @@ func markSets(ctx context.Context, s *step.Session, u *workload.Units, r drift.R
 	facts := rollout.Of(s.Network, u)
 	for _, o := range facts.FromGit() {
 		unit, m := u.Each[o], facts.Marks(o)
-		if unit.Unobserved {
-			continue
-		}
-		if r.Repair == nil { // no run is going to continue the transition
+		if m.Hold = unit.GitOps.Hold; r.Repair == nil || m.SetAside() == "" && facts.Marks(o).Hold == "" { // otherwise the repair ends it
 			m.Hold = ""
 		}
 		if m.Reported = ""; r.Rollout.Reported() {
 			m.Reported = unit.Template
 		}
+		if unit.Unobserved || unit.GitOps.Has(m) {
+			continue
+		}
 		change := workload.Change{Token: unit.GitOps.Token, Check: context.Cause}
-		if _, err := gate.Mark(ctx, s, u, o, m, change); err != nil && !fault.Is(err, fault.LockLost) {
+		if err := workload.Mark(ctx, s.ClientsOf(o), u.Order.StatefulSet(o), m, change); err != nil && !fault.Is(err, fault.LockLost) {
 			s.Log.Warn("the annotations for "+unit.GitOps.Tool+" are outdated", "error", err)
 		}
 	}
