@@ -55,3 +55,7 @@ func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
 func (s *Session) HasRunAccount() bool {
 	return !s.Common.DryRun || s.Common.RunKind == "Job" || s.Common.RunKind == "Workflow"
 }
+
+// InWatcher reports whether this is a repair in the watcher's process. All those repairs have the UID of its pod, but none is
+// a retry of another.
+func (s *Session) InWatcher() bool { return s.Common.Repair && s.Common.RunKind == "Pod" }

@@ -81,7 +81,11 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		op.Plan = plan.Request{Names: c.Names, Image: c.Image, Height: c.Height, HaltHeight: c.HaltHeight, NoRollback: c.NoRollback}.Record(op.Type)
 	}
 	n, err := s.Store.UpdateStatus(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Begin(n, op, s.Now())
+		if s.InWatcher() && !network.Died(n.Status.LastOperation) {
+			network.BeginAnew(n, op, s.Now())
+		} else {
+			network.Begin(n, op, s.Now())
+		}
 		// If this run dies before its own plan, reconcile continues the inherited one.
 		if !c.Resume && !c.NoRollback && givesUpRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan

@@ -26,10 +26,19 @@ const maxMessage = 1024
 // Begin records that op runs now. An operation that was left running by
 // another run is moved to the history as failed: its run can't end it any more.
 func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
+	begin(n, op, true, now)
+}
+
+// BeginAnew is Begin for a run that is no retry, although its process may have run the last operation.
+func BeginAnew(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
+	begin(n, op, false, now)
+}
+
+func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, now time.Time) {
 	op.Retries = earlierAttempts(n, op)
 	if last := n.Status.LastOperation; last != nil {
 		// A process that runs one operation after the other has one UID for all.
-		if last.Run.UID == op.Run.UID && (last.Token == op.Token || last.Phase != v1alpha1.OperationSucceeded) {
+		if last.Run.UID == op.Run.UID && (last.Token == op.Token || mayRetry && last.Phase != v1alpha1.OperationSucceeded) {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan
 		} else {
 			// The facts alone do not show whether a validator was restarted, or a key let go, nor,

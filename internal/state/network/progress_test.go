@@ -31,8 +31,8 @@ func TestARepairKeepsTheStallOfAValidatorThatIsStillDown(t *testing.T) {
 		Ensure(n, c.down).Power = 100
 		SetReady(n, false, v1alpha1.ReasonNotAllSigning, "")
 
-		Begin(n, v1alpha1.Operation{Type: "upgrade", Token: 2, Run: v1alpha1.RunReference{UID: "b"}}, time.Now())
-		Succeed(n, "b", "save-state", "done", time.Now())
+		BeginAnew(n, v1alpha1.Operation{Type: "upgrade", Token: 2, Run: v1alpha1.RunReference{UID: "a"}}, time.Now()) // the same watcher
+		Succeed(n, "a", "save-state", "done", time.Now())
 		KeepStall(n)
 		require.Equal(t, c.stalled, meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled), name)
 	}

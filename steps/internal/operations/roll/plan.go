@@ -42,7 +42,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if err != nil {
 		return step.Result{}, err
 	}
-	before.Rolling = before.Rolling.In(s.Order)
+	if before.Rolling = before.Rolling.In(s.Order); s.InWatcher() && !s.Common.Resume {
+		before.Rolling = nil
+	}
 	continued := s.Common.Resume || before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
 	if continued && reverted != nil {
 		return step.Result{}, reverted
