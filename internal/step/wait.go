@@ -85,7 +85,6 @@ type waitState struct {
 	deniedAt time.Time // since when each poll has ended with a tolerated denial; otherwise zero
 	missing  string    // according to the last poll
 	commands []remedy.Command
-	hurried  bool      // the last poll has called Hurry
 	extended time.Time // when a poll last called Extend
 }
 
@@ -95,16 +94,6 @@ type waitKey struct{}
 func Extend(ctx context.Context) {
 	if w, polling := ctx.Value(waitKey{}).(*waitState); polling {
 		w.extended = time.Now()
-	}
-}
-
-// hurriedPause is the time until the next poll after Hurry.
-const hurriedPause = 150 * time.Millisecond
-
-// Hurry shortens the pause after a poll, for something imminent that no event announces. ctx is that of the poll.
-func Hurry(ctx context.Context) {
-	if w, polling := ctx.Value(waitKey{}).(*waitState); polling {
-		w.hurried = true
 	}
 }
 
@@ -147,15 +136,11 @@ func (s *Session) wait(ctx context.Context, w wait, poll Poll) error {
 	})
 	err := retry.Do(ctx, untilLimit, func(ctx context.Context) error {
 		if !first {
-			pause := w.pause(waited())
-			if state.hurried {
-				pause, state.hurried = min(pause, hurriedPause), false
-			}
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-w.changed:
-			case <-time.After(pause):
+			case <-time.After(w.pause(waited())):
 			}
 		}
 		first = false

@@ -22,7 +22,7 @@ import (
 )
 
 // linkDelay applies in each direction.
-const linkDelay = 25 * time.Millisecond
+const linkDelay = 40 * time.Millisecond
 
 // delayedLink returns an address whose connections reach a node's P2P port after linkDelay.
 func delayedLink(t *testing.T, ip string) string {

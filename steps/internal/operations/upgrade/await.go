@@ -56,7 +56,6 @@ type waiter struct {
 	withheld  map[int]string // what halted nodes lack whose restart would do harm
 	stopped   bool           // the network's nodes get no blocks
 	confirmed bool           // the chain has applied or skipped the upgrade
-	lastBlock time.Time      // when the last block before the height was first seen
 	first     time.Time      // when a halted node was first seen
 	rest      time.Time      // since when only stragglers are waited for
 	restAt    int64          // and the height then
@@ -158,11 +157,6 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (_ step.Outcome,
 	applied, err := w.followPlan(ctx, f)
 	if err != nil || w.next.moved {
 		return step.Done(), err
-	}
-	if w.head+1 >= w.record.Height { // a node that halts announces no block
-		if w.lastBlock = cmp.Or(w.lastBlock, time.Now()); time.Since(w.lastBlock) < 2*together {
-			step.Hurry(ctx)
-		}
 	}
 	behind := w.sortOut(ctx, f)
 	switch {
