@@ -169,7 +169,7 @@ func (s *gitOpsSite) resync(t *testing.T) {
 	resume()
 	s.requireExit(t, p, fault.OK)
 	s.awaitRPCNode(t)
-	s.requireStarts(t, "rpc-0")
+	s.requireStarts(t, "rpc-0", "rpc-0") // a second Job deletes the previous data
 }
 
 func (s *gitOpsSite) declare(t *testing.T, name, tag string) {

@@ -265,7 +265,7 @@ func TestWhatIsFoundAndWhatIsDone(t *testing.T) {
 		"a template before an upgrade": {change: func(s *scene) { s.waits(5).rolls().o.Upgrades.Planned = `upgrade "v2" at height 500` },
 			found: "TemplateWaits StatefulSet validator", held: `deferred until after upgrade "v2" at height 500`},
 		"a template that is only told": {change: func(s *scene) { s.waits(5).rolls().n.Spec.Drift.Policy = "report" },
-			found: "TemplateWaits StatefulSet validator", held: "reported only (drift policy is report)"},
+			found: "TemplateWaits StatefulSet validator", held: "reported only: spec.drift.roll has no effect under the policy report; set spec.drift.templates to roll"},
 		"a template that has failed": {change: func(s *scene) { s.waits(5).rolls().failed("TimedOut") },
 			found: "TemplateWaits StatefulSet validator", held: "not repaired: a roll of this template failed; fix the template, or run kubectl rollcall roll"},
 		"a template after a roll that was refused": {change: func(s *scene) { s.waits(5).rolls().failed("Refused") }, found: "TemplateWaits StatefulSet validator", repair: "roll to 5 (5)"},

@@ -24,7 +24,7 @@ func TestOnlyAnExplicitChoiceRollsUnderThePolicyReport(t *testing.T) {
 	s.n.Spec.Drift.Templates = v1alpha1.TemplatesRoll
 	require.Equal(t, "roll", drift.Find(s.n, s.c, s.o).Repair.Operation)
 	s.out(4, chain.Unstaked)
-	require.Nil(t, drift.Find(s.n, s.c, s.o).Repair, "no transaction is sent")
+	require.Equal(t, "roll", drift.Find(s.n, s.c, s.o).Repair.Operation, "no scale-up stakes the validator")
 }
 
 func TestTheConditionsShowWhatBecomesOfATemplate(t *testing.T) {
