@@ -24,8 +24,8 @@ const ConditionKeyReturned = "KeyReturned"
 const (
 	ReasonOperation         = "Operation" // a run is in progress
 	ReasonRetrying          = "Retrying"
-	ReasonRolloutPending = "RolloutPending"
-	ReasonRolloutBlocked = "RolloutBlocked"
+	ReasonRolloutPending    = "RolloutPending"
+	ReasonRolloutBlocked    = "RolloutBlocked"
 	ReasonSucceeded         = "Succeeded"
 	ReasonTransitionStalled = "TransitionStalled"
 )
@@ -70,7 +70,7 @@ const (
 	ReasonFollowerDown          = "FollowerDown"
 	ReasonMixedRevisions        = "MixedRevisions"
 	ReasonStrategyOverridden    = "StrategyOverridden"
-	ReasonRolloutUnpaused = "RolloutUnpaused"
+	ReasonRolloutUnpaused       = "RolloutUnpaused"
 	ReasonClusterChanged        = "ClusterChanged"
 	ReasonOrderChanged          = "OrderChanged"
 	ReasonOrderContradictsChain = "OrderContradictsChain"
@@ -89,7 +89,7 @@ const (
 	ReasonNothingToDeploy   = "NothingToDeploy"
 	ReasonPreflightFailed   = "PreflightFailed"
 	ReasonHaltHeightRefused = "HaltHeightRefused"
-	ReasonImageFailed = "ImageFailed"
+	ReasonImageFailed       = "ImageFailed"
 	ReasonProposalInVoting  = "ProposalInVoting"
 	ReasonCosmovisor        = "Cosmovisor" // the condition is false
 

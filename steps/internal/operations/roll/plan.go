@@ -42,9 +42,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if err != nil {
 		return step.Result{}, err
 	}
-	if before.Rolling = before.Rolling.In(s.Order); s.InWatcher() && !s.Common.Resume {
-		before.Rolling = nil
-	}
+	before.Rolling = earlierRoll(s, before)
 	continued := s.Common.Resume || before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
 	if continued && reverted != nil {
 		return step.Result{}, reverted
@@ -88,6 +86,14 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	p.Predict(c.Placement())
 	s.NoteHeight(c.Height, c.Taken)
 	return planning.Accept(ctx, s, p)
+}
+
+// earlierRoll returns the recorded roll that a run may continue. The watcher plans each new roll from the facts.
+func earlierRoll(s *step.Session, recorded plan.Plan) *plan.Rolling {
+	if s.InWatcher() && !s.Common.Resume {
+		return nil
+	}
+	return recorded.Rolling.In(s.Order)
 }
 
 // repeatsFailure reports whether a roll would deploy a template with which a validator has failed.

@@ -71,11 +71,7 @@ func Check(ctx context.Context, s *step.Session, c *census.Census) (u drift.Upgr
 	if reason, message = voting.announce(s, reason, message); reason == "" {
 		reason, message = checkMissed(s.Network, c, planned)
 	}
-	if reason == "" || reason == v1alpha1.ReasonCosmovisor {
-		if failed := checkDeclared(ctx, s, c, &u); !failed.Empty() {
-			reason, message = v1alpha1.ReasonImageFailed, failed
-		}
-	}
+	reason, message = withDeclared(ctx, s, c, &u, reason, message)
 	if control.Disabled("reconcile-upgrades") {
 		u.Due, u.Actionable = false, false
 	}

@@ -21,6 +21,18 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
+// withDeclared returns the reason and the message of UpgradeUnprepared for a failed image, unless there is another problem.
+func withDeclared(
+	ctx context.Context, s *step.Session, c *census.Census, u *drift.Upgrades, reason string, message remedy.Advice,
+) (string, remedy.Advice) {
+	if reason == "" || reason == v1alpha1.ReasonCosmovisor {
+		if failed := checkDeclared(ctx, s, c, u); !failed.Empty() {
+			return v1alpha1.ReasonImageFailed, failed
+		}
+	}
+	return reason, message
+}
+
 // checkDeclared tries the images of spec.upgrades, one at a time and each once, and returns the message for an image that has
 // failed. The run of a due upgrade pulls its image itself.
 func checkDeclared(ctx context.Context, s *step.Session, c *census.Census, u *drift.Upgrades) remedy.Advice {
