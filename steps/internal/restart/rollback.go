@@ -75,7 +75,7 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	if faulty := slices.DeleteFunc(slices.Clone(ordinals), g.works); len(faulty) > 0 {
 		failed = faulty
 	}
-	proven, err := g.revertInTurn(ctx, ordinals)
+	proven, err := g.revertInTurn(ctx, units, ordinals)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) ||
@@ -126,7 +126,7 @@ func (g *Runner) works(ordinal int) bool {
 }
 
 // revertInTurn rolls nodes back and proves them: first those that the chain can spare now, and then the others.
-func (g *Runner) revertInTurn(ctx context.Context, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
+func (g *Runner) revertInTurn(ctx context.Context, u *workload.Units, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
 	for attempt := 1; len(nodes.Without(proven)) > 0; {
 		left := nodes.Without(proven)
 		err := g.revertPromptly(ctx, left)
@@ -137,7 +137,7 @@ func (g *Runner) revertInTurn(ctx context.Context, nodes roster.Ordinals) (prove
 		signing, _, err := g.Prove(ctx, left.Without(refused), ProofOptions{})
 		if proven = proven.And(signing); errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
 			attempt++
-			g.s.Warn(remedy.New("%s has reverted the rollback of %s; %s", g.Last.Units.Each[left[0]].OtherWriter(), g.Names(left), hazard.SelfHealAdvice))
+			g.s.Warn(remedy.New("%s has reverted the rollback of %s; %s", u.Each[left[0]].OtherWriter(), g.Names(left), hazard.SelfHealAdvice))
 		} else if err != nil {
 			return proven, err
 		}
