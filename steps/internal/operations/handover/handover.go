@@ -103,8 +103,11 @@ func (m *mover) begin(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := plan.RefuseRestart(m.s.Network, c, m.Ordinal); err != nil {
-			return err
+		if plan.RefuseRestart(m.s.Network, c, m.Ordinal) != nil { // the plan has passed, so another member may only have missed a vote
+			if err := m.AwaitSpare(ctx, m.Ordinal, func(context.Context) bool { return false }); err != nil {
+				return err
+			}
+			c = m.Last
 		}
 		// The deadline shortens the pod's grace period, which would otherwise add to the silence.
 		blocks, err := gate.JailBudget(ctx, m.s, c, c.Get(m.Ordinal))
