@@ -3,6 +3,7 @@ package step
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -54,6 +55,14 @@ func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
 // a Workflow, such as the plugin's, has those of its user, who may only be allowed to read.
 func (s *Session) HasRunAccount() bool {
 	return !s.Common.DryRun || s.Common.RunKind == "Job" || s.Common.RunKind == "Workflow"
+}
+
+// DriftReason begins the reason of every repair that reconcile starts.
+const DriftReason = "drift: "
+
+// ByReconcile reports whether reconcile has chosen this run's parameters. A user can also submit the template repair.
+func (s *Session) ByReconcile() bool {
+	return s.Common.Repair && strings.HasPrefix(s.Common.Reason, DriftReason)
 }
 
 // InWatcher reports whether this is a repair in the watcher's process. All those repairs have the UID of its pod, but none is

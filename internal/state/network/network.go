@@ -8,6 +8,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -252,6 +253,26 @@ func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1al
 // token, together with the counts that manifests have specified until then.
 func (s *Store) SetWanted(ctx context.Context, token int64, m Membership) (*v1alpha1.ValidatorNetwork, error) {
 	return s.updateInKeptOrder(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, m) })
+}
+
+// SetWantedOfRepair is SetWanted for a repair, with the number of validators that run. Reconcile has chosen its count some seconds
+// earlier, so the repair is refused if that would overwrite a later edit.
+func (s *Store) SetWantedOfRepair(ctx context.Context, token int64, m Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
+	var refusal error
+	n, err := s.updateInKeptOrder(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+		refusal = refuseOutdatedRepair(n, len(m.Members), running)
+		return refusal == nil && accept(n, token, m)
+	})
+	return n, cmp.Or(err, refusal)
+}
+
+func refuseOutdatedRepair(n *v1alpha1.ValidatorNetwork, count, running int) error {
+	desired := DesiredFor(n, Facts{})
+	if adopts := desired.New == nil && count == running; adopts || n.Status.Wanted == 0 || count == int(desired.Wanted) {
+		return nil
+	}
+	return fault.New(fault.Refused, "the count was edited after the repair to %d validators began", count).
+		Hint("wait for the next reconciliation, which uses the new count")
 }
 
 // Accepted reports whether SetWanted would change nothing but the token.

@@ -17,8 +17,9 @@ func markSets(ctx context.Context, s *step.Session, u *workload.Units, r drift.R
 	facts := rollout.Of(s.Network, u)
 	for _, o := range facts.FromGit() {
 		unit, m := u.Each[o], facts.Marks(o)
-		if m.Hold = unit.GitOps.Hold; r.Repair == nil || m.SetAside() == "" && facts.Marks(o).Hold == "" { // otherwise the repair ends it
-			m.Hold = ""
+		repairEndsHold := r.Repair != nil && (m.Hold != "" || unit.GitOps.SetAside() != "")
+		if m.Hold = ""; repairEndsHold {
+			m.Hold = unit.GitOps.Hold
 		}
 		if m.Reported = ""; r.Rollout.Reported() {
 			m.Reported = unit.Template

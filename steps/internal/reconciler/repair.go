@@ -43,7 +43,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o
 		Hint("if it only needs longer, raise ROLLCALL_REPAIR_TIMEOUT; otherwise find the cause with: %s", remedy.Doctor()))
 	defer cancel()
 	user := cmp.Or(s.Common.User, "reconcile")
-	reason := "drift: " + o.Report.Reason()
+	reason := step.DriftReason + o.Report.Reason()
 	what := r.String()
 	workflows, err := runs.Connect(s.Config, s.Clients.Namespace)
 	if err != nil {

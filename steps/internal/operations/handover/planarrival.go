@@ -104,7 +104,7 @@ func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m pl
 	if err != nil {
 		return err
 	}
-	return membership.RecordMembers(ctx, s)
+	return membership.RecordMembers(ctx, s, len(u.Asked()))
 }
 
 // admitTemporaryKey refuses a node that would sign in addition to the source network, or cannot run.

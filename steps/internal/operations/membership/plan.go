@@ -81,7 +81,7 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	if err != nil || s.Held == nil {
 		return res, err
 	}
-	if err := RecordMembers(ctx, s); err != nil {
+	if err := RecordMembers(ctx, s, c.Running()); err != nil {
 		return step.Result{}, err
 	}
 	if !p.Empty() {
@@ -138,8 +138,8 @@ func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan,
 	return examineStakes(ctx, s, c, p)
 }
 
-// RecordMembers records the run's validators as the network's members.
-func RecordMembers(ctx context.Context, s *step.Session) (err error) {
+// RecordMembers records the run's validators as the network's members. running is the number of validators that run now.
+func RecordMembers(ctx context.Context, s *step.Session, running int) (err error) {
 	if s.Network, err = s.Steady(ctx); err != nil {
 		return err
 	}
@@ -158,7 +158,11 @@ func RecordMembers(ctx context.Context, s *step.Session) (err error) {
 			return err
 		}
 	}
-	if manual || !network.Accepted(s.Network, m) {
+	switch {
+	case !manual && network.Accepted(s.Network, m):
+	case s.ByReconcile():
+		s.Network, err = s.Store.SetWantedOfRepair(ctx, s.Held.Token(), m, running)
+	default:
 		s.Network, err = s.Store.SetWanted(ctx, s.Held.Token(), m)
 	}
 	return err
