@@ -122,6 +122,7 @@ func (w *world) checkSettled() {
 	if w.condition(v1alpha1.ConditionReady) {
 		w.checkHealthy()
 	}
+	w.checkNoHold()
 	if !stalled {
 		w.checkNoTransition()
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -89,6 +90,9 @@ type request struct {
 	body              []byte
 }
 
+// gitOpsSettings matches the paths of Flux's objects and of the GitOps guard.
+var gitOpsSettings = regexp.MustCompile(`\.fluxcd\.io/|/validatingadmissionpolicybindings/`)
+
 // RoundTrip serves the requests for which the clients have no shortcut.
 func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	_, path, namespaced := strings.Cut(r.URL.Path, "/namespaces/"+Namespace+"/")
@@ -105,8 +109,8 @@ func (c *connection) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		err = apierrors.NewNotFound(q.resource.group(), q.name)
 	case strings.HasPrefix(r.URL.Path, "/api/v1/"+string(Nodes)), r.URL.Path == "/api/v1/"+string(Volumes):
 		response, err = c.serveNodes(r)
-	case r.Method == http.MethodGet && (q.resource == "services" || q.resource == Claims): // a run's Role denies that
-		err = forbidden(q.resource)
+	case r.Method == http.MethodGet && (q.resource == "services" || q.resource == Claims || gitOpsSettings.MatchString(r.URL.Path)):
+		err = forbidden(q.resource) // a run's Role denies that
 	case !namespaced || !known:
 		err = c.cluster.unsupported(r.Method + " " + r.URL.Path)
 	case r.Method == http.MethodGet:
