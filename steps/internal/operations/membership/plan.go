@@ -184,10 +184,19 @@ func checkOperators(ctx context.Context, s *step.Session, c *census.Census) erro
 	return s.Adapter.Check(ctx, ids)
 }
 
-// censusOrRestore takes the census of a scaling run. If a scale-up finds too few pods for a census, it
-// first starts the members that the roster records.
+// censusOrRestore takes the census of a scaling run. It first starts the members that the roster records if a scale-up finds too
+// few pods for a census, or if the chain has halted before reconcile could unstake validators whose pods are gone.
 func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
+	restore := func() (*census.Census, error) {
+		if err := recovery.RestoreMembers(ctx, s, opts.Patience); err != nil {
+			return nil, err
+		}
+		return planning.Census(ctx, s)
+	}
 	c, cause := planning.Census(ctx, s)
+	if cause == nil && finishesScaleDown(s) && plan.LacksPods(s.Network, c, s.Wanted) {
+		return restore()
+	}
 	if !errors.Is(cause, census.ErrNoWitness) || !fault.Is(cause, fault.Transient) || !operation.Of(s.Common.Operation).OnlyStakes() {
 		return c, cause
 	}
@@ -203,8 +212,10 @@ func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options
 		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(u.Order.Names(missing), ", ")).Because("%w", cause).
 			Hint("start them with: %s", remedy.Scale(len(s.Wanted)))
 	}
-	if err := recovery.RestoreMembers(ctx, s, opts.Patience); err != nil {
-		return nil, err
-	}
-	return planning.Census(ctx, s)
+	return restore()
+}
+
+// finishesScaleDown reports whether this run repairs a scale-down whose count has been accepted.
+func finishesScaleDown(s *step.Session) bool {
+	return s.Held != nil && s.ByReconcile() && operation.Of(s.Common.Operation).ScalesDown() && int(s.Network.Status.Wanted) == len(s.Wanted)
 }
