@@ -96,9 +96,16 @@ func (f *Facts) FailedBefore(nodes ...int) bool {
 func (f *Facts) Change(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, o := range f.u.AskedNodes() {
-		if o != node && f.u.Each[o].Old && (roster.IsFollower(o) || !roster.IsFollower(node)) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
+		if o != node && (f.u.Each[o].Old || f.unprovenWith(o, revision)) && (roster.IsFollower(o) || !roster.IsFollower(node)) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
 			revisions = append(revisions, f.u.Each[o].Template)
 		}
 	}
 	return revisions
+}
+
+// unprovenWith reports whether a node has got its pod template in the same change as a revision, and has not proven that change.
+// A jailed validator restarts first, but cannot sign.
+func (f *Facts) unprovenWith(node int, revision string) bool {
+	r, template := network.RolloutOf(f.n, revision), f.u.Each[node].Template
+	return r != nil && r.State == v1alpha1.RolloutAccepted && template != revision && slices.Contains(r.Revisions, template)
 }
