@@ -91,20 +91,20 @@ func Displacing(c *census.Census, joining int64) chain.Displace {
 	}
 }
 
-// FailedJoins counts the runs since the last success that have waited in vain for the signatures of a validator's pod.
-// A run that was refused between two batches counts too: it may have let the validator join, and has never reached the proof.
-func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) (failed int) {
+// FailedJoins counts the runs since the last success that have waited in vain for the signatures of a validator's pod. refused counts
+// those that were refused between two batches: they may have let the validator join, and have never reached the proof.
+func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) (failed, refused int) {
 	for _, op := range network.Operations(n) {
-		if op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp) {
-			break
-		}
-		unproven := op.Step == "verify-consensus" && network.FailedFor(op, c.Units.Order.Name(v.Ordinal), c.Title(v.Ordinal))
-		refusedMidway := op.Step == "stake" && op.Failure != nil && op.Failure.Reason == fault.Refused.String()
-		if unproven || refusedMidway {
+		switch {
+		case op.Phase == v1alpha1.OperationSucceeded || v.Pod == nil || op.FinishedAt.Before(&v.Pod.CreationTimestamp):
+			return failed, refused
+		case op.Step == "verify-consensus" && network.FailedFor(op, c.Units.Order.Name(v.Ordinal), c.Title(v.Ordinal)):
 			failed++
+		case op.Step == "stake" && op.Failure != nil && op.Failure.Reason == fault.Refused.String():
+			refused++
 		}
 	}
-	return failed
+	return failed, refused
 }
 
 // RefuseUnfixed refuses to unjail a pod that did not sign after it had joined, or whose template has failed, while
@@ -115,7 +115,7 @@ func RefuseUnfixed(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Val
 		return fault.New(fault.Refused, "the pod of %s has a pod template with which a validator did not sign", c.Title(v.Ordinal)).
 			Hint("deploy the current template first: %s", remedy.Roll(c.Units.Order.Name(v.Ordinal)))
 	}
-	if !unit.Old || FailedJoins(n, c, v) == 0 {
+	if failed, _ := FailedJoins(n, c, v); !unit.Old || failed == 0 {
 		return nil
 	}
 	return fault.New(fault.Refused, "the pod of %s did not sign after it had joined, and lacks the current pod template", c.Title(v.Ordinal)).

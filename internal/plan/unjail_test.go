@@ -45,5 +45,6 @@ func TestAJailingDuringTheProofIsAFailedJoin(t *testing.T) {
 	for _, message := range []string{"%s has been Jailed for 3 blocks", "at height 9: %s to sign 3 blocks in a row", "at height 9: %s0 to sign", "%s, validator-2 and validator-3 to sign"} {
 		n.Status.History = append(n.Status.History, v1alpha1.Operation{Phase: v1alpha1.OperationFailed, Step: "verify-consensus", Message: fmt.Sprintf(message, f.Title(1))})
 	}
-	require.Equal(t, 3, plan.FailedJoins(n, f.Census, f.Get(1)))
+	joins, _ := plan.FailedJoins(n, f.Census, f.Get(1))
+	require.Equal(t, 3, joins)
 }

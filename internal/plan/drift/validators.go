@@ -81,7 +81,7 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	if e := v.Record.JailedUntil; !e.IsZero() {
 		found += " until " + e.UTC().Format("15:04:05")
 	}
-	switch {
+	switch failed, refused := plan.FailedJoins(f.n, f.c, v); {
 	case !f.n.Spec.Safety.Unjail:
 		f.report(Jailed, name, found+", and spec.safety.unjail is not set", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
@@ -89,8 +89,11 @@ func (f *finder) jailed(v *census.Validator, name string) {
 	case network.Failed(f.n, f.c.Units.Each[v.Ordinal].Revision):
 		f.report(Jailed, name, found+", and its pod has a template that has failed", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
-	case plan.FailedJoins(f.n, f.c, v) >= maxFailedJoins:
+	case failed >= maxFailedJoins:
 		f.report(Jailed, name, found+", and did not sign after it had joined", finding)
+		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
+	case failed+refused >= maxFailedJoins:
+		f.report(Jailed, name, found+", and the last repairs have ended without a proof of its signatures", finding)
 		f.stops = append(f.stops, remedy.Text(name+" is jailed"))
 	case v.Record.JailedUntil.After(f.c.BlockTime):
 		f.add(Jailed, name, found, remedy.Text("repair: unjail when the jail period ends"))
