@@ -11,6 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -217,5 +218,8 @@ func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options
 
 // finishesScaleDown reports whether this run repairs a scale-down whose count has been accepted.
 func finishesScaleDown(s *step.Session) bool {
+	if control.Disabled("scaled-away-while-joining") { // this repair would end the halt that the guard prevents
+		return false
+	}
 	return s.Held != nil && s.ByReconcile() && operation.Of(s.Common.Operation).ScalesDown() && int(s.Network.Status.Wanted) == len(s.Wanted)
 }
