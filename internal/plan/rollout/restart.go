@@ -96,7 +96,8 @@ func (f *Facts) FailedBefore(nodes ...int) bool {
 func (f *Facts) Change(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, o := range f.u.AskedNodes() {
-		if o != node && (f.u.Each[o].Old || f.unprovenWith(o, revision)) && (roster.IsFollower(o) || !roster.IsFollower(node)) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
+		unproven := f.u.Each[o].Old || f.unprovenWith(o, revision)
+		if o != node && unproven && (roster.IsFollower(o) || !roster.IsFollower(node)) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
 			revisions = append(revisions, f.u.Each[o].Template)
 		}
 	}
