@@ -4,6 +4,7 @@ package interactions
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,10 +17,9 @@ import (
 func TestSharedTutorialOfADevnet(t *testing.T) {
 	u := newTutorial(t, "devnet.md", "my-devnet")
 	defer u.close(t)
-	next := u.imageWith(t, "v2")
-	u.workDir, u.env = u.dir, append(u.env, "CHAIN=demo-chain", "IMAGE="+chainImage, "NEXT_IMAGE="+next, "UPGRADE=v2")
-	// The plugin of a release knows the names of its images.
-	u.replace("new devnet", "new devnet --rollcall-image "+rollcallImage+" --node-image "+chainImage)
+	const next = chainRepository + ":v2"
+	u.setUpDemoChain(t)
+	u.workDir = u.dir
 
 	u.run(t, "new devnet", fault.OK)
 	first := u.requireSigners(t, 4)
@@ -54,6 +54,15 @@ func TestSharedTutorialOfADevnet(t *testing.T) {
 
 	u.upgradeByVote(t, next)
 	require.Empty(t, u.blocks, "blocks of the tutorial that were not run")
+}
+
+// setUpDemoChain runs the page's first block, and keeps its variables for the later blocks.
+func (u *tutorial) setUpDemoChain(t *testing.T) {
+	t.Helper()
+	script := tutorialBlock.FindStringSubmatch(readFile(t, "../../docs/tutorials/devnet.md"))[1]
+	script = strings.Replace(script, "cluster load", "cluster "+strings.Join(clusterArgs("load"), " "), 1)
+	variables := execute(t, "", "bash", "-aec", "cd ../..; {\n"+script+"} >/dev/null; env | grep -E '^(CHAIN|UPGRADE|[A-Z_]*IMAGE)='")
+	u.env = append(u.env, strings.Fields(variables)...)
 }
 
 // requireSigners returns the validator set, once all its members have signed new blocks.

@@ -95,11 +95,6 @@ func (u *tutorial) close(t *testing.T) {
 	u.delete(t)
 }
 
-// replace changes a text in the next script.
-func (u *tutorial) replace(text, with string) {
-	u.blocks[0][1] = strings.Replace(u.blocks[0][1], text, with, 1)
-}
-
 // run runs the next block, which must contain a text, and returns its output.
 func (u *tutorial) run(t *testing.T, text string, want fault.Code) string {
 	t.Helper()
