@@ -21,7 +21,8 @@ const (
 	missingImage    = "local.test/no-such-image:dev"
 )
 
-// loadedImages has the names of the images that this process has built.
+// loadedImages maps the name of each image that this process has loaded to its binary and flags.
+// A later test may give the same name other contents.
 var loadedImages sync.Map
 
 // binary returns the path of a binary in PATH.
@@ -35,12 +36,12 @@ func binary(t *testing.T, name string) string {
 // loadImage builds an image of the demo chain from a binary and loads it into the cluster.
 func loadImage(t *testing.T, tag, chainBinary string, flags ...string) string {
 	t.Helper()
-	image := chainRepository + ":" + tag
-	if _, loaded := loadedImages.Load(image); loaded {
+	image, contents := chainRepository+":"+tag, chainBinary+" "+strings.Join(flags, " ")
+	if loaded, _ := loadedImages.Load(image); loaded == contents {
 		return image
 	}
 	execute(t, "", "cluster", clusterArgs("load", buildImage(t, image, chainBinary, flags...))...)
-	loadedImages.Store(image, true)
+	loadedImages.Store(image, contents)
 	return image
 }
 
