@@ -119,8 +119,9 @@ func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, 
 func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.Asked) {
 	last := s.Network.Status.Upgrades[0]
 	incomplete := Incomplete(s.Network, f.Units)
-	// Reconcile may have been faster than this run.
-	same := t.Image == last.Image && (t.Image != "" || s.Held != nil) && !registered(s.Network, t.Image)
+	// Reconcile may have been faster than this run. With a later entry, a run without an image may be for that entry.
+	fits := t.Image == last.Image || t.Image == "" && justUpgraded(s.Network) && len(rollout.FutureUpgrades(s.Network)) == 0
+	same := fits && (t.Image != "" || s.Held != nil) && !registered(s.Network, t.Image)
 	if incomplete || same || asked.Height == last.Height {
 		asked.Unfinished, n.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
 	}
@@ -130,6 +131,13 @@ func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.
 	if incomplete && f.Planned.Height == 0 {
 		asked.Head = 0 // the nodes that respond may be behind
 	}
+}
+
+// justUpgraded reports whether another run may have finished an upgrade while this run waited for it.
+func justUpgraded(n *v1alpha1.ValidatorNetwork) bool {
+	return slices.ContainsFunc(n.Status.History, func(op v1alpha1.Operation) bool {
+		return op.Type == operation.Upgrade && op.Phase == v1alpha1.OperationSucceeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < Near
+	})
 }
 
 // registered reports whether an upgrade that has not started has an entry with the image.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -104,5 +105,38 @@ func TestWhichImageAnUpgradeGets(t *testing.T) {
 		got, err := imageFor(s, Next{Upgrade: v2}, c.parameter)
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, got, name)
+	}
+}
+
+func TestARunWithoutAnImageAcceptsTheUpgradeThatEndedWhileItWaitedForTheLock(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		operation string
+		ago       time.Duration
+		unlocked  bool
+		entries   []v1alpha1.UpgradeSpec
+		want      fault.Code
+	}{
+		"the watcher has just finished it":       {operation: "upgrade", ago: time.Second},
+		"it ended long before this run":          {operation: "upgrade", ago: time.Hour, want: fault.Config},
+		"another operation has held the lock":    {operation: "roll", ago: time.Second, want: fault.Config},
+		"a later upgrade was cancelled":          {operation: "upgrade", entries: []v1alpha1.UpgradeSpec{{Name: "v3", Image: "chain:v3"}}, want: fault.Config},
+		"a new command may mean a later upgrade": {operation: "upgrade", ago: time.Second, unlocked: true, want: fault.Config},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			s := sessionWithPlan(t, f, chain.Upgrade{})
+			facts, err := Observe(t.Context(), s)
+			require.NoError(t, err)
+			ended := metav1.NewTime(time.Now().Add(-c.ago))
+			s.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: v2.Name, Height: facts.Head - 1, Image: "chain:v2", Applied: true}}
+			s.Network.Status.History = []v1alpha1.Operation{{Type: c.operation, Phase: v1alpha1.OperationSucceeded, FinishedAt: &ended}}
+			s.Network.Spec.Upgrades = c.entries
+			if c.unlocked {
+				s.Held = nil
+			}
+			next, err := find(t.Context(), s, facts, Target{})
+			require.Equal(t, c.want, fault.CodeOf(err), "%v", err)
+			require.Equal(t, err == nil, next.Name == v2.Name)
+		})
 	}
 }
