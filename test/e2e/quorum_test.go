@@ -41,7 +41,11 @@ func (d *demo) requireQuorumKept(t *testing.T, from int64) {
 	for _, s := range d.logs.stopsSince(blocks[0].Time) {
 		height, err := heightAt(blocks, s.at)
 		require.NoError(t, err)
+		set := d.chain().validators(t, height)
 		for address, since := range down {
+			if _, bonded := set[address]; !bonded {
+				continue // it has no power, and the search would read every block since it left
+			}
 			for h := height; h > since+lingers; h-- {
 				if slices.Contains(d.chain().signers(t, h), address) {
 					delete(down, address)
@@ -51,7 +55,7 @@ func (d *demo) requireQuorumKept(t *testing.T, from int64) {
 		}
 		down[d.addressOfPod(t, s.pod)] = height
 		var total, running int64
-		for address, power := range d.chain().validators(t, height) {
+		for address, power := range set {
 			total += power
 			if _, stopped := down[address]; !stopped {
 				running += power
