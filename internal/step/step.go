@@ -147,7 +147,7 @@ func inTurn(ctx context.Context, name string, work func() (Result, error)) (res 
 	}
 	if left != "" {
 		t.end(errors.New(left))
-		return Result{Message: "skipped: " + left}, nil
+		return Result{Message: "skipped: " + left}, nil // the workflows' retry expression reads this prefix
 	}
 	res, err = work()
 	t.end(err)

@@ -161,7 +161,8 @@ func (d *demo) reports(t *testing.T, selector string) (out []report) {
 				pod: p.Name, container: c.Name, order: p.CreationTimestamp.Time, code: s.State.Terminated.ExitCode,
 			}
 			if json.Unmarshal([]byte(s.State.Terminated.Message), &r) == nil && r.Step != "" {
-				if r.code != codeKilled { // which may be after its report
+				// A kill may follow the report, and a deleted pod has no log for ownCode.
+				if r.code != codeKilled && (r.code != 2 || p.DeletionTimestamp == nil) {
 					require.EqualValues(t, r.ExitCode, d.ownCode(t, r), "the report of %s in pod %s", r.Step, p.Name)
 				}
 				require.NotContains(t, r.Message, "\n", "a report is one line")

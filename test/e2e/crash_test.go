@@ -100,12 +100,8 @@ func (d *demo) crashScene(t *testing.T, c crash, from, to int) {
 			}
 		}
 		require.NotEmpty(t, hit, "%s was never seen at work, in %d runs", c.step, maxMisses)
-		seen := fmt.Sprintf("%s; the run: %s", hit, o.phase)
-		if o.phase != "Succeeded" {
-			o = d.run(t, c.operation, to, "lockWait=1m", "network="+networkName).succeeded(t)
-			seen += fmt.Sprintf("; the next, %s later: Succeeded", o.took.Round(time.Second))
-		}
-		return fmt.Sprintf("%s; %s; %s", seen, d.requireSigning(t, to), d.sent(t, height, 1))
+		o.succeeded(t) // Argo retries the pod
+		return fmt.Sprintf("%s; %s; %s", hit, d.requireSigning(t, to), d.sent(t, height, 1))
 	})
 }
 

@@ -96,8 +96,13 @@ spec:
         backoff: {duration: 5s, factor: 2}
         # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
         # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
+        # Argo's executor exits with 2 if a signal arrives just after its step has ended. The step's report
+        # decides then, unless the step was skipped: Argo itself sends that signal after a failure.
         retryPolicy: Always
-        expression: "lastRetry.status == 'Error' || !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)')"
+        expression: >-
+          lastRetry.status == 'Error' ||
+          !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)') ||
+          (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'message.:.skipped: '))
       volumes:
         - &identity
           name: identity
