@@ -38,6 +38,8 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 			unit.OtherWriter(), remedy.FixTemplate.As("revert the template"), remedy.Roll(names...), g.unjailHint(ordinals))
 	case errors.Is(err, errKeyless) && transition.Of(t).ChangesKey:
 		return remedy.New("%s, and run: %s", remedy.SupplyNewKey.As("restore the private key of the rotation in the Secret"), remedy.Roll(names...))
+	case errors.Is(err, errKeyless) && g.Last != nil && g.Last.Halted(): // a roll and a handover need blocks
+		return remedy.New("%s, and run: %s", remedy.RestoreKey.As("restore the private key"), remedy.Recover())
 	case errors.Is(err, errKeyless):
 		return remedy.New("%s and run %s, or move the key: %s",
 			remedy.RestoreKey.As("restore the private key"), remedy.Roll(names...), remedy.Handover(names[0]))

@@ -15,6 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -109,12 +110,16 @@ func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.
 	}
 	all := roster.Ordinals(slices.Sorted(maps.Keys(pods)))
 	nodes, _ := s.Nodes(ctx, all)
+	silent := all.Without(slices.Sorted(maps.Keys(nodes)))
 	if len(nodes) > 0 {
 		// A block's time is that of the votes for its predecessor.
 		o := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
 		at = nodes[o].BlockTime.Add(chain.Interval(ctx, s.Adapter, census.Endpoint(s.Network, o), nodes[o].Height))
+		// A pod that was replaced during the halt no longer shows when its node failed.
+		if !plan.HoldAThird(s.Network, silent, all) || chainNeeds(ctx, s, nodes, o) {
+			return at
+		}
 	}
-	silent := all.Without(slices.Sorted(maps.Keys(nodes)))
 	slices.SortFunc(silent, func(a, b int) int { return unreadySince(pods[a], now).Compare(unreadySince(pods[b], now)) })
 	var failed roster.Ordinals
 	for _, o := range silent {
@@ -123,6 +128,19 @@ func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.
 		}
 	}
 	return at
+}
+
+// chainNeeds reports whether no block is made without these nodes, according to the consensus set of one of them.
+func chainNeeds(ctx context.Context, s *step.Session, nodes map[int]chain.Node, source int) bool {
+	set, err := s.Adapter.Set(ctx, census.Endpoint(s.Network, source), nodes[source].Height)
+	rest := quorum.Power{Total: set.Power(), Live: set.Power()}
+	for _, e := range s.Network.Status.Roster {
+		if n, responds := nodes[int(e.Ordinal)]; responds && !n.CatchingUp && plan.InSet(e) {
+			m, _ := set.Find(e.Address)
+			rest.Live -= m.Power
+		}
+	}
+	return err == nil && !rest.OK()
 }
 
 // unreadySince returns when a pod became unready; now for a pod that still counts as ready.
