@@ -140,7 +140,8 @@ func mayBeSilent(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 	}
 	if mayMiss >= 0 && mayMiss < need {
 		return fault.New(fault.Refused, "%s would be jailed: it may miss %d more blocks, and %s takes at least %d", c.Title(v.Ordinal), mayMiss, what, need).
-			Hint("wait until it has signed more blocks; if the chain never allows that many missed blocks, replace the validator: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
+			Hint("%s, then %s; if the chain never allows that many missed blocks, replace the validator: %s",
+				remedy.Wait.As("wait until it has signed more blocks"), remedy.Again, remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	}
 	return nil
 }

@@ -96,6 +96,8 @@ func (w *world) applies(r request) bool {
 		return w.halted()
 	case r.Kind == history.TakeKey || r.Kind == history.Unjail:
 		return v.elsewhere == nil
+	case r.Kind == history.Replace: // the model's further keys belong to the external validators
+		return !w.Sole
 	}
 	return true
 }
