@@ -282,7 +282,7 @@ func (w *world) lacksData(v *validator) bool {
 }
 
 // scaledAway records that the user has taken the pods above so many replicas. Reconcile must restore them,
-// unless the drift policy takes that for a request, and the chain continues.
+// unless the drift policy forbids repairs, or takes that for a request and the chain continues.
 func (w *world) scaledAway(replicas int) {
 	n := w.network()
 	requested := !w.Restores && !n.Spec.Safety.ProtectDelegations && roster.OrderOf(n).Count(replicas) >= int(n.Spec.Safety.MinValidators)
@@ -293,7 +293,7 @@ func (w *world) scaledAway(replicas int) {
 		w.stoppedByFault(v, 0, visibleInAPI)
 		var idle time.Duration
 		v.recordWhile(removedPod, func(v *validator) bool {
-			if (w.watching() || w.settling) && w.lockHolder() == "" && !w.waitsForKey(v) && (!requested || time.Since(w.lastBlock) > w.blockTime() && !w.haltIsPlanned()) {
+			if (w.watching() || w.settling) && w.lockHolder() == "" && w.mayRestore(v) && (!requested || time.Since(w.lastBlock) > w.blockTime() && !w.haltIsPlanned()) {
 				idle += time.Second
 			}
 			return (w.isSurplus(v) || v.lacksPod()) && idle < repairLimit
@@ -308,9 +308,11 @@ func (w *world) isSurplus(v *validator) bool {
 // blameUnrestored ends the user's responsibility for the pods that reconcile could have restored, and has not.
 func (w *world) blameUnrestored() {
 	for _, v := range w.validators {
-		v.findings = slices.DeleteFunc(v.findings, func(f finding) bool { return f.cause == removedPod && w.isSurplus(v) && !w.waitsForKey(v) })
+		v.findings = slices.DeleteFunc(v.findings, func(f finding) bool { return f.cause == removedPod && w.isSurplus(v) && w.mayRestore(v) })
 	}
 }
+
+func (w *world) mayRestore(v *validator) bool { return !w.DriftReport && !w.waitsForKey(v) }
 
 func (v *validator) lacksPod() bool {
 	p := v.cluster.Pod(v.pod)
