@@ -189,16 +189,17 @@ func (s subject) ask(ctx context.Context, client *comet.Client, p peer) error {
 }
 
 func (s subject) signsElsewhere(voted int64, p peer) error {
+	const ifHalted = "for a halted chain, see images/rollcall-node/README.md#double-sign-guard"
 	if s.lastSigned == 0 {
 		return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
 			"but this volume has never signed", s.name, s.address, voted, p.Height).
 			Hint("if another process uses the key, stop that process; if the volume was lost, "+
-				"the node starts after %d blocks without a signature from the key", guardCommits)
+				"the node starts after %d blocks without a signature from the key; %s", guardCommits, ifHalted)
 	}
 	return fault.New(fault.Refused, "refusing to start %s: consensus key %s signed block %d (current height %d), "+
 		"but this volume last signed at height %d", s.name, s.address, voted, p.Height, s.lastSigned).
 		Hint("another process uses the key, or this volume is an older copy; stop the other signer permanently; "+
-			"this node starts after %d blocks without a signature from the key", guardCommits)
+			"this node starts after %d blocks without a signature from the key; %s", guardCommits, ifHalted)
 }
 
 // requireMember refuses a returning key that is outside the validator set: it cannot vote, so

@@ -83,7 +83,7 @@ func TestAKeyThatSignsElsewhere(t *testing.T) {
 		"signed a moment ago": {
 			subject{name: "validator-4", address: signer, chainID: "recorded-1", hosts: []string{"127.77.9.9", "127.77.9.1"}}, fault.Refused,
 			"refusing to start validator-4: consensus key " + signer + " signed block 8 (current height 9), but this volume has never signed; " +
-				"if another process uses the key, stop that process; if the volume was lost, the node starts after 20 blocks without a signature from the key",
+				"if another process uses the key, stop that process; if the volume was lost, the node starts after 20 blocks without a signature from the key; for a halted chain, see",
 		},
 		"even one of the first":    {subject{address: signer, chainID: "recorded-1", inGenesis: true, hosts: []string{"127.77.9.1"}}, fault.Refused, "signed block 8"},
 		"told by a node of others": {subject{name: "validator-4", address: signer, chainID: "recorded-1", hosts: []string{"http://127.77.9.1:26657"}}, fault.Refused, "signed block 8"},
