@@ -330,7 +330,7 @@ func (g *Runner) ReconnectOthers(ctx context.Context) error {
 	}
 }
 
-// stallCutOff stalls the inherited restarts of nodes that stay cut off after all redials, and returns the cause.
+// stallCutOff stalls the inherited restarts and rollbacks of nodes that stay cut off after all redials, and returns the cause.
 // Each further run would restart them again, and keep the lock from the remedy.
 func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause error) error {
 	exhausted := len(g.links.since) > 0 && !g.links.active && slices.Contains(slices.Collect(maps.Values(g.links.redials)), MaxRedials)
@@ -338,7 +338,9 @@ func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause er
 		return cause
 	}
 	return g.Stall(ctx, slices.DeleteFunc(left.And(g.links.pending), func(o int) bool {
-		return !transition.Plain(g.Pending(o))
+		t := g.Pending(o)
+		returned := transition.Of(t).Returns && g.Last != nil && g.Last.Units.Each[o].Revision == t.ToRevision
+		return !transition.Plain(t) && !returned
 	}), cause)
 }
 

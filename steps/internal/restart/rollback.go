@@ -78,9 +78,10 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	proven, err := g.revertInTurn(ctx, units, ordinals)
 	switch {
 	case err == nil:
-	case ctx.Err() != nil || errors.Is(err, ErrInconclusive) || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) ||
-		fault.Is(err, fault.Refused):
+	case ctx.Err() != nil || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
 		return err // the next run continues
+	case errors.Is(err, ErrInconclusive):
+		return g.stallCutOff(ctx, ordinals.Without(proven), err)
 	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
 		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
 			units.Each[ordinals[0]].OtherWriter(), all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
