@@ -19,8 +19,17 @@ type expectedFailure struct {
 	Reason    string
 }
 
-// expectedFailures are by the name of the history.
-var expectedFailures = map[string]expectedFailure{}
+// expectedFailures are by the name of the history. Those of failuresDir join these seeds of make test-sim.
+var expectedFailures = map[string]expectedFailure{
+	"240": {NoHalt, "A forgotten standby connects the nodes during a roll. Once the user stops it, their outdated addresses divide them."},
+	"405": {Restartable, "The user restores current data to a node that has diverged below an upgrade's height, and so has kept the old binary."},
+	"506": {Restartable, "See unregistered-image-of-a-later-upgrade."},
+	"555": {NoHalt, "See standby-before-a-halt-1."},
+	"612": {NoDeadEnd, "A limit of the simulator. The advice needs rollcall-node or a new operator key, and its user can supply neither."},
+	"655": {NoHalt, "See standby-before-a-halt-1."},
+	"726": {NoHalt, "An open fault. A damaged node divides a line of peers, and recover restarts the others in vain before it fails."},
+	"884": {NoJail, "See outage-and-upgrade-1."},
+}
 
 var failureText = regexp.MustCompile(`^violates (.+)\nreason: ((?s).+)\n$`)
 
