@@ -39,6 +39,7 @@ func TestARunGoesOnUnlessItHasDecidedItself(t *testing.T) {
 		"in the words of Argo 3.6":             {"Failed", "Error (exit code 75)", true},
 		"deleted just after a step's success":  {"Failed", `scale: Error (exit code 2): {"exitCode":0,"message":"5 pods","step":"scale"}`, true},
 		"signaled again after its report":      {"Failed", `scale: Error (exit code 2): {"exitCode":75,"message":"stopped by a signal"}`, true},
+		"cleaned up after a kill":              {"Failed", `scale: Error (exit code 2): {"exitCode":0,"message":"skipped: plan was interrupted"}`, true},
 		"cleaned up after a failure":           {"Failed", `scale: Error (exit code 2): {"exitCode":0,"message":"skipped: plan did not succeed"}`, false},
 		"bad configuration":                    {"Failed", "plan: Error (exit code 2)" + report, false},
 		"a busy lock":                          {"Failed", "acquire-lock: Error (exit code 3)" + report, false},

@@ -146,8 +146,7 @@ func inTurn(ctx context.Context, name string, work func() (Result, error)) (res 
 		return Result{}, err
 	}
 	if left != "" {
-		t.end(errors.New(left))
-		return Result{Message: "skipped: " + left}, nil // the workflows' retry expression reads this prefix
+		return Result{Message: "skipped: " + left}, nil
 	}
 	res, err = work()
 	t.end(err)

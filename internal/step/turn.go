@@ -34,6 +34,8 @@ const (
 	turnWorking = "working"
 	turnDone    = "done"
 	turnFailed  = "failed"
+	// turnInterrupted is a failure that a retry of the pod may overcome.
+	turnInterrupted = "interrupted"
 )
 
 // turn is a step's place among those of its pod; nil for a step on its own.
@@ -97,11 +99,20 @@ func (t *turn) await(ctx context.Context) (left string, err error) {
 			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.name).Hint("%s", remedy.Resume)
 		case state := <-ended:
 			if state != turnDone {
-				return t.name + " did not succeed", nil
+				return t.skip(state), nil
 			}
 		}
 	}
 	return "", t.say(turnWorking)
+}
+
+// skip passes on how the previous step has ended, and returns the text that the workflows' retry expression reads.
+func (t *turn) skip(previous string) string {
+	if previous == turnFailed {
+		_ = t.say(turnFailed) // any other state also skips the next step
+		return t.name + " did not succeed"
+	}
+	return t.name + " was interrupted"
 }
 
 // ending waits for the end of the step with the file and returns the last state.
@@ -129,7 +140,9 @@ func (t *turn) end(err error) {
 		return
 	}
 	state := turnDone
-	if err != nil {
+	if fault.Is(err, fault.Transient) {
+		state = turnInterrupted
+	} else if err != nil {
 		state = turnFailed
 	}
 	_ = t.say(state) // without it the next step finds that this one died at work

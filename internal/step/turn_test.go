@@ -3,6 +3,7 @@ package step
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,13 +41,14 @@ func TestStepsTakeTurns(t *testing.T) {
 		end  func(t *testing.T, first *turn)
 		left string
 	}{
-		"after a success the next one works": {func(_ *testing.T, first *turn) { first.end(nil) }, ""},
-		"after a failure it is left out":     {func(_ *testing.T, first *turn) { first.end(errors.New("no")) }, "plan did not succeed"},
-		"after a kill it is left out":        {func(*testing.T, *turn) {}, "plan did not succeed"},
+		"after a success the next one works":     {func(_ *testing.T, first *turn) { first.end(nil) }, ""},
+		"after a failure it is left out":         {func(_ *testing.T, first *turn) { first.end(errors.New("no")) }, "plan did not succeed"},
+		"after a kill it is left out":            {func(*testing.T, *turn) {}, "plan was interrupted"},
+		"after a transient error it is left out": {func(_ *testing.T, first *turn) { first.end(fault.New(fault.Transient, "no")) }, "plan was interrupted"},
 	} {
 		for _, firstComes := range []bool{true, false} {
 			t.Run(name, func(t *testing.T) {
-				t.Setenv("ROLLCALL_ORDER", "plan  stake")
+				t.Setenv("ROLLCALL_ORDER", "plan  stake save-state")
 				t.Setenv("ROLLCALL_OUT", t.TempDir())
 				var first, second *turn
 				if firstComes {
@@ -71,6 +73,11 @@ func TestStepsTakeTurns(t *testing.T) {
 				exit(t, first)
 				require.Equal(t, c.left, <-said)
 				exit(t, second)
+				if c.left != "" {
+					third := join(t, "save-state")
+					require.Equal(t, strings.Replace(c.left, "plan", "stake", 1), <-awaiting(t.Context(), third))
+					exit(t, third)
+				}
 			})
 		}
 	}

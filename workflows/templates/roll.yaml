@@ -121,12 +121,12 @@ spec:
         # A pod is retried after an eviction, the loss of its node or a transient error. A step's own
         # failure (exit codes 1 to 8), an out-of-memory kill and a deadline are final.
         # Argo's executor exits with 2 if a signal arrives just after its step has ended. The step's report
-        # decides then, unless the step was skipped: Argo itself sends that signal after a failure.
+        # decides then. That of a skipped step shows whether it follows a final failure.
         retryPolicy: Always
         expression: >-
           lastRetry.status == 'Error' ||
           !(lastRetry.message matches '^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)') ||
-          (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'message.:.skipped: '))
+          (lastRetry.message matches '^[^{]*exit code 2[)]: [{].exitCode.:(0|75),' && !(lastRetry.message matches 'skipped: [a-z-]+ did not succeed'))
       volumes: &volumes
         # The kubeconfig of the member clusters, for a network with spec.clusters.
         - name: clusters

@@ -283,7 +283,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -397,7 +397,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -628,7 +628,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -756,7 +756,7 @@ spec:
       backoff:
         duration: 5s
         factor: 2
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:

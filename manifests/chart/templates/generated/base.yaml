@@ -2313,7 +2313,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -2447,7 +2447,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -2585,7 +2585,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3379,7 +3379,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3513,7 +3513,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3653,7 +3653,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -3898,7 +3898,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4026,7 +4026,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4266,7 +4266,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4394,7 +4394,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4645,7 +4645,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -4773,7 +4773,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -5029,7 +5029,7 @@ spec:
     retryStrategy:
       backoff:
         duration: 2s
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "400"
       retryPolicy: Always
     volumes:
@@ -5190,7 +5190,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -5267,7 +5267,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     serviceAccountName: rollcall-try
@@ -5384,7 +5384,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -5644,7 +5644,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -5772,7 +5772,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -6006,7 +6006,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -6134,7 +6134,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -6367,7 +6367,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -6495,7 +6495,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -6783,7 +6783,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -6911,7 +6911,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -7141,7 +7141,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -7269,7 +7269,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -7511,7 +7511,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
@@ -7639,7 +7639,7 @@ spec:
       backoff:
         duration: 2s
         factor: 7
-      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''message.:.skipped: ''))'
+      expression: 'lastRetry.status == ''Error'' || !(lastRetry.message matches ''^[^{]*(exit code [1-8][)]: |OOMKilled|deadline)'') || (lastRetry.message matches ''^[^{]*exit code 2[)]: [{].exitCode.:(0|75),'' && !(lastRetry.message matches ''skipped: [a-z-]+ did not succeed''))'
       limit: "2"
       retryPolicy: Always
     volumes:
