@@ -67,7 +67,8 @@ func TestRoll(t *testing.T) {
 		d.patch(t, "vnet/"+networkName, m{"spec": m{"safety": m{"faultBudget": 0}}})
 		defer d.patch(t, "vnet/"+networkName, m{"spec": m{"safety": m{"faultBudget": 1}}})
 		before := d.running(t)
-		require.Regexp(t, `(?m)^1 +0  .*\n2 +1 2  .*\n3 +3 4  .*\n4 +5 6  `, d.ok(t, "kubectl", pluginArgs("roll", "--at-once=2", "--dry-run")...))
+		require.Regexp(t, `(?m)^1 +validator-0  .*\n2 +validator-1, validator-2  .*\n3 +validator-3, validator-4  .*\n4 +validator-5, validator-6  `,
+			d.ok(t, "kubectl", pluginArgs("roll", "--at-once=2", "--dry-run")...))
 		t.Log(d.ok(t, "kubectl", pluginArgs("roll", "--at-once=2", "--reason", typedReason)...))
 		require.Equal(t, 7, d.fresh(t, before))
 		require.Equal(t, typedReason, d.lastReason(t))
