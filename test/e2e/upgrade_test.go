@@ -37,7 +37,7 @@ func TestUpgrade(t *testing.T) {
 		require.Contains(t, plan, "5 pods are replaced concurrently")
 		// Somebody slips first: no machine has that image, and the validators never hear of it.
 		before := d.facts(t)
-		d.untilItSays(t, `waiting: pod upgrade-.*, container main: Err`, "upgrade", "local.test/nowhere:1")
+		d.untilItSays(t, `waiting: pod upgrade-.*, container main: (ErrImagePull|ImagePullBackOff)`, "upgrade", "local.test/nowhere:1")
 		d.ok(t, "argo", "terminate", "-n", namespace, "@latest")
 		d.requireUnchanged(t, before)
 
