@@ -40,6 +40,8 @@ func TestTheResultIsTheCauseAsASentence(t *testing.T) {
 			{"plan", "run", refusal, early}, {"w(0)", "run", `load-keys: Error (exit code 137)`, late}, retry}, sentence},
 		"no retry is left": {"Failed", []failedNode{
 			{"w(2)", "run", `run: Error (exit code 75): {"exitCode":75,"message":"no node responds"}`, late}, evicted}, "no node responds"},
+		"a message that is cut": {"Failed", []failedNode{
+			{"w(0)", "run", `run: Error (exit code 5): {"exitCode":5,"message":"not ready: log ...","next":"read its log"}`, late}}, "not ready: log ...; read its log"},
 		"the exit handler has failed too": {"Error", []failedNode{evicted, {"release-lock(0)", "release-lock", refusal, late}}, "pod deleted"},
 	} {
 		nodes, err := json.Marshal(c.nodes)

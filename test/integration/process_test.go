@@ -156,9 +156,9 @@ type ending struct {
 	log     string
 	stdout  string
 	message struct {
-		Step, Message, Reason string
-		ExitCode              int
-		Outputs               map[string]string
+		Step, Message, Next, Reason string
+		ExitCode                    int
+		Outputs                     map[string]string
 	}
 }
 

@@ -214,8 +214,9 @@ spec:
                 let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
                 let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
                 '{{=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-                cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-                cause.message
+                !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+                (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+                report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     - name: release-lock
       annotations:
         workflows.argoproj.io/description: Releases the lock if this run still holds it, and records the failure.

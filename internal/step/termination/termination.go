@@ -17,6 +17,9 @@ import (
 // workflow's pod has up to 9 steps, the container main and Argo's 2 containers.
 const maxSize = 1024
 
+// ellipsis ends a text that is cut. The templates then append Next to a workflow's result.
+const ellipsis = " ..."
+
 // Message is how a step ended.
 type Message struct {
 	ExitCode fault.Code `json:"exitCode"`
@@ -88,7 +91,7 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	}
 	if short, ok := m.withWholeHint(next); ok {
 		encoded, err = json.Marshal(short)
-		return encoded, short.Text == text, err
+		return encoded, false, err
 	}
 	// JSON makes some characters up to six times as long.
 	for keep := maxSize; keep >= 0 && !fits(); keep -= maxSize / 32 {
@@ -97,8 +100,8 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	return encoded, false, err
 }
 
-// withWholeHint returns a message that fits without cutting the hint at the end of its text, because half a command is
-// of no use. It shortens the cause, and then drops the Commands, which only add the user's flags.
+// withWholeHint moves the hint from the end of the text to Next without cutting it, because half a command is
+// of no use. To fit, it shortens the cause, and then drops the Commands, which only add the user's flags.
 func (m Message) withWholeHint(next string) (_ Message, ok bool) {
 	cause, found := strings.CutSuffix(m.Text, "; "+next)
 	if !found {
@@ -107,7 +110,7 @@ func (m Message) withWholeHint(next string) (_ Message, ok bool) {
 	for _, room := range []int{maxSize / 2, maxSize / 8, 0} {
 		m.Commands = within(m.Commands, room)
 		for keep := maxSize; keep >= maxSize/4; keep -= maxSize / 32 {
-			m.Text, m.NextLength = clip(cause, keep)+"; "+next, len(next)
+			m.Text, m.Next = clip(cause+ellipsis, keep), next
 			if encoded, err := json.Marshal(m); err == nil && len(encoded) <= maxSize {
 				return m, true
 			}
@@ -130,7 +133,7 @@ func clip(text string, size int) string {
 	if len(text) <= size {
 		return text
 	}
-	return strings.ToValidUTF8(text[:size], "") + " ..."
+	return strings.ToValidUTF8(text[:size], "") + ellipsis
 }
 
 // Decode parses a container's termination message. It returns false for any other text.

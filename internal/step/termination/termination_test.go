@@ -88,3 +88,12 @@ func TestALongHintIsNotCutBeforeItsCommand(t *testing.T) {
 		require.Contains(t, m.Report().Text(remedy.Caller{}), err.Advice.String(), words)
 	}
 }
+
+// Scripts read the JSON without Decode.
+func TestAMessageThatIsCutHasTheFieldNext(t *testing.T) {
+	t.Parallel()
+	failure := fault.New(fault.TimedOut, "not ready").Because("%s", strings.Repeat("log ", 500)).Hint("read its log")
+	encoded, _, err := termination.Failure("plan", failure).Encode()
+	require.NoError(t, err)
+	require.Contains(t, string(encoded), `"next":"read its log"`)
+}

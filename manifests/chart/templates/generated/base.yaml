@@ -2349,8 +2349,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -3415,8 +3416,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -3930,8 +3932,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -4298,8 +4301,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -4677,8 +4681,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -5286,8 +5291,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -5676,8 +5682,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -6038,8 +6045,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -6399,8 +6407,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -6815,8 +6824,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -7173,8 +7183,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
@@ -7543,8 +7554,9 @@ spec:
             let failed = sortBy(filter(nodes, .templateName != 'release-lock'), string(.finishedAt));
             let cause = findLast(failed, .message matches '^[^{]*exit code [1-8][)]: [{]') ?? findLast(failed, .displayName matches '[(][0-9]+[)]$');
             '{{"{{"}}=workflow.status}}' == 'Succeeded' ? 'succeeded' :
-            cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]' ? fromJSON(cause.message[indexOf(cause.message, '{'):]).message :
-            cause.message
+            !(cause.message matches '^[^{]*[)]: [{]"exitCode":[1-9]') ? cause.message :
+            (let report = fromJSON(cause.message[indexOf(cause.message, '{'):]);
+            report.message endsWith ' ...' && report.next != nil ? report.message + '; ' + report.next : report.message)
     steps:
     - - continueOn:
           error: true
