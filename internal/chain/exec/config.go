@@ -30,7 +30,7 @@ type Config struct {
 	// times. The default is 90s.
 	HaltAfter metav1.Duration `json:"haltAfter,omitempty"`
 	// TimeoutBlocks is the number of blocks during which a transaction is searched for and resent. The
-	// default is 20. {{.TimeoutHeight}} is the current height plus this number.
+	// default is 20. {{.TimeoutHeight}} is the current height plus this number, and later for a slow tool.
 	TimeoutBlocks int64 `json:"timeoutBlocks,omitempty"`
 	// ChangeDelay is the number of blocks between a transaction and its effect on the validator set.
 	// The default is 2, as in CometBFT.

@@ -127,19 +127,44 @@ func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Ori
 }
 
 func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret keys.Secret, origin chain.Origin, decide decision, send bool) (chain.Receipt, error) {
-	var receipt chain.Receipt
-	var expires bool
-	err := a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
+	tx, err := a.sign(ctx, d, id, secret, decide, a.TimeoutBlocks)
+	// On a fast chain, a slow tool uses up the transaction's validity. Nothing has been sent yet.
+	if err == nil && send && tx.blocksSpent > a.TimeoutBlocks/2 {
+		tx, err = a.sign(ctx, d, id, secret, decide, a.TimeoutBlocks+tx.blocksSpent)
+	}
+	if err != nil || tx.data.Hash == "" || !send {
+		return chain.Receipt{Detail: tx.detail}, err
+	}
+	sent, err := a.deliver(ctx, tx.data, secret, tx.expires, origin)
+	if err != nil {
+		return chain.Receipt{}, err
+	}
+	sent.Effective, sent.Detail = sent.Height+a.ChangeDelay, tx.detail
+	return sent, nil
+}
+
+// signedTx is a transaction in the tool's home directory. It has no hash if there is nothing to do.
+type signedTx struct {
+	data    Data
+	detail  string
+	expires bool
+	// blocksSpent is how many blocks the chain made while the tool signed.
+	blocksSpent int64
+}
+
+// sign reads the record, and signs the transaction that decide asks for.
+func (a *Adapter) sign(ctx context.Context, d Data, id chain.Identity, secret keys.Secret, decide decision, validBlocks int64) (tx signedTx, err error) {
+	err = a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
 		record, known, err := a.record(ctx, e, n, id)
 		if err != nil {
 			return err
 		}
-		d.Node, d.Tokens, d.Height, d.TimeoutHeight = string(e), record.Tokens, n.Height, n.Height+a.TimeoutBlocks
+		d.Node, d.Tokens, d.Height, d.TimeoutHeight = string(e), record.Tokens, n.Height, n.Height+validBlocks
 		calls, detail, err := decide(&d, record, known)
-		if receipt.Detail = detail; err != nil || calls == nil {
+		if tx.detail = detail; err != nil || calls == nil {
 			return err
 		}
-		expires = slices.ContainsFunc(calls, setsTimeout)
+		tx.expires = slices.ContainsFunc(calls, setsTimeout)
 		for i := range calls {
 			if _, err := a.call(ctx, &calls[i], d, secret); err != nil {
 				return a.refusal(err)
@@ -154,17 +179,13 @@ func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret ke
 			return fault.New(fault.Chain, "%s %w: the output is not base64", r.what, chain.ErrGarbage)
 		}
 		d.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
+		tx.data = d
+		if now, err := a.Node(ctx, e); err == nil { // another node can still receive the transaction
+			tx.blocksSpent = now.Height - n.Height
+		}
 		return nil
 	})
-	if err != nil || d.Hash == "" || !send {
-		return receipt, err
-	}
-	sent, err := a.deliver(ctx, d, secret, expires, origin)
-	if err != nil {
-		return chain.Receipt{}, err
-	}
-	sent.Effective, sent.Detail = sent.Height+a.ChangeDelay, receipt.Detail
-	return sent, nil
+	return tx, err
 }
 
 // refusal gives what a tool said about a transaction its meaning.

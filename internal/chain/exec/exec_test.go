@@ -227,6 +227,27 @@ esac`), "timeoutBlocks: 2"))
 	require.ErrorContains(t, err, "transaction indexing is disabled")
 }
 
+// The fake chain makes 25 blocks while the tool signs, and the default validity is 20 blocks.
+func TestATransactionOfASlowToolHasNotExpiredWhenItIsSent(t *testing.T) {
+	t.Parallel()
+	options := with(tool(t, `
+height=$(cat "$0.height" 2>/dev/null || echo 1)
+case $1 in
+node) echo "{\"id\":\"c\",\"height\":\"$height\"}" ;;
+record) echo '{"s":"A","t":"0"}' ;;
+sign) echo $((height + 25)) >"$0.height"; echo "$2" | tee "$0.until" ;;
+encode) echo AAAA ;;
+broadcast) if [ "$(cat "$0.until")" -gt "$height" ]; then echo '{"c":"0"}' | tee "$0.sent"; else echo '{"c":"30"}'; fi ;;
+tx) [ -e "$0.sent" ] && echo "{\"h\":\"$height\",\"c\":\"0\"}" ;;
+*) echo x ;;
+esac`), "")
+	options[optionCommands] = strings.ReplaceAll(options[optionCommands], "[sign]", `[sign, "{{.TimeoutHeight}}"]`)
+	v := keys.Validator{Consensus: make([]byte, 32), Operator: keys.Secret(secretWords)}
+	receipt, err := made(t, options).Stake(t.Context(), chain.StakeRequest{Keys: v, Amount: "5"})
+	require.NoError(t, err)
+	require.True(t, receipt.Sent)
+}
+
 func TestPlaceholdersAreFilledOnce(t *testing.T) {
 	t.Parallel()
 	d := Data{Height: 7, Moniker: "{{.KeyFile}}", KeyFile: "/secret"}
