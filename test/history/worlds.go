@@ -164,5 +164,6 @@ func (d dice) withArrival(actions []Action, validator int) []Action {
 		take.Interruption, take.At = pick(d.Rand, interruptions), 1+d.IntN(12)
 	}
 	first := pick(d.Rand, []int{0, 0, 0, 1})
-	return slices.Insert(slices.Insert(actions, first+pick(d.Rand, []int{0, 0, 1}), take), first, in)
+	second := min(first+pick(d.Rand, []int{0, 0, 1}), len(actions))
+	return slices.Insert(slices.Insert(actions, second, take), first, in)
 }
