@@ -1,14 +1,19 @@
 package reconciler
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
 // GuardedClusters returns the member clusters in which budgets are guarded; none if the validators run in
@@ -49,7 +54,27 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 			if err != nil {
 				return func(...pdb.Budget) string { return "the validators' pods cannot be listed" }
 			}
-			return func(open ...pdb.Budget) string { return plan.RefuseDrain(s.Network, o.found, now, open...) }
+			unsafeKey := refuseDrainForKeys(ctx, s, now)
+			return func(open ...pdb.Budget) string {
+				return cmp.Or(unsafeKey, plan.RefuseDrain(s.Network, o.found, now, open...))
+			}
 		})
 	}
+}
+
+// refuseDrainForKeys returns why the successor of an evicted pod could double-sign; empty if it cannot.
+func refuseDrainForKeys(ctx context.Context, s *step.Session, now *workload.Units) string {
+	returned := network.KeyReturned(s.Network) != "" // checkKeys has just read the Secrets that a key has left
+	for _, e := range s.Network.Status.Roster {
+		ordinal := int(e.Ordinal)
+		if now.Each[ordinal].Pod == nil || !returned && !plan.Arriving(s.Network, ordinal) {
+			continue
+		}
+		if err := admission.RefuseSecondSigner(ctx, s, ordinal); fault.Is(err, fault.Refused) {
+			return fault.Describe(err).Summary
+		} else if err != nil {
+			return "the key of " + s.Order.Title(ordinal) + " cannot be checked"
+		}
+	}
+	return ""
 }

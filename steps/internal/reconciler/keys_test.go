@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -70,6 +71,9 @@ func TestAKeyReturnsToItsOwnSecret(t *testing.T) {
 			require.Contains(t, network.KeyReturned(s.Network), c.report)
 			require.Equal(t, c.report == "", readyAfterHealthyCensus(s))
 			requireStopped(t, c.stopped, f.Kube)
+			running := &workload.Units{Each: map[int]workload.Unit{0: {Pod: &corev1.Pod{}}}}
+			require.Equal(t, c.report == "", refuseDrainForKeys(t.Context(), s, running) == "", "a drain is allowed")
+			require.Empty(t, refuseDrainForKeys(t.Context(), s, &workload.Units{}), "a stopped source blocks no drain")
 
 			require.NoError(t, f.Kube.CoreV1().Secrets("test").Delete(t.Context(), s.Order.Secret(0), metav1.DeleteOptions{}))
 			require.NoError(t, checkKeys(t.Context(), s, true))
