@@ -148,7 +148,10 @@ func (c *Chain) Follow(now time.Time) {
 		}
 		n.Synced = true
 	}
-	c.nodes = slices.DeleteFunc(c.nodes, func(n *Node) bool { return n.Exited })
+	running := len(c.nodes)
+	if c.nodes = slices.DeleteFunc(c.nodes, func(n *Node) bool { return n.Exited }); len(c.nodes) < running {
+		c.partition() // a node that has exited relays no vote for the next block
+	}
 }
 
 // onlyValidator reports whether a node has the only key of the set. CometBFT then waits for no peer.
