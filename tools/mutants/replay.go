@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // replayer runs the tests of a recorded suite with mutants.
@@ -28,6 +29,11 @@ func (r replayer) replay(ctx context.Context, m *mutant, tests []string) (notice
 		suspect := max(0, slices.IndexFunc(batch, func(test string) bool { return within(culprit, test) || within(test, culprit) }))
 		if noticedBy, err := r.confirm(ctx, m, batch[suspect]); noticedBy != "" || err != nil {
 			return noticedBy, passed, err
+		}
+		// A subtest may be a stage that needs the earlier ones. The simulator's subtests are independent, and many.
+		if function, _, nested := strings.Cut(batch[suspect], "/"); nested && r.suite.stage != simulator {
+			tests = append(slices.DeleteFunc(slices.Clone(tests), func(test string) bool { return within(test, function) }), function)
+			continue
 		}
 		progressf("  warning: %s does not count for %s, because its failure does not depend on the mutant", batch[suspect], m.id)
 		tests = slices.Concat(tests[:suspect], tests[suspect+1:])

@@ -45,6 +45,7 @@ func TestOnlyAFailureThatDependsOnTheMutantNoticesIt(t *testing.T) {
 		"ignored":   {Reaching: 1, Passed: 1},
 		"dependent": {Reaching: 1},
 		"flaky":     {Reaching: 1},
+		"staged":    {NoticedBy: ". (unit) TestD fails", Reaching: 1},
 		"unreached": {},
 		// It reaches every test, and TestA/case shares a batch with the failing TestB.
 		"initial": {NoticedBy: ". (unit) TestA/case fails", Reaching: 3, Passed: 1},

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A fake test binary that logs its calls. TestB passes only in a run of all tests. TestFlaky and the
-# mutant flaky fail once.
+# mutant flaky fail once. TestD/second passes only in a run of all of TestD.
 for last; do :; done
 call=$ROLLCALL_MUTANT:${last#-test.run=}
 echo "$call" >>"$0.calls"
@@ -17,7 +17,9 @@ record:)
 	printf '=== DIFFERS obvious 64\n\026--- PASS: TestA/case (3.00s)\n\026--- PASS: TestA (3.00s)\n'
 	printf '\026=== RUN   TestB\n=== DIFFERS dependent 1\n\026--- PASS: TestB (2.00s)\n'
 	printf '\026=== RUN   TestC\n=== DIFFERS obvious 1\n=== DIFFERS other 1\n\026--- PASS: TestC (1.00s)\n'
+	printf '\026=== RUN   TestD/second\n=== DIFFERS staged 1\n'
 	;;
+*second* | staged:*) fail TestD/second ;;
 *TestB*) fail TestB ;;
 asserted:* | initial:*TestA*) fail TestA/case ;;
 obvious:*) fail TestC ;;
