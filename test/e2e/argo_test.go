@@ -29,12 +29,21 @@ type report struct {
 	Step     string
 	ExitCode int
 	Message  string
+	Next     string
 	Reason   string
 	Outputs  map[string]string
 
 	pod, container string
 	order          time.Time // the pod's creation
 	code           int32     // as Kubernetes saw it
+}
+
+// result is the report as a workflow's output: a message that is cut has its hint in Next.
+func (r report) result() string {
+	if strings.HasSuffix(r.Message, " ...") && r.Next != "" {
+		return r.Message + "; " + r.Next
+	}
+	return r.Message
 }
 
 // outcome is how a run ended.

@@ -112,9 +112,9 @@ func (d *demo) requireRefused(t *testing.T, o outcome, a asked) string {
 	f := o.failure(t)
 	require.Equal(t, a.code, f.ExitCode, f.Message)
 	for _, says := range a.says {
-		require.Regexp(t, says, f.Message)
+		require.Regexp(t, says, f.result())
 	}
-	require.Regexp(t, `(?m)^  result: +`+regexp.QuoteMeta(f.Message)+`$`, d.ok(t, "argo", "get", "-n", namespace, o.name), "the cause as a sentence")
+	require.Regexp(t, `(?m)^  result: +`+regexp.QuoteMeta(f.result())+`$`, d.ok(t, "argo", "get", "-n", namespace, o.name), "the cause as a sentence")
 	d.requireFree(t, cmp.Or(a.network, networkName))
 	return fmt.Sprintf("exit %d in %s: %s", f.ExitCode, f.Step, clip(f.Message))
 }
