@@ -106,8 +106,27 @@ func archive(n *v1alpha1.ValidatorNetwork, now time.Time, ending string) {
 		t := metav1.NewTime(now)
 		last.Phase, last.FinishedAt, last.Message = v1alpha1.OperationFailed, &t, ending
 	}
-	n.Status.History = slices.Insert(n.Status.History, 0, last)
-	n.Status.History = n.Status.History[:min(len(n.Status.History), maxHistory)]
+	n.Status.History = bounded(slices.Insert(n.Status.History, 0, last))
+}
+
+// bounded cuts a history to its limit. Reconcile can repeat a refused plan without end, and decides by the runs that
+// have changed something. Such repetitions in the older half therefore go before the oldest entry.
+func bounded(history []v1alpha1.Operation) []v1alpha1.Operation {
+	for i := len(history) - 1; i >= maxHistory/2 && len(history) > maxHistory; i-- {
+		if repeatsRefusal(history[i-1], history[i]) {
+			history = slices.Delete(history, i, i+1)
+		}
+	}
+	return history[:min(len(history), maxHistory)]
+}
+
+// repeatsRefusal reports whether two runs have made the same request, and the plan has refused both.
+func repeatsRefusal(a, b v1alpha1.Operation) bool {
+	refused := func(op v1alpha1.Operation) bool {
+		f := failureOf(op)
+		return op.Step == "plan" && f != nil && f.Reason == fault.Refused.String()
+	}
+	return refused(a) && refused(b) && a.Type == b.Type && a.Validators == b.Validators && a.User == b.User
 }
 
 // Reach records the step that the run is in; it returns false when that is

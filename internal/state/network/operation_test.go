@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -107,6 +108,29 @@ func TestHistoryIsBoundedAndNewestFirst(t *testing.T) {
 	require.Len(t, n.Status.History, 20, "the CRD allows no more")
 	require.Equal(t, "run-29", n.Status.History[0].Run.UID)
 	require.Equal(t, "run-10", n.Status.History[19].Run.UID)
+}
+
+func TestRepeatedRefusalsDoNotDisplaceEarlierRuns(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		step   string
+		code   fault.Code
+		oldest string
+	}{
+		"refused plans":              {"plan", fault.Refused, "run-0"},
+		"other failures of a plan":   {"plan", fault.TimedOut, "run-10"},
+		"refusals after some change": {"stake", fault.Refused, "run-10"},
+	} {
+		n := begun("run-0")
+		for i := 1; i <= 30; i++ {
+			uid := fmt.Sprint("run-", i)
+			network.Begin(n, newOperation(uid), t0)
+			require.True(t, network.Fail(n, uid, c.step, c.code.String(), remedy.Text("too little power"), t0))
+		}
+		require.Len(t, n.Status.History, 20, name)
+		require.Equal(t, "run-11", n.Status.History[18].Run.UID, name)
+		require.Equal(t, c.oldest, n.Status.History[19].Run.UID, name)
+	}
 }
 
 func TestReachOnlyMovesTheOwnOperation(t *testing.T) {
