@@ -242,6 +242,12 @@ func (d *demo) requireUnchanged(t *testing.T, before facts) {
 	if len(before.Roster) == 0 {
 		after.Roster, after.Sequences, before.Sequences = nil, nil, nil
 	}
+	// An unbonding period ends without a run, and the watcher records that.
+	for i := range min(len(before.Roster), len(after.Roster)) {
+		if before.Roster[i].State == v1alpha1.BondUnstaking && after.Roster[i].State == v1alpha1.BondUnstaked {
+			after.Roster[i].State = v1alpha1.BondUnstaking
+		}
+	}
 	require.Equal(t, before, after)
 }
 
