@@ -286,12 +286,17 @@ func (n *Network) CLI(i int, input string, args ...string) string {
 	return n.run(n.program, input, append(args, "--home", n.facts[i].Home)...)
 }
 
+// userHome keeps a daemon out of the developer's home directory. Some, such as pocketd, read and
+// write their default home despite --home.
+func (n *Network) userHome() string { return "HOME=" + n.dir }
+
 func (n *Network) run(program, input string, args ...string) string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), cliTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.WaitDelay = time.Second
+	cmd.Env = append(os.Environ(), n.userHome())
 	cmd.Stdin = strings.NewReader(input)
 	var stdout, stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

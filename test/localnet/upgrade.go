@@ -53,7 +53,7 @@ func (n *Network) VoteForUpgrade(name string, blocks int64) (height int64) {
 func (n *Network) importOperator(i int) {
 	n.t.Helper()
 	if !n.nodes[i].imported {
-		n.CLI(i, n.Keys(i).Mnemonic+"\n", "keys", "add", "operator", "--recover")
+		n.CLI(i, n.Keys(i).Mnemonic+"\n", "keys", "add", "operator", "--recover", "--keyring-backend=test")
 		n.nodes[i].imported = true
 	}
 }
@@ -64,6 +64,8 @@ func (n *Network) Transact(i int, args ...string) (height int64) {
 	n.t.Helper()
 	n.importOperator(i)
 	args = append([]string{"tx"}, args...)
+	// These are flags because pocketd ignores the client.toml of --home.
+	args = append(args, "--keyring-backend=test", "--chain-id", n.ChainID, "--node", n.facts[i].RPC)
 	out := n.CLI(i, "", append(args, "--from", "operator", "--gas", "400000", "--yes", "--output", "json")...)
 	var sent struct {
 		Hash string `json:"txhash"`

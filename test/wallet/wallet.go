@@ -42,6 +42,7 @@ func (w Wallet) run(t *testing.T, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(t.Context(), w.binary, append(args, "--home", w.home, "--keyring-backend=test")...)
+	cmd.Env = append(cmd.Environ(), "HOME="+w.home) // pocketd uses its default home despite --home
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	require.NoError(t, err, "%s\n%s", cmd, &stderr)
