@@ -29,8 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
-      - if: matrix.target == 'test-versions'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
       - uses: ./.github/actions/run-as-root
         with:
           command: make ${{ matrix.target }}

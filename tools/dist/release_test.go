@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
 )
 
 func TestReleaseNotesAreOneSectionOfTheChangelog(t *testing.T) {
@@ -74,6 +75,22 @@ func TestTheGitHubWorkflowsCallExistingTargets(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Argo CD, Tilt and the older Kubernetes releases come only from conda-forge, and several suites use them.
+func TestEveryNightlySuiteHasMicromamba(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../../.github/workflows/nightly.yaml")
+	require.NoError(t, err)
+	type step struct{ Uses, If string }
+	var workflow struct {
+		Jobs map[string]struct{ Steps []step }
+	}
+	require.NoError(t, yaml.Unmarshal(text, &workflow))
+	steps := workflow.Jobs["suite"].Steps
+	i := slices.IndexFunc(steps, func(s step) bool { return strings.HasPrefix(s.Uses, "mamba-org/setup-micromamba@") })
+	require.NotEqual(t, -1, i, "no step installs micromamba")
+	require.Empty(t, steps[i].If, "only some suites get micromamba")
 }
 
 // actions/setup-go installs the toolchain of the top go.mod and sets GOTOOLCHAIN=local, so a module
