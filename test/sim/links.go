@@ -48,6 +48,10 @@ func (l link) Connected() bool { return l.w.reaches(l.job.cluster, l.to) }
 
 // Read implements cluster.Caller.
 func (l link) Read(ctx context.Context, serve func() error) error {
+	// A read of all members can end before the last answer, so the Go scheduler must not decide their order.
+	if l.to != l.job.cluster {
+		l.w.clock.Yield(l.job.name + l.to.suffix() + " read")
+	}
 	if err := l.cross(ctx, "/apis"); err != nil {
 		return err
 	}

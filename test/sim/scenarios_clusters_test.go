@@ -3,14 +3,18 @@
 package sim
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
@@ -135,4 +139,31 @@ func TestSameSeedGivesSameTraceInClusters(t *testing.T) {
 		first, second := play(t, h, false), play(t, h, false)
 		require.Equal(t, first.Trace, second.Trace, "seed %d", h.Seed)
 	}
+}
+
+// The test above meets another order only if the host preempts a goroutine.
+func TestConcurrentReadsOfOtherClustersAreServedByName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(scenario(inClusters(4, false)), false)
+		w.install()
+		defer w.shutDown()
+		var served []string
+		j := &job{}
+		j.work = func(ctx context.Context, _ *step.Session) error {
+			errs := make(chan error)
+			for _, name := range []string{"d", "b", "c"} {
+				go func() {
+					errs <- link{j.process, w.memberNamed(name)}.Read(ctx, func() error {
+						served = append(served, name)
+						return nil
+					})
+				}()
+			}
+			return errors.Join(<-errs, <-errs, <-errs)
+		}
+		w.do(func() { w.start("reader", j) })
+		w.await("the reads do not end", func() bool { return j.ended })
+		require.NoError(t, j.err)
+		require.Equal(t, []string{"b", "c", "d"}, served)
+	})
 }
