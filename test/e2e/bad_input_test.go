@@ -298,17 +298,20 @@ func (d *demo) missingImage(t *testing.T) {
 		d.at(t, base)
 		before, height := d.facts(t), d.chain().heightNow(t)
 		good := d.set(t)
-		image := func(strategy any, image string) {
+		image := func(strategy any, image string, policy corev1.PullPolicy) {
 			d.patchJSON(t, "statefulset", statefulSet, []map[string]any{
 				{"op": "replace", "path": "/spec/updateStrategy", "value": strategy},
 				{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": image},
+				{"op": "replace", "path": "/spec/template/spec/containers/0/imagePullPolicy", "value": policy},
 			})
 		}
 		t.Cleanup(func() {
-			image(good.Spec.UpdateStrategy, good.Spec.Template.Spec.Containers[0].Image)
+			node := good.Spec.Template.Spec.Containers[0]
+			image(good.Spec.UpdateStrategy, node.Image, node.ImagePullPolicy)
 			d.kubectl(t, "rollout", "status", "statefulset/"+statefulSet, "--timeout=3m")
 		})
-		image(map[string]any{"type": "OnDelete"}, "local.test/nothing:none")
+		// A pull would depend on the host's DNS, and a run waits longer for a registry that times out.
+		image(map[string]any{"type": "OnDelete"}, "local.test/nothing:none", corev1.PullNever)
 		o := d.run(t, "scale-up", base+1, "lockWait=0s")
 		seen := d.requireRefused(t, o, asked{code: 6, says: []string{fmt.Sprintf(`validator-%d failed to start: pod %s-%d`, base, statefulSet, base), `local.test/nothing:none`, `run the command again`}})
 		after := d.facts(t)
