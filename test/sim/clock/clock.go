@@ -21,8 +21,10 @@ type Clock struct {
 	sync.Mutex
 	events    []event // by time, then by insertion
 	submitted []submission
-	wake      chan struct{}
-	waiting   bool // for the next event
+	// yielding has a channel for each key of Yield that is due, which its event closes.
+	yielding map[string]chan struct{}
+	wake     chan struct{}
+	waiting  bool // for the next event
 }
 
 type event struct {
@@ -38,7 +40,9 @@ type submission struct {
 }
 
 // New returns an empty clock. It must be called in the bubble.
-func New() *Clock { return &Clock{wake: make(chan struct{}, 1)} }
+func New() *Clock {
+	return &Clock{yielding: map[string]chan struct{}{}, wake: make(chan struct{}, 1)}
+}
 
 // After schedules an event. The caller holds the mutex, as every event does.
 func (c *Clock) After(d time.Duration, do func()) { c.insert(event{at: time.Now().Add(d), do: do}) }
@@ -70,15 +74,25 @@ func (c *Clock) Every(d time.Duration, do func()) {
 }
 
 // Submit runs do as an event and waits for it. Simultaneous submissions run in the order of their keys.
-func (c *Clock) Submit(key string, do func()) { c.submit(key, latency, do) }
-
-// Yield returns, without any time passing, once every other goroutine is blocked.
-func (c *Clock) Yield(key string) { c.submit(key, 0, func() {}) }
-
-func (c *Clock) submit(key string, after time.Duration, do func()) {
+func (c *Clock) Submit(key string, do func()) {
 	done := make(chan struct{})
 	c.Lock()
-	c.submitted = append(c.submitted, submission{key, after, func() { do(); close(done) }})
+	c.submitted = append(c.submitted, submission{key, latency, func() { do(); close(done) }})
+	c.Unlock()
+	c.interrupt()
+	<-done
+}
+
+// Yield returns, without any time passing, once every other goroutine is blocked. Goroutines continue in
+// the order of their keys. Those with the same key continue together, because nothing could order them.
+func (c *Clock) Yield(key string) {
+	c.Lock()
+	done, due := c.yielding[key]
+	if !due {
+		done = make(chan struct{})
+		c.yielding[key] = done
+		c.submitted = append(c.submitted, submission{key, 0, func() { delete(c.yielding, key); close(done) }})
+	}
 	c.Unlock()
 	c.interrupt()
 	<-done
