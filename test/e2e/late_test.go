@@ -91,6 +91,9 @@ func evicted(t *testing.T, d *demo) string {
 	})
 	come()
 	w.wait(t).succeeded(t)
+	out := d.ok(t, "kubectl", pluginArgs("follow", name)...)
+	t.Log(out)
+	require.Contains(t, out, "verified at height", "the retry's proof, although the evicted pod has lost its logs")
 	return fmt.Sprintf("%s; %s; %s in all", clip(why), d.requireSigning(t, 6), d.sent(t, height, 1))
 }
 

@@ -152,7 +152,7 @@ func (f *follower) followPod(ctx context.Context, pods typedcorev1.PodInterface,
 		if c.Name == "wait" || c.Name == "supervisor" || slices.Contains(c.Command, spool.Command) { // Argo's sidecars, and a copy of the logs
 			continue
 		}
-		log, err := openLog(ctx, pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: c.Name, Follow: true}))
+		log, err := openLog(ctx, pods, pod, c.Name)
 		if err != nil {
 			continue
 		}
@@ -185,13 +185,19 @@ func printTrial(p *steplog.Progress, image string, pod corev1.PodSpec) {
 	}
 }
 
-// openLog opens a container's log as soon as the container has started.
-func openLog(ctx context.Context, log *rest.Request) (r io.ReadCloser, err error) {
+// openLog opens a container's log as soon as the container has started. The kubelet responds with
+// 400 until then, and permanently for a pod that it has evicted or rejected.
+func openLog(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod, container string) (r io.ReadCloser, err error) {
 	err = retry.Do(ctx, retry.NewConstant(startPoll), func(ctx context.Context) error {
-		if r, err = log.Stream(ctx); apierrors.IsBadRequest(err) {
-			return retry.RetryableError(err) // the container is waiting to start
+		r, err = pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: container, Follow: true}).Stream(ctx)
+		if !apierrors.IsBadRequest(err) || workload.Finished(pod) {
+			return err
 		}
-		return err
+		// Even a pod that has finished by now gets another request: its container may have run meanwhile.
+		if current, getErr := pods.Get(ctx, pod.Name, metav1.GetOptions{}); getErr == nil {
+			pod = current
+		}
+		return retry.RetryableError(err)
 	})
 	return r, err
 }
