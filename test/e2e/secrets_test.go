@@ -78,7 +78,8 @@ func (d *demo) haystack(t *testing.T) map[string]string {
 		}
 		for _, p := range l.Items {
 			for _, c := range append(slices.Clone(p.Status.InitContainerStatuses), p.Status.ContainerStatuses...) {
-				if c.State.Waiting != nil {
+				// The kubelet removes the containers of an evicted pod, and their logs with them.
+				if c.State.Waiting != nil || c.State.Terminated != nil && c.State.Terminated.ContainerID == "" {
 					continue
 				}
 				log, err := d.kube.CoreV1().Pods(ns).GetLogs(p.Name, &corev1.PodLogOptions{Container: c.Name}).DoRaw(request(t))
