@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	_ "k8s.io/client-go/plugin/pkg/client/auth" // the logins that kubectl has, such as OIDC
 
@@ -19,15 +20,26 @@ type interrupted struct{ syscall.Signal }
 
 func (i interrupted) Error() string { return "stopped by a signal: " + i.String() }
 
-func main() {
+// duplicateWindow is how long further signals count as copies of the first. The program timeout
+// sends its signal twice: to the process, and then to the process group.
+const duplicateWindow = 500 * time.Millisecond
+
+// untilSignal returns a context that SIGINT or SIGTERM cancels. After the window, another signal
+// ends the process immediately.
+func untilSignal(window time.Duration) context.Context {
 	ctx, stop := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		s, _ := (<-signals).(syscall.Signal)
 		stop(interrupted{s})
-		signal.Reset() // a second signal ends the process immediately
+		time.AfterFunc(window, func() { signal.Stop(signals) })
 	}()
+	return ctx
+}
+
+func main() {
+	ctx := untilSignal(duplicateWindow)
 	root := cli.Command()
 	root.SetArgs(cli.Args(os.Args))
 	err := root.ExecuteContext(ctx)
