@@ -129,14 +129,9 @@ func left(t *testing.T, d *demo) string {
 	before := d.chain().heightNow(t)
 	out, code := d.command(t, "timeout", append([]string{"--signal=INT", "--preserve-status", "8", "kubectl"}, pluginArgs("scale", "6")...)...)
 	require.Equal(t, 130, code, out)
-	require.Regexp(t, `stopped following workflow \S+, which continues\s+next: +kubectl rollcall follow workflow/`, out)
-	eventually(t, runLimit, "the run's end", func(ctx context.Context) (bool, string) {
-		n, err := d.networkNamed(ctx, networkName)
-		if err != nil {
-			return false, err.Error()
-		}
-		return n.Status.LockHolder == "" && n.Status.Bonded == 6, fmt.Sprintf("%d in consensus, lock: %s", n.Status.Bonded, n.Status.LockHolder)
-	})
+	advice := regexp.MustCompile(`stopped following workflow \S+, which continues\s+next: +kubectl (rollcall follow workflow/.*)`).FindStringSubmatch(out)
+	require.NotNil(t, advice, out)
+	d.ok(t, "kubectl", strings.Fields(advice[1])...)
 	return "130; " + d.requireSigning(t, 6) + "; " + d.sent(t, before, 1)
 }
 
