@@ -314,8 +314,9 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 	require.Equal(t, "repaired", e.message.Outputs["outcome"], "what it began is brought to an end")
 	w.requireFreeLock(t)
 
-	// The run above ended without having done anything: that is no drift. A hand is,
-	// and of two that find it at once one repairs.
+	// Of two concurrent reconciliations, one repairs a manual scale-up. The other is busy if it read
+	// the lock while that was free. Otherwise it waits for the holder, which it cannot look up, and
+	// then finds no drift.
 	w.scaleByHand(t, 5)
 	n.StartNode(4)
 	w.declareReady(t, 4)
@@ -325,21 +326,25 @@ func driftWithoutArgo(t *testing.T, w *world, n *localnet.Network, g *gateway) {
 		e := p.succeeds(t)
 		outcomes[e.message.Outputs["outcome"]]++
 	}
-	require.Equal(t, map[string]int{"repaired": 1, "busy": 1}, outcomes)
+	require.Contains(t, []map[string]int{{"repaired": 1, "busy": 1}, {"repaired": 1, "as-wanted": 1}}, outcomes)
 	require.Equal(t, sent+1, g.sent.Load(), "one transaction")
 	net := w.network(t)
 	require.EqualValues(t, 5, net.Spec.Validators, "the hand's number is the wish now")
 	require.EqualValues(t, 5, net.Status.Signing)
-	require.True(t, meta.IsStatusConditionTrue(net.Status.Conditions, v1alpha1.ConditionDrifted), "until somebody has looked")
+	require.Equal(t, outcomes["as-wanted"] == 0, meta.IsStatusConditionTrue(net.Status.Conditions, v1alpha1.ConditionDrifted),
+		"Drifted stays true until a reconciliation finds no drift")
 	e = reconcile("adopted")
 	require.Contains(t, e.message.Message, "no drift: 5 validators are in the desired state")
 	require.True(t, meta.IsStatusConditionFalse(w.network(t).Status.Conditions, v1alpha1.ConditionDrifted))
 
-	// Scaled down by hand: the pod goes first, and its key unstakes.
+	// After a manual scale-down, the repair unstakes the key. A reconciliation that starts during
+	// the repair does not repeat it.
 	w.scaleByHand(t, 4)
 	n.StopNode(4, syscall.SIGTERM)
-	e = reconcile("left")
-	e.is(t, 0)
+	repairing := w.startAs(t, account, "reconcile", "left", env)
+	repairing.await(t, `"step":"acquire-lock"`)
+	reconcile("late").is(t, 0, "no drift: 4 validators are in the desired state")
+	e = repairing.succeeds(t)
 	require.Contains(t, e.stdout, "validator-4")
 	require.Equal(t, "repaired", e.message.Outputs["outcome"])
 	require.Equal(t, sent+2, g.sent.Load())
