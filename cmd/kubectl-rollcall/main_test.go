@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// windowVariable turns the test binary into a command whose cleanup lasts until its input ends.
+// windowVariable turns the test binary into a command whose cleanup echoes its input.
 const windowVariable = "TEST_SIGNAL_WINDOW"
 
 func TestMain(m *testing.M) {
@@ -27,11 +27,11 @@ func TestMain(m *testing.M) {
 	fmt.Println("running")
 	<-ctx.Done()
 	fmt.Println("stopping")
-	_, _ = io.Copy(io.Discard, os.Stdin)
+	_, _ = io.Copy(os.Stdout, os.Stdin)
 }
 
-// startStopping returns that command after its first SIGTERM, and its input.
-func startStopping(t *testing.T, window time.Duration) (*exec.Cmd, io.Closer) {
+// startStopping returns that command after its first SIGTERM, with its input and output.
+func startStopping(t *testing.T, window time.Duration) (*exec.Cmd, io.WriteCloser, *bufio.Scanner) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), windowVariable+"="+window.String())
@@ -45,20 +45,26 @@ func startStopping(t *testing.T, window time.Duration) (*exec.Cmd, io.Closer) {
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	require.True(t, lines.Scan())
 	require.Equal(t, "stopping", lines.Text())
-	return cmd, input
+	return cmd, input, lines
 }
 
 func TestADuplicateSignalDoesNotCutTheCleanupShort(t *testing.T) {
 	t.Parallel()
-	cmd, input := startStopping(t, time.Hour)
-	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
+	cmd, input, output := startStopping(t, time.Hour)
+	// Signals are handled asynchronously, so a process can respond once more after a fatal one.
+	for range 100 {
+		require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
+		_, err := fmt.Fprintln(input, "alive")
+		require.NoError(t, err)
+		require.True(t, output.Scan(), "the process has ended")
+	}
 	require.NoError(t, input.Close())
 	require.NoError(t, cmd.Wait())
 }
 
 func TestALaterSignalEndsTheProcess(t *testing.T) {
 	t.Parallel()
-	cmd, _ := startStopping(t, time.Millisecond)
+	cmd, _, _ := startStopping(t, time.Millisecond)
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	require.Eventually(t, func() bool { return cmd.Process.Signal(syscall.SIGTERM) != nil }, time.Minute, 10*time.Millisecond)
