@@ -61,6 +61,10 @@ const lastStep = "release-lock"
 // executorLine matches the text that Argo's executor adds to a step's log.
 var executorLine = regexp.MustCompile(`^time=|^Error: exit status \d+$`)
 
+// removedLog begins the text that the kubelet sends, with status 200, in place of the log of a
+// container that it has removed, such as after an eviction.
+const removedLog = "unable to retrieve container logs for "
+
 // Printer turns the logs of a run's steps into progress lines.
 type Printer struct {
 	*Progress
@@ -69,6 +73,8 @@ type Printer struct {
 	// failure is the line of the step that failed in the current attempt. It is held back, because
 	// the command returns the same error unless the run is retried.
 	failure string
+	// logsRemoved is true once the removal of the current attempt's logs was reported.
+	logsRemoved bool
 	// afterRelease is true while the last step that has logged is release-lock. released receives a
 	// value when that becomes true.
 	afterRelease atomic.Bool
@@ -101,9 +107,7 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 	var planned []remedy.Command
 	for lines.Scan() {
 		if text := lines.Text(); !strings.HasPrefix(text, "{") {
-			if !executorLine.MatchString(text) {
-				l.Println(l.caller.Render(remedy.Attach(text, planned)))
-			}
+			l.printText(text, planned)
 			continue
 		}
 		var e logEntry
@@ -126,6 +130,18 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 		l.noteStep(e.Step)
 	}
 	return failed
+}
+
+func (l *Printer) printText(text string, planned []remedy.Command) {
+	switch {
+	case strings.HasPrefix(text, removedLog):
+		if !l.logsRemoved {
+			l.Notice("warning: cannot show the progress of this attempt: the kubelet has removed its logs")
+		}
+		l.logsRemoved = true
+	case !executorLine.MatchString(text):
+		l.Println(l.caller.Render(remedy.Attach(text, planned)))
+	}
 }
 
 func (l *Printer) noteStep(step string) {
@@ -172,6 +188,7 @@ func (l *Printer) hold(e logEntry) {
 
 // BeginAttempt prints why the previous attempt failed, if there was one.
 func (l *Printer) BeginAttempt() {
+	l.logsRemoved = false
 	if l.failure != "" {
 		l.Println(l.failure)
 		l.failure = ""

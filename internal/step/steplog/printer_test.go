@@ -74,3 +74,17 @@ func TestFailuresThatTheCommandDoesNotReturnArePrinted(t *testing.T) {
 	fail("release-lock", "the exit handler's error")
 	require.Equal(t, "  plan             attempt failed, retrying: no node responds\n  release-lock     the exit handler's error\n", out.String())
 }
+
+func TestRemovedLogsAreReportedOncePerAttempt(t *testing.T) {
+	t.Parallel()
+	var out, errOut bytes.Buffer
+	l := &Printer{Progress: NewProgress(&out, &errOut, Plain(0))}
+	for range 2 {
+		l.BeginAttempt()
+		for _, step := range []string{"plan", "scale", "stake"} {
+			require.False(t, l.Print(strings.NewReader("unable to retrieve container logs for containerd://0a1b"), step))
+		}
+	}
+	require.Empty(t, out.String())
+	require.Equal(t, strings.Repeat("warning: cannot show the progress of this attempt: the kubelet has removed its logs\n", 2), errOut.String())
+}
