@@ -31,8 +31,13 @@ func (n *Network) VoteForUpgrade(name string, blocks int64) (height int64) {
 	}
 	n.Transact(0, "upgrade", "software-upgrade", name, "--title", name, "--summary", name, "--deposit", "10000000stake",
 		"--upgrade-height", strconv.FormatInt(height, 10), "--no-validate")
-	for i := range min(voters, n.genesis) {
-		n.Transact(i, "gov", "vote", strconv.Itoa(n.proposals), "yes")
+	// On a busy machine, a block for each vote can outlast the voting period.
+	votes := make([]string, min(voters, n.genesis))
+	for i := range votes {
+		votes[i] = n.send(i, "gov", "vote", strconv.Itoa(n.proposals), "yes")
+	}
+	for i, hash := range votes {
+		n.awaitTransaction(i, hash)
 	}
 	n.Eventually("the chain plans upgrade "+name, func(ctx context.Context) error {
 		var planned struct {
@@ -62,6 +67,12 @@ func (n *Network) importOperator(i int) {
 // but independent way, and returns the block that has it.
 func (n *Network) Transact(i int, args ...string) (height int64) {
 	n.t.Helper()
+	return n.awaitTransaction(i, n.send(i, args...))
+}
+
+// send broadcasts a transaction of node i's operator, and returns its hash.
+func (n *Network) send(i int, args ...string) (hash string) {
+	n.t.Helper()
 	n.importOperator(i)
 	args = append([]string{"tx"}, args...)
 	// These are flags because pocketd ignores the client.toml of --home.
@@ -73,7 +84,13 @@ func (n *Network) Transact(i int, args ...string) (height int64) {
 	}
 	require.NoError(n.t, json.Unmarshal([]byte(out), &sent), out)
 	require.Zero(n.t, sent.Code, out)
-	n.Eventually("transaction "+sent.Hash+" is in a block", func(ctx context.Context) error {
+	return sent.Hash
+}
+
+// awaitTransaction waits until node i has a transaction in a block, and returns that height.
+func (n *Network) awaitTransaction(i int, hash string) (height int64) {
+	n.t.Helper()
+	n.Eventually("transaction "+hash+" is in a block", func(ctx context.Context) error {
 		var found struct {
 			Response struct {
 				Height int64  `json:"height,string"`
@@ -81,7 +98,7 @@ func (n *Network) Transact(i int, args ...string) (height int64) {
 				Log    string `json:"raw_log"`
 			} `json:"tx_response"`
 		}
-		if err := n.View(i).REST(ctx, "cosmos/tx/v1beta1/txs/"+sent.Hash, &found); err != nil {
+		if err := n.View(i).REST(ctx, "cosmos/tx/v1beta1/txs/"+hash, &found); err != nil {
 			return err
 		}
 		require.Zero(n.t, found.Response.Code, found.Response.Log)
