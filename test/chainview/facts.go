@@ -30,6 +30,20 @@ func (n Node) Height(ctx context.Context) (int64, error) {
 	return s.Height, err
 }
 
+// Peers returns the IDs of the node's peers.
+func (n Node) Peers(ctx context.Context) (ids []string, err error) {
+	var info struct {
+		Peers []struct {
+			Node struct{ ID string } `json:"node_info"`
+		}
+	}
+	err = n.RPC(ctx, "net_info", nil, &info)
+	for _, p := range info.Peers {
+		ids = append(ids, p.Node.ID)
+	}
+	return ids, err
+}
+
 // Power returns the voting powers in the consensus set at a height, by address.
 func (n Node) Power(ctx context.Context, height int64) (map[string]int64, error) {
 	var set struct {

@@ -58,6 +58,8 @@ type Options struct {
 	MaxValidators int
 	// MinGasPrices is what nodes accept; 0stake, or 0 of what the daemon stakes.
 	MinGasPrices string
+	// Env has more variables for every node, such as a defect of the demo chain.
+	Env []string
 }
 
 // Daemon is the program of a Cosmos SDK chain.
@@ -160,7 +162,7 @@ func Start(t testing.TB, opts Options) *Network {
 	for i := range opts.Genesis {
 		n.StartNode(i)
 	}
-	n.WaitHeight(0, 2)
+	n.awaitFirstBlocks()
 	return n
 }
 

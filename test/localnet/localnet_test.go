@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/test/chainview"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
@@ -58,6 +59,15 @@ func TestNetworksRunSideBySide(t *testing.T) {
 	require.NotEqual(t, one.Keys(0).Mnemonic, two.Keys(0).Mnemonic)
 	one.WaitHeight(0, 3)
 	two.WaitHeight(0, 3)
+}
+
+func TestANetworkStartsAlthoughANodeForgetsItsOnlyPeer(t *testing.T) {
+	t.Parallel()
+	n := localnet.Start(t, localnet.Options{App: "kvstore", Genesis: 2, Accounts: 2, Env: []string{"DEMO_CHAIN_FORGET_PEER=validator-0"}})
+	log, err := os.ReadFile(n.LogPath(0))
+	require.NoError(t, err)
+	require.Greater(t, bytes.Count(log, []byte(nodeapi.PreparedMessage)), 1, "node 0 was restarted")
+	requireSigns(t, n, 0, n.Height(0))
 }
 
 func TestKeyInUseIsNotStartedOnAnEmptyVolume(t *testing.T) {

@@ -40,7 +40,8 @@ func (n *Network) make(addresses string, o Options) {
 		f.Home, f.IP = filepath.Join(n.dir, f.Name), fmt.Sprintf("%s.%d", addresses, i+1)
 		f.RPC, f.REST = "http://"+f.IP+":26657", "http://"+f.IP+":1317"
 		n.facts = append(n.facts, f)
-		n.nodes = append(n.nodes, &node{logPath: f.Home + ".log", env: []string{"POD_NAME=" + f.Name, "POD_IP=" + f.IP, n.userHome()}})
+		env := append([]string{"POD_NAME=" + f.Name, "POD_IP=" + f.IP, n.userHome()}, o.Env...)
+		n.nodes = append(n.nodes, &node{logPath: f.Home + ".log", env: env})
 		peers = strings.Replace(peers, f.Name+".validator:", f.IP+":", 1)
 		var secret corev1.Secret
 		require.NoError(n.t, json.Unmarshal(made.Items[i], &secret))

@@ -48,9 +48,10 @@ func runKVStore(ctx context.Context, cfg *cmtcfg.Config, genesis func() (*cmttyp
 		return fmt.Errorf("read node key: %s is missing or not a CometBFT node key", cfg.NodeKeyFile())
 	}
 	key := privval.LoadOrGenFilePV(cfg.PrivValidatorKeyFile(), cfg.PrivValidatorStateFile())
+	defects := peerDefects(cfg)
 	application := kvstore.NewPersistentApplication(filepath.Join(cfg.RootDir, "data"))
 	n, err := node.NewNode(cfg, key, nodeKey, proxy.NewLocalClientCreator(application), genesis,
-		cmtcfg.DefaultDBProvider, node.DefaultMetricsProvider(cfg.Instrumentation), logger)
+		cmtcfg.DefaultDBProvider, node.DefaultMetricsProvider(cfg.Instrumentation), logger, defects...)
 	if err == nil {
 		err = n.Start()
 	}
