@@ -15,7 +15,7 @@ const handshakeLimit = 5 * time.Second
 // When two nodes dial each other at the same moment, one of the two connections fails. CometBFT removes a failed
 // peer by its ID, so it can remove the working connection from its peer list without closing it. The other node then
 // rejects every new connection as a duplicate ID. Two validators never commit a block in that state. On a
-// cluster, `doctor` reports it as NoPeers, and advises the same restart.
+// cluster, `doctor` reports it as NoPeers, and advises a restart.
 func (n *Network) awaitFirstBlocks() {
 	n.t.Helper()
 	const first = 2

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,11 +22,14 @@ import (
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 
-// linkDelay applies in each direction.
-const linkDelay = 40 * time.Millisecond
+// link delays connections in each direction.
+type link struct{ nanoseconds atomic.Int64 }
 
-// delayedLink returns an address whose connections reach a node's P2P port after linkDelay.
-func delayedLink(t *testing.T, ip string) string {
+func (k *link) delay() time.Duration     { return time.Duration(k.nanoseconds.Load()) }
+func (k *link) setDelay(d time.Duration) { k.nanoseconds.Store(int64(d)) }
+
+// listen returns an address whose connections reach a node's P2P port through the link.
+func (k *link) listen(t *testing.T, ip string) string {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", ip+":0")
 	require.NoError(t, err)
@@ -37,14 +41,14 @@ func delayedLink(t *testing.T, ip string) string {
 				_ = near.Close() // the node dials again
 				continue
 			}
-			go copyDelayed(near, far)
-			go copyDelayed(far, near)
+			go k.copy(near, far)
+			go k.copy(far, near)
 		}
 	}()
 	return l.Addr().String()
 }
 
-func copyDelayed(to, from net.Conn) {
+func (k *link) copy(to, from net.Conn) {
 	type packet struct {
 		data []byte
 		due  time.Time
@@ -58,7 +62,7 @@ func copyDelayed(to, from net.Conn) {
 			if err != nil {
 				return
 			}
-			packets <- packet{data[:n], time.Now().Add(linkDelay)}
+			packets <- packet{data[:n], time.Now().Add(k.delay())}
 		}
 	}()
 	for p := range packets {
@@ -80,8 +84,10 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 			near = append(near, n.Node(i).NodeID+"@"+n.Node(i).IP+":26656")
 		}
 	}
+	var slow link
+	slow.setDelay(40 * time.Millisecond)
 	common := filepath.Join(n.Node(far).Home, "..", "persistent_peers") // every node also dials these
-	require.NoError(t, os.WriteFile(common, []byte(n.Node(far).NodeID+"@"+delayedLink(t, n.Node(far).IP)), 0o600))
+	require.NoError(t, os.WriteFile(common, []byte(n.Node(far).NodeID+"@"+slow.listen(t, n.Node(far).IP)), 0o600))
 	restart(n, 0, 1, 2, far)
 	n.WaitSynced(far)
 
@@ -96,18 +102,32 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 		c.SetHistory(commits)
 		return c
 	}
-	first, signed, alive := n.Height(0)+census.HistoryWindow, 0, 0
-	for height := first; height < first+readings; height++ {
-		c := censusAt(height)
-		if c.SignedLast(address) {
-			signed++
+	measure := func() (signed, alive int) {
+		first := n.Height(0) + census.HistoryWindow
+		for height := first; height < first+readings; height++ {
+			c := censusAt(height)
+			if c.SignedLast(address) {
+				signed++
+			}
+			if c.Alive(address) {
+				alive++
+			}
 		}
-		if c.Alive(address) {
-			alive++
-		}
+		t.Logf("with a delay of %s, the validator is in %d of %d commits, and counts as signing at %d of those heights", slow.delay(), signed, readings, alive)
+		return signed, alive
 	}
-	t.Logf("the validator is in %d of %d commits, and counts as signing at %d of those heights", signed, readings, alive)
-	require.Less(t, signed, readings*3/4, "the link delays its votes")
+	// The block time depends on the host, and so does the delay that makes only some of the votes late.
+	const fewest, most, attempts = readings / 4, readings * 3 / 4, 8
+	signed, alive := measure()
+	for attempt := 1; signed < fewest || signed >= most; attempt++ {
+		require.Less(t, attempt, attempts, "no delay makes only some of the votes late")
+		if signed < fewest {
+			slow.setDelay(slow.delay() * 2 / 3)
+		} else {
+			slow.setDelay(slow.delay() * 5 / 4)
+		}
+		signed, alive = measure()
+	}
 	require.GreaterOrEqual(t, alive, readings*95/100)
 
 	n.StopNode(far, syscall.SIGKILL)
