@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/bootstrap/spelling"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/spelling"
 )
 
 // Bounds of the warnings, which must fit into the part of the log that the steps read.
