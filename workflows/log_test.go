@@ -41,3 +41,20 @@ func TestEveryPodHasAMainContainerThatPrintsAllItsSteps(t *testing.T) {
 		}
 	}
 }
+
+// The templates select an artifact repository without storage, and the controller's workflowDefaults may enable archiveLogs.
+func TestEveryTemplateDisablesLogArchiving(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("*/*.yaml")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		var w wfv1.WorkflowTemplate
+		require.NoError(t, yaml.Unmarshal(text, &w))
+		if w.Kind == "WorkflowTemplate" {
+			require.Equal(t, new(bool), w.Spec.ArchiveLogs, file)
+		}
+	}
+}

@@ -18,7 +18,9 @@ spec:
   serviceAccountName: rollcall
   activeDeadlineSeconds: 600
   # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
+  # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
   artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
+  archiveLogs: false
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:

@@ -19,7 +19,9 @@ spec:
   # lockWait has its own timeout. This deadline ends only a run whose pod never starts.
   activeDeadlineSeconds: 86400
   # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
+  # The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
   artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
+  archiveLogs: false
   ttlStrategy:
     secondsAfterCompletion: 86400
   workflowMetadata:

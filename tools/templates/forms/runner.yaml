@@ -159,7 +159,9 @@ spec:
 [[/* The argument is the name of the WorkflowTemplate. */]]
 [[define "workflowPod"]]
 # Disables log archiving. Otherwise a run would depend on Argo's artifact store and its Secret.
+# The first field overrides Argo's default repository, and the second the controller's workflowDefaults.
 artifactRepositoryRef: {configMap: rollcall-artifacts, key: none}
+archiveLogs: false
 ttlStrategy:
   secondsAfterCompletion: 86400
 workflowMetadata:

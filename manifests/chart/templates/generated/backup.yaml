@@ -141,6 +141,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 600
+  archiveLogs: false
   arguments:
     parameters:
     - description: configmap/NAME, or the path of a file under /backup, where the claim is mounted.
@@ -466,6 +467,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: configmap/NAME, or the path of a file under /backup, where the claim is mounted.

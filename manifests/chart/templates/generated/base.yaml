@@ -1591,6 +1591,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Desired number of validators, in decimal digits.
@@ -2634,6 +2635,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Desired number of validators, in decimal digits.
@@ -3704,6 +3706,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
@@ -4073,6 +4076,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Comma-separated names of the validators to remove; pod names if they share a StatefulSet.
@@ -4444,6 +4448,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Comma-separated names of the validators or followers to restart, or empty for all; pod names if they share a StatefulSet.
@@ -4824,6 +4829,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 31536000
+  archiveLogs: false
   arguments:
     parameters:
     - description: Image with the new binary; optional if the pod template already has it.
@@ -5440,6 +5446,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
@@ -5825,6 +5832,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
@@ -6187,6 +6195,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
@@ -6552,6 +6561,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Name of the validator; its pod name if the validators share a StatefulSet.
@@ -6967,6 +6977,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Image with a fixed binary; if unset, the pod template keeps its image.
@@ -7324,6 +7335,7 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   activeDeadlineSeconds: 86400
+  archiveLogs: false
   arguments:
     parameters:
     - description: Operation to run.
