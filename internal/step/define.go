@@ -58,6 +58,9 @@ type needs struct {
 	idle    string // what a dry run says instead of working
 	dryLook bool   // a dry run looks instead
 	byHand  bool   // without a run, too
+
+	cleanup  bool // see Cleanup
+	noDryRun bool // see WithoutDryRun
 }
 
 // Option of a definition.
@@ -85,6 +88,13 @@ func UnderLockOrDry(n *needs) { n.depth, n.dryLook = locked, true }
 
 // ByHand is for a step that changes nothing, and works without a run, too.
 func ByHand(n *needs) { n.byHand = true }
+
+// Cleanup is for a step that must work after a failure. It ignores unknown parameters and variables,
+// which may have caused that failure.
+func Cleanup(n *needs) { n.cleanup = true }
+
+// WithoutDryRun is for a step that has no dry run, and therefore refuses the request for one.
+func WithoutDryRun(n *needs) { n.noDryRun = true }
 
 func (n needs) reach(c Common) depth {
 	if n.depth == locked && (n.dryLook && c.DryRun || n.byHand && c.RunUID == "") {
@@ -114,6 +124,9 @@ func (d Definition[C]) Run(ctx context.Context, log *slog.Logger) (Result, error
 	}
 	s, err := openFromEnvironment(d.name, *d.shared(&c), log)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := s.checkInputs(ctx, d.needs); err != nil {
 		return Result{}, err
 	}
 	return d.do(ctx, s, c)

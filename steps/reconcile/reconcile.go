@@ -35,7 +35,7 @@ type Config struct {
 }
 
 // Step is reconcile.
-var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.OnCluster)
+var Step = step.New("reconcile", "detect drift and repair it according to the network's drift policy", reconcile, step.OnCluster, step.WithoutDryRun)
 
 func reconcile(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.JobDeadline > 0 && c.RunKind == "Job" {

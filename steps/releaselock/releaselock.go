@@ -20,7 +20,7 @@ import (
 type Config struct{ step.Common }
 
 // Step is release-lock.
-var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.IdleInDryRun("no lock was acquired"))
+var Step = step.New("release-lock", "release the lock if this run still holds it", release, step.Cleanup, step.IdleInDryRun("no lock was acquired"))
 
 func release(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	n, err := s.Store.Recall(ctx)

@@ -54,7 +54,7 @@ type Config struct {
 }
 
 // Step is watch.
-var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.OnCluster)
+var Step = step.New("watch", "watch Kubernetes events and repair drift within seconds; runs until stopped", watch, step.OnCluster, step.WithoutDryRun)
 
 func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.Debounce <= 0 || c.Resync <= 0 {

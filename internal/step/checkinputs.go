@@ -1,0 +1,30 @@
+package step
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/step/inputs"
+)
+
+// checkInputs refuses a variable or a workflow parameter that the run would ignore.
+func (s *Session) checkInputs(ctx context.Context, n needs) error {
+	checkedByEarlierStep := slices.Index(turnOrder(), s.Step) > 0
+	if n.cleanup || checkedByEarlierStep {
+		return nil
+	}
+	if n.noDryRun && s.Common.DryRun {
+		return fault.New(fault.Config, "%s has no dry run; nothing was changed", s.Step).
+			Hint("remove %s_DRY_RUN; to see the drift without a repair, run: %s", Prefix, remedy.Status().In(s.Clients.Namespace))
+	}
+	if err := inputs.CheckVariables(os.Environ()); err != nil {
+		return err
+	}
+	if s.Common.RunKind != remedy.ViaWorkflow || s.Common.RunName == "" {
+		return nil
+	}
+	return inputs.CheckParameters(ctx, s.Clients, s.Common.RunName, s.Common.DryRun, s.Log)
+}

@@ -1,0 +1,40 @@
+// Package inputs finds the workflow parameters and environment variables that a run would ignore.
+// Argo and Kubernetes accept any name, so a misspelled dry run would otherwise be a real run.
+package inputs
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/spelling"
+)
+
+// separators differ between the spellings of a name as a parameter, a flag and a variable.
+var separators = strings.NewReplacer("-", "", "_", "", ".", "")
+
+// normalize removes the case and the separators of a name.
+func normalize(name string) string { return separators.Replace(strings.ToLower(name)) }
+
+func distance(a, b string) int { return spelling.Distance(normalize(a), normalize(b)) }
+
+// maxDryRunErrors is the number of wrong letters with which a name still resembles dryRun. Two swapped letters count twice.
+const maxDryRunErrors = 2
+
+// resemblesDryRun reports whether a name is dryRun in another style or with a typing error.
+func resemblesDryRun(name string) bool {
+	return distance(name, operation.ParamDryRun) <= maxDryRunErrors
+}
+
+// meansDryRun reports whether a name resembles dryRun, or is another word for it.
+func meansDryRun(name string) bool {
+	return resemblesDryRun(name) || slices.Contains([]string{"dry", "preview"}, normalize(name))
+}
+
+// nearest returns the known name that the user has most likely meant. known must not be empty.
+func nearest(name string, known []string) string {
+	if meansDryRun(name) && slices.Contains(known, operation.ParamDryRun) {
+		return operation.ParamDryRun
+	}
+	return slices.MinFunc(known, func(a, b string) int { return distance(name, a) - distance(name, b) })
+}

@@ -1,0 +1,106 @@
+package inputs
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"time"
+
+	"github.com/sethvargo/go-retry"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+)
+
+var workflowResource = schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"}
+
+// Argo's controller creates the first pod before it writes the Workflow's status.
+const (
+	statusPoll    = 200 * time.Millisecond
+	statusTimeout = 30 * time.Second
+)
+
+// workflow has the fields of a Workflow that are the same in every supported version of Argo.
+type workflow struct {
+	// Spec of a Workflow with a TemplateRef is as submitted, without the controller's workflowDefaults.
+	Spec   workflowSpec `json:"spec"`
+	Status struct {
+		// Stored is Spec, merged with the WorkflowTemplate and the workflowDefaults.
+		Stored *workflowSpec `json:"storedWorkflowTemplateSpec"`
+	} `json:"status"`
+
+	// references are the names of the parameters that any part of the Workflow reads.
+	references []string
+}
+
+type workflowSpec struct {
+	TemplateRef *struct {
+		Name         string `json:"name"`
+		ClusterScope bool   `json:"clusterScope"`
+	} `json:"workflowTemplateRef"`
+	Arguments struct {
+		Parameters []parameter `json:"parameters"`
+	} `json:"arguments"`
+	Templates []json.RawMessage          `json:"templates"`
+	Hooks     map[string]json.RawMessage `json:"hooks"`
+}
+
+type parameter struct {
+	Name string `json:"name"`
+	// Value is any JSON scalar.
+	Value json.RawMessage `json:"value"`
+}
+
+// reference matches workflow.parameters.NAME and workflow.parameters['NAME'] in JSON.
+var reference = regexp.MustCompile(`workflow\.parameters(?:\.|\[(?:'|\\"))([-\w]+)`)
+
+// CheckParameters returns a fault.Config if the Workflow was submitted with a parameter that it ignores.
+//
+// It reads the Workflow from the API server, because Argo's variables do not distinguish a submitted
+// parameter from one of the controller's workflowDefaults.
+func CheckParameters(ctx context.Context, clients *kube.Clients, name string, dryRun bool, log *slog.Logger) error {
+	return retry.Do(ctx, retry.WithMaxDuration(statusTimeout, retry.NewConstant(statusPoll)), func(ctx context.Context) error {
+		w, err := readWorkflow(ctx, clients, name)
+		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+			// A run with a user's own service account, or in another namespace, needs no access to its Workflow.
+			log.Warn("the workflow's parameters are not checked", "error", err)
+			return nil
+		}
+		if err != nil {
+			return kube.Explain(err, "get", "workflows.argoproj.io", clients.Namespace, name)
+		}
+		unknown := w.unknown(dryRun)
+		if len(unknown) == 0 {
+			return nil
+		}
+		if w.Spec.TemplateRef != nil && w.Status.Stored == nil {
+			return retry.RetryableError(fault.New(fault.Transient, "cannot check the parameters of Workflow %s: its status lacks the template", name).
+				Hint("check that Argo's controller is running"))
+		}
+		return w.refusal(unknown)
+	})
+}
+
+func readWorkflow(ctx context.Context, clients *kube.Clients, name string) (*workflow, error) {
+	object, err := clients.Dynamic.Resource(workflowResource).Namespace(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	text, err := object.MarshalJSON()
+	if err != nil {
+		return nil, fmt.Errorf("encode the Workflow: %w", err)
+	}
+	w := &workflow{}
+	if err := json.Unmarshal(text, w); err != nil {
+		return nil, fmt.Errorf("decode the Workflow: %w", err)
+	}
+	for _, match := range reference.FindAllSubmatch(text, -1) {
+		w.references = append(w.references, string(match[1]))
+	}
+	return w, nil
+}
