@@ -28,6 +28,12 @@ func TestConsoleBlocksAreFilledFromTranscripts(t *testing.T) {
 		"an excerpt omits waiting steps and what argo adds": {
 			"<!-- excerpt: argo.txt -->\n```console\n```\n", "<!-- excerpt: argo.txt -->\n```console\n$ argo\nPlan: one\n  stake done\n```\n", "",
 		},
+		"a pattern selects the lines of an excerpt, and the command stays": {
+			"<!-- excerpt /^Plan|waiting/: argo.txt -->\n```console\n```\n",
+			"<!-- excerpt /^Plan|waiting/: argo.txt -->\n```console\n$ argo\nPlan: one\n  stake waiting: a\n```\n", "",
+		},
+		"a pattern must select a line": {page: "<!-- excerpt /gone/: argo.txt -->\n```console\n```\n", problem: "no line matches /gone/"},
+		"a pattern must be valid":      {page: "<!-- excerpt /(/: argo.txt -->\n```console\n```\n", problem: "error parsing regexp"},
 		"a block needs a source":       {page: "```console\none\n```\n", problem: "needs the comment"},
 		"the file must exist":          {page: block("gone.txt", "one\n"), problem: "gone.txt"},
 		"the command must be recorded": {page: block("a.txt $ walk", "one\n"), problem: `does not have the line "$ walk"`},
