@@ -354,7 +354,7 @@ bench-snapshot: ### of make bench, only the unpacking of a 2 GiB lz4 snapshot; n
 bench-cold: ### a first `make demo` with empty caches, against version 0.3.0 or AGAINST: the phases, and the ratio of the total times
 	@test/bench-cold.sh
 
-session: ### run README's quick start on the embedded cluster and record it in test/e2e/testdata/session.txt
+session: ### run the demo's tutorial on the embedded cluster and record it in test/e2e/testdata/session.txt
 	@test/e2e/run.sh -run TestDemo/main_story -record
 
 FUZZTIME ?= 20s

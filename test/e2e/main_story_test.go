@@ -16,7 +16,7 @@ import (
 )
 
 // mainStory takes the network from the demo's 5 to 7, to 4, to 5, to 6 and to 7 again,
-// by the commands of README's quick start as far as they go.
+// by the commands of the demo's tutorial as far as they go.
 func mainStory(t *testing.T, d *demo) {
 	d.watched(t) // as after make demo
 	readme := quickStart(t, d)

@@ -16,11 +16,11 @@ import (
 )
 
 // record asks for sessionFile to be rewritten.
-var record = flag.Bool("record", false, "write "+sessionFile+" from what the commands of README's quick start print")
+var record = flag.Bool("record", false, "write "+sessionFile+" from what the commands of the demo's tutorial print")
 
 const sessionFile = "test/e2e/testdata/session.txt"
 
-// session runs the commands of README's quick start, and keeps what they print.
+// session runs the commands of the demo's tutorial, and keeps what they print.
 type session struct {
 	left []string // commands
 	text strings.Builder
@@ -30,12 +30,12 @@ type session struct {
 // colours matches the escape sequences that argo also writes to a pipe.
 var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// quickStart reads the commands that follow `eval "$(make -s env)"` in README.
+// quickStart reads the commands that follow `eval "$(make -s env)"` in the demo's tutorial.
 func quickStart(t *testing.T, d *demo) *session {
 	t.Helper()
-	readme, err := os.ReadFile(filepath.Join(d.root, "README.md"))
+	page, err := os.ReadFile(filepath.Join(d.root, "docs", "tutorials", "demo.md"))
 	require.NoError(t, err)
-	_, rest, ok := strings.Cut(string(readme), "\neval \"$(make -s env)\"")
+	_, rest, ok := strings.Cut(string(page), "\neval \"$(make -s env)\"")
 	require.True(t, ok)
 	_, rest, _ = strings.Cut(rest, "\n")
 	block, _, ok := strings.Cut(rest, "```")
@@ -53,8 +53,8 @@ func quickStart(t *testing.T, d *demo) *session {
 // run runs the next command, which must be this one.
 func (s *session) run(t *testing.T, d *demo, command string) (output string, code int) {
 	t.Helper()
-	require.NotEmpty(t, s.left, "README's quick start has no more commands")
-	require.Equal(t, s.left[0], command, "the next command of README's quick start")
+	require.NotEmpty(t, s.left, "the demo's tutorial has no more commands")
+	require.Equal(t, s.left[0], command, "the next command of the demo's tutorial")
 	s.left = s.left[1:]
 	output, code = d.command(t, "bash", "-c", command)
 	output = colours.ReplaceAllString(output, "")
@@ -79,7 +79,7 @@ func (s *session) submit(t *testing.T, d *demo, command string) workflow {
 // finish compares the session with the one that is kept, or writes it.
 func (s *session) finish(t *testing.T, d *demo) {
 	t.Helper()
-	require.Empty(t, s.left, "commands of README's quick start that were not run")
+	require.Empty(t, s.left, "commands of the demo's tutorial that were not run")
 	file := filepath.Join(d.root, sessionFile)
 	if *record {
 		require.NoError(t, os.WriteFile(file, []byte(s.text.String()), 0o644)) //nolint:gosec // documentation

@@ -39,7 +39,7 @@ func (w *world) createNode(t *testing.T, name string) {
 }
 
 // readSecrets lets Rollcall read the keys of validators with names, and restart them, as
-// docs/guides/workload-per-validator.md says.
+// docs/guides/layouts.md says.
 func (w *world) readSecrets(t *testing.T, names []string) {
 	t.Helper()
 	var secrets, pods []string

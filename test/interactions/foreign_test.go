@@ -27,7 +27,7 @@ func TestForeignOrderedReady(t *testing.T) {
 	foreignLife(t, "ordered", plainOptions{Policy: appsv1.OrderedReadyPodManagement})
 }
 
-// foreignLife runs README's commands on a plain network, then two more rolls, an upgrade and a recovery.
+// foreignLife installs Rollcall, adopts and rolls a plain network, then two more rolls, an upgrade and a recovery.
 func foreignLife(t *testing.T, name string, o plainOptions, limits ...string) {
 	t.Helper()
 	t.Parallel()

@@ -28,7 +28,7 @@ const (
 	// briefScenes follow the demo's own scale-up by workflow. They cover the CRD's validation rules,
 	// a workflow that fails, a scale-down by workflow, and a repair by the watcher.
 	briefScenes = "TestDemo/without_Argo/kubectl_scale_above|TestDrift/hand_scales_up|^TestRefusal$"
-	// allScenes add README's quick start and a Job.
+	// allScenes add the demo's tutorial and a Job.
 	allScenes = briefScenes + "|TestDemo/main_story|TestDemo/without_Argo/kubectl_scale_and_a_Job"
 )
 
