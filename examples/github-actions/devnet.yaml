@@ -8,7 +8,7 @@ name: Devnet
 permissions:
   contents: read
 env:
-  ROLLCALL_RELEASE: v1.2.3 # a tag of Rollcall
+  ROLLCALL_RELEASE: main # a branch, a tag or a commit of Rollcall; pin a commit
   CHAIN: wasmd # a name from "kubectl rollcall profile list"; for another chain, replace --chain with --profile FILE
   RELEASED_IMAGE: registry.example.com/chain:v1 # needs Cosmos SDK 0.47 or later, for the proposal
   CANDIDATE_IMAGE: chain:candidate
@@ -29,16 +29,20 @@ jobs:
         run: |
           docker build --tag "$CANDIDATE_IMAGE" .
           kind load docker-image --name devnet "$CANDIDATE_IMAGE"
-      - name: Install the plugin
-        working-directory: ${{ runner.temp }}
-        env:
-          GH_TOKEN: ${{ github.token }}
+      # No release is published yet, so the plugin and the images are built from source.
+      - uses: actions/checkout@v5
+        with: {repository: rollcall-dev/rollcall, ref: "${{ env.ROLLCALL_RELEASE }}", path: .rollcall, persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: .rollcall/go.mod, cache-dependency-path: .rollcall/go.sum}
+      - name: Install Rollcall
+        working-directory: .rollcall
         run: |
-          gh release download "$ROLLCALL_RELEASE" --repo rollcall-dev/rollcall --pattern kubectl-rollcall-linux-amd64.tar.gz --pattern SHA256SUMS
-          sha256sum --check --ignore-missing SHA256SUMS
-          mkdir rollcall
-          tar -C rollcall -xzf kubectl-rollcall-linux-amd64.tar.gz
-          echo "$PWD/rollcall" >>"$GITHUB_PATH"
+          make dist NATIVE=1
+          kind load image-archive --name devnet dist/rollcall-image.tar
+          kind load image-archive --name devnet dist/rollcall-node-image.tar
+          mkdir plugin
+          tar -C plugin -xzf dist/kubectl-rollcall-linux-amd64.tar.gz
+          echo "$PWD/plugin" >>"$GITHUB_PATH"
       - name: Start four validators
         run: |
           kubectl rollcall new definitions | kubectl apply --server-side -f -
