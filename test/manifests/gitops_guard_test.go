@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +58,29 @@ func TestTheGitOpsGuardDeniesOnlyAToolsHarmfulChanges(t *testing.T) {
 		}
 	}
 	require.NoError(t, try(`hold":"true"`, template, metav1.PatchOptions{FieldManager: "kubectl-patch"}))
+
+	// The marks outlive a deleted network, and then only the command in the denial removes them.
+	const fewer = `{"spec":{"replicas":1}}`
+	for _, mark := range []string{`scaled-by":"deleted"`, `hold":"true","rollcall.dev/scaled-by":"deleted"`, `on-delete":"restart"`} {
+		name := followAnnotateCommand(t, s, try(mark, fewer, tool))
+		_, err := s.Admin().AppsV1().StatefulSets(s.NS).Patch(t.Context(), name, types.MergePatchType, []byte(fewer), tool)
+		require.NoError(t, err, mark)
+	}
+
 	tool.DryRun = []string{metav1.DryRunAll}
 	require.NoError(t, try(`hold":"true"`, template, tool))
+}
+
+// followAnnotateCommand removes the annotations that the kubectl command in a denial removes, and returns the StatefulSet's name.
+func followAnnotateCommand(t *testing.T, s kubetest.Site, denial error) string {
+	t.Helper()
+	require.Error(t, denial)
+	command := regexp.MustCompile(`kubectl -n (\S+) annotate statefulset (\S+)((?: \S+-)+)$`).FindStringSubmatch(denial.Error())
+	require.NotNil(t, command, "no command in: %s", denial)
+	namespace, name := command[1], command[2]
+	for removal := range strings.FieldsSeq(command[3]) {
+		body := fmt.Sprintf(`{"metadata":{"annotations":{%q:null}}}`, strings.TrimSuffix(removal, "-"))
+		require.NoError(t, patch(t, s.Admin(), namespace, name, body))
+	}
+	return name
 }

@@ -29,17 +29,22 @@ spec:
       expression: "'rollcall.dev/on-delete' in variables.marks ? variables.marks['rollcall.dev/on-delete'] : ''"
     - name: outdated
       expression: "('rollcall.dev/outdated-images' in variables.marks ? variables.marks['rollcall.dev/outdated-images'] : '').split(',')"
+    # The annotations outlive the ValidatorNetwork, and no run removes them afterwards.
+    - name: ifDeleted
+      expression: >-
+        '; if the ValidatorNetwork was deleted, run: kubectl -n ' + request.namespace + ' annotate statefulset ' + request.name
+        + ' rollcall.dev/scaled-by- rollcall.dev/hold- rollcall.dev/on-delete- rollcall.dev/outdated-images-'
   # Flux may recreate an object after the reason Invalid, so each reason is Forbidden.
   validations:
     - expression: "!('rollcall.dev/hold' in variables.marks || variables.override == 'restart') || object.spec == oldObject.spec"
       reason: Forbidden
-      message: Rollcall is replacing a pod of this StatefulSet; the change is accepted afterwards
+      messageExpression: "'Rollcall is replacing a pod of this StatefulSet; the change is accepted afterwards' + variables.ifDeleted"
     - expression: "!('rollcall.dev/scaled-by' in variables.marks) || object.spec.replicas >= oldObject.spec.replicas"
       reason: Forbidden
       messageExpression: >-
         'lowering the replicas from ' + string(oldObject.spec.replicas) + ' to ' + string(object.spec.replicas)
         + ' would stop validators that are in consensus; commit ' + string(oldObject.spec.replicas)
-        + ' replicas, or lower spec.validators of ValidatorNetwork ' + variables.marks['rollcall.dev/scaled-by']
+        + ' replicas, or lower spec.validators of ValidatorNetwork ' + variables.marks['rollcall.dev/scaled-by'] + variables.ifDeleted
     # A tool copies an ignored field into its apply, and that copy may predate Rollcall's last change.
     - expression: object.spec.updateStrategy.type == oldObject.spec.updateStrategy.type
       reason: Forbidden

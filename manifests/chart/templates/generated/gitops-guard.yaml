@@ -28,10 +28,10 @@ spec:
       - statefulsets
   validations:
   - expression: '!(''rollcall.dev/hold'' in variables.marks || variables.override == ''restart'') || object.spec == oldObject.spec'
-    message: Rollcall is replacing a pod of this StatefulSet; the change is accepted afterwards
+    messageExpression: '''Rollcall is replacing a pod of this StatefulSet; the change is accepted afterwards'' + variables.ifDeleted'
     reason: Forbidden
   - expression: '!(''rollcall.dev/scaled-by'' in variables.marks) || object.spec.replicas >= oldObject.spec.replicas'
-    messageExpression: '''lowering the replicas from '' + string(oldObject.spec.replicas) + '' to '' + string(object.spec.replicas) + '' would stop validators that are in consensus; commit '' + string(oldObject.spec.replicas) + '' replicas, or lower spec.validators of ValidatorNetwork '' + variables.marks[''rollcall.dev/scaled-by'']'
+    messageExpression: '''lowering the replicas from '' + string(oldObject.spec.replicas) + '' to '' + string(object.spec.replicas) + '' would stop validators that are in consensus; commit '' + string(oldObject.spec.replicas) + '' replicas, or lower spec.validators of ValidatorNetwork '' + variables.marks[''rollcall.dev/scaled-by''] + variables.ifDeleted'
     reason: Forbidden
   - expression: object.spec.updateStrategy.type == oldObject.spec.updateStrategy.type
     message: Rollcall manages spec.updateStrategy.type; make the tool ignore the field, or change it with kubectl first
@@ -46,6 +46,8 @@ spec:
     name: override
   - expression: '(''rollcall.dev/outdated-images'' in variables.marks ? variables.marks[''rollcall.dev/outdated-images''] : '''').split('','')'
     name: outdated
+  - expression: '''; if the ValidatorNetwork was deleted, run: kubectl -n '' + request.namespace + '' annotate statefulset '' + request.name + '' rollcall.dev/scaled-by- rollcall.dev/hold- rollcall.dev/on-delete- rollcall.dev/outdated-images-'''
+    name: ifDeleted
 {{- end }}
 {{- if .Values.gitopsGuard.enabled }}
 ---
