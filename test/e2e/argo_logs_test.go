@@ -17,15 +17,6 @@ import (
 func TestArgoLogs(t *testing.T) {
 	d := connect(t)
 	d.at(t, 5)
-	submit := func(t *testing.T, template string, parameters ...string) (workflow, string) {
-		args := []string{"submit", "-n", namespace, "--log", "-o", "name", "--from", "workflowtemplate/" + template}
-		for _, p := range parameters {
-			args = append(args, "-p", p)
-		}
-		out := d.ok(t, "argo", args...)
-		t.Log(out)
-		return d.named(t, out), out
-	}
 
 	for _, c := range []struct{ template, parameters, log, proof string }{
 		{"scale-up", "validators=5", "Plan: ", `verified at height \d+: 5 validators`},
@@ -36,7 +27,7 @@ func TestArgoLogs(t *testing.T) {
 		{"restore-state", "dryRun=true", "", "(nothing to restore|dry run)"},
 	} {
 		d.scene(t, "the proof of "+c.template, func(t *testing.T) string {
-			w, out := submit(t, c.template, strings.Fields(c.parameters)...)
+			w, out := d.fromTemplate(t, c.template, strings.Fields(c.parameters)...)
 			w.requireLog(t, out, c.log+".*"+c.proof)
 			w.requireOutputs(t, "succeeded", c.proof)
 			return w.name
@@ -56,7 +47,7 @@ func TestArgoLogs(t *testing.T) {
 	}
 	for template, parameters := range refused {
 		d.scene(t, "the refusal of "+template, func(t *testing.T) string {
-			w, out := submit(t, template, parameters...)
+			w, out := d.fromTemplate(t, template, parameters...)
 			w.requireLog(t, out, `error: .*absent`)
 			require.Len(t, d.pods(t, "workflows.argoproj.io/workflow="+w.name), 1, "a refusal is not retried")
 			return w.name

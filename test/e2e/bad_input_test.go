@@ -56,6 +56,7 @@ func badInput(t *testing.T, d *demo) {
 	}
 	d.otherNetworks(t, all)
 	d.scene(t, "a refused run without the parameter user is recorded with its creator", d.refusedWithoutUser)
+	d.scene(t, "a misspelled dry run", d.misspelledDryRun)
 	d.badKeys(t)
 	if *whole {
 		// These take the network's one lock, so one after another.

@@ -157,17 +157,20 @@ func missingImage(t *testing.T, d *demo) string {
 	return fmt.Sprintf("%s after %s: %s", d.sent(t, height, 0), o.took.Round(time.Second), clip(f.Message))
 }
 
+// configureArgo sets an entry of the controller's ConfigMap to a JSON value, and restarts the controller.
+func (d *demo) configureArgo(t *testing.T, key, value string) {
+	t.Helper()
+	d.ok(t, "kubectl", "-n", "argo", "patch", "configmap", "workflow-controller-configmap", "--type=merge", "-p", fmt.Sprintf(`{"data":{%q:%s}}`, key, value))
+	d.ok(t, "kubectl", "-n", "argo", "rollout", "restart", "deployment/workflow-controller")
+	d.ok(t, "kubectl", "-n", "argo", "rollout", "status", "deployment/workflow-controller", "--timeout=2m")
+}
+
 // instanceID makes Argo's controller serve only workflows with its own label.
 func instanceID(t *testing.T, d *demo) string {
 	d.at(t, 5)
-	configure := func(data any) {
-		d.ok(t, "kubectl", "-n", "argo", "patch", "configmap", "workflow-controller-configmap", "--type=merge", "-p", fmt.Sprintf(`{"data":{"instanceID":%s}}`, data))
-		d.ok(t, "kubectl", "-n", "argo", "rollout", "restart", "deployment/workflow-controller")
-		d.ok(t, "kubectl", "-n", "argo", "rollout", "status", "deployment/workflow-controller", "--timeout=2m")
-	}
-	configure(`"team-a"`)
+	d.configureArgo(t, "instanceID", `"team-a"`)
 	defer func() {
-		configure("null")
+		d.configureArgo(t, "instanceID", "null")
 		// What is found out from now on is again that there is none.
 		n := int(*d.set(t).Spec.Replicas)
 		require.Equal(t, "Succeeded", d.run(t, "scale-up", n, "network="+networkName, "dryRun=true").phase)
