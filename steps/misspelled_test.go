@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	wfv1 "github.com/argoproj/argo-workflows/v3/pkg/apis/workflow/v1alpha1"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
@@ -226,8 +225,8 @@ func TestTheCheckOfTheParametersWaitsForTheWorkflowsStatus(t *testing.T) {
 }
 
 func TestOnlyAWorkflowThatCanNeverBeReadIsNotChecked(t *testing.T) {
-	assert.NoError(t, (&fakeAPI{status: http.StatusForbidden}).run(t, "run"))
-	assert.NoError(t, (&fakeAPI{status: http.StatusNotFound}).run(t, "run"))
+	require.NoError(t, (&fakeAPI{status: http.StatusForbidden}).run(t, "run"))
+	require.NoError(t, (&fakeAPI{status: http.StatusNotFound}).run(t, "run"))
 	err := (&fakeAPI{status: http.StatusServiceUnavailable}).run(t, "run")
 	require.Equal(t, fault.Transient, fault.CodeOf(err))
 }
