@@ -67,6 +67,8 @@ type Prepared struct {
 	Joined bool `json:"joined"`
 	// Reverts is false from a rollcall-node that deletes the previous data before the new data works.
 	Reverts bool `json:"reverts"`
+	// SetAsideHeight is the last block of the volume's data, if the node has chosen a state sync over a replay.
+	SetAsideHeight int64 `json:"setAsideHeight,omitempty"`
 	// UnknownSettings are warnings about the user's settings that the binary's default files lack.
 	UnknownSettings []string `json:"unknownSettings,omitempty"`
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -98,9 +99,9 @@ func TestNodesStateSyncAfterAnUpgrade(t *testing.T) {
 	n.StopNode(stale, syscall.SIGTERM)
 	head, err := resync.ReadHead(n.Node(stale).Home)
 	require.NoError(t, err)
-	hash, _, err := comet.New().BlockHash(t.Context(), chain.Endpoint(n.RPC(0)), head.Height)
+	hash, at, err := comet.New().BlockHash(t.Context(), chain.Endpoint(n.RPC(0)), head.Height)
 	require.NoError(t, err)
-	require.Equal(t, resync.Head{ChainID: n.ChainID, Height: head.Height, Hash: hash}, head)
+	require.Equal(t, resync.Head{ChainID: n.ChainID, Height: head.Height, Hash: hash, Time: time.Unix(at.Unix(), 0)}, head)
 	require.Equal(t, nodeapi.Replaced, awaitResync(t, n, fresh, nodeapi.Resync{ID: "archive", Snapshot: archiveOf(t, n, stale)}).Phase)
 }
 

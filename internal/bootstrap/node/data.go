@@ -46,6 +46,16 @@ func (d supplier) supply(ctx context.Context, r nodeapi.Resync, old *outdatedErr
 			return nil, err
 		}
 	}
+	sync, err := d.supplyUnasked(ctx, r.ID != "", old)
+	if sync != nil || err != nil || d.volume.Verifying() {
+		return sync, err
+	}
+	return nil, d.volume.KeepData()
+}
+
+// supplyUnasked fills an empty volume or replaces outdated data. requested is true if a step may be waiting for the
+// result of a request.
+func (d supplier) supplyUnasked(ctx context.Context, requested bool, old *outdatedError) (*stateSync, error) {
 	switch {
 	case old != nil: // nobody has asked for a deletion, so the data is set aside
 		sync, err := d.replace(ctx, nodeapi.Resync{}, fmt.Sprint("height-", old.height))
@@ -53,18 +63,38 @@ func (d supplier) supply(ctx context.Context, r nodeapi.Resync, old *outdatedErr
 			err = fmt.Errorf("%w, and state sync is impossible: %w", old, err)
 		}
 		return sync, err
-	case !d.volume.Empty():
-	case d.c.Join.ChainID != "":
+	case d.volume.Verifying():
+		return nil, nil
+	case d.volume.Empty():
+		return d.fill(ctx)
+	case requested:
+		return nil, nil
+	}
+	if sync := d.skipOutdatedBlocks(ctx); sync != nil {
+		return sync, nil
+	}
+	return nil, d.volume.Withdraw("") // a failed preparation may have set data aside
+}
+
+// fill supplies an empty volume.
+func (d supplier) fill(ctx context.Context) (*stateSync, error) {
+	if d.c.Join.ChainID != "" {
 		return d.replace(ctx, nodeapi.Resync{Snapshot: d.c.Join.Snapshot, SHA256: d.c.Join.SnapshotSHA256}, "")
-	case d.peers.history(ctx).outdates(0) != nil:
+	}
+	h := d.peers.history(ctx)
+	if h.outdates(0) != nil {
 		sync, err := d.replace(ctx, nodeapi.Resync{}, "")
 		if err == nil || ctx.Err() != nil {
 			return sync, err
 		}
 		// Some binaries contain all their earlier versions.
 		d.log.Warn("state sync is impossible: replaying the chain from its genesis", "error", err)
+		return nil, nil
 	}
-	return nil, d.volume.KeepData()
+	if !d.mayChooseStateSync() {
+		return nil, nil
+	}
+	return d.stateSyncIfFaster(ctx, h, 0), nil
 }
 
 // replace installs the request's archive, or prepares a state sync. keepAs applies without a request:
@@ -90,6 +120,11 @@ func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) 
 	if err != nil {
 		return nil, err
 	}
+	return d.stateSyncFrom(from, chunks, r.ID), nil
+}
+
+// stateSyncFrom returns a state sync that keeps its chunks in a directory. requestID is empty without a request.
+func (d supplier) stateSyncFrom(from source, chunks, requestID string) *stateSync {
 	d.log.Info("joining by state sync", "trustedHeight", from.trusted.Height, "trustedHash", from.trusted.Hash)
 	settings := map[string]any{
 		"enable": true, "rpc_servers": strings.Join(from.rpc, ","), "trust_height": from.trusted.Height, "trust_hash": from.trusted.Hash, "temp_dir": chunks,
@@ -97,7 +132,7 @@ func (d supplier) replace(ctx context.Context, r nodeapi.Resync, keepAs string) 
 	if d.c.Join.ChainID == "" {
 		settings["discovery_time"] = "5s" // CometBFT's minimum; siblings answer at once
 	}
-	return &stateSync{volume: d.volume, id: r.ID, settings: map[string]any{"statesync": settings}, patience: 2 * d.c.Wait}, nil
+	return &stateSync{volume: d.volume, id: requestID, settings: map[string]any{"statesync": settings}, patience: 2 * d.c.Wait}
 }
 
 // backends returns the database backends that the node's settings specify; none if an argument or a

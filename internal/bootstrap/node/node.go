@@ -67,6 +67,10 @@ type Config struct {
 // error if it wasn't started or has failed with changed settings (BadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
 	code, err = c.start(ctx, nil, log)
+	if abandoned := (*replayError)(nil); errors.As(err, &abandoned) {
+		log.Warn("the state sync has failed: replaying the blocks instead", "reason", abandoned.Error())
+		code, err = c.start(ctx, nil, log)
+	}
 	// Only a failure shows that the binary is too new for old data: an old binary can still catch up
 	// to the upgrade.
 	if old := (*outdatedError)(nil); errors.As(err, &old) {
@@ -152,7 +156,8 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 	}
 	log.Info(nodeapi.PreparedMessage, "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
 		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback,
-		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "", "reverts", true, "unknownSettings", unknown)
+		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "", "reverts", true, "unknownSettings", unknown,
+		"setAsideHeight", restoring.setAsideHeight())
 	if ctx.Err() != nil { // told to end meanwhile
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}
@@ -167,6 +172,11 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 
 // runDaemon runs the daemon under the monitor, and reports why it has failed.
 func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int, error) {
+	if m.restoring != nil && m.restoring.optional != nil {
+		if err := m.restoring.optional.begin(); err != nil {
+			return 0, err
+		}
+	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the daemon gets the signal itself
 	defer stop()
 	var background sync.WaitGroup
@@ -181,6 +191,9 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 		return 0, err
 	}
 	m.noteHalt(m.output.symptoms())
+	if abandoned := m.abandonedSync(ctx, e); abandoned != nil {
+		return 0, abandoned
+	}
 	if err := m.revert(ctx, e); err != nil {
 		return 0, err
 	}

@@ -27,6 +27,8 @@ const offerPath = "/snapshots"
 type offer struct {
 	Interval int64   `json:"interval"`
 	Heights  []int64 `json:"heights"`
+	// Bytes is the size of the largest of these snapshots.
+	Bytes int64 `json:"bytes,omitempty"`
 	// HaltedAt is the last planned halt-height that this node has reached. The chain itself has no
 	// record of such an upgrade.
 	HaltedAt int64 `json:"haltedAt,omitempty"`
@@ -67,17 +69,30 @@ func serveOffer(home string, interval int64) http.HandlerFunc {
 		raw, _ := os.ReadFile(haltFile(home))
 		o.HaltedAt, _ = strconv.ParseInt(string(raw), 10, 64)
 		// The Cosmos SDK keeps a snapshot's chunks in HEIGHT/FORMAT/INDEX.
-		chunks, _ := fs.Glob(os.DirFS(filepath.Join(home, "data", "snapshots")), "*/*/0")
+		dir := filepath.Join(home, "data", "snapshots")
+		chunks, _ := fs.Glob(os.DirFS(dir), "*/*/0")
 		for _, chunk := range chunks {
 			name, _, _ := strings.Cut(chunk, "/")
 			if height, err := strconv.ParseInt(name, 10, 64); err == nil {
 				o.Heights = append(o.Heights, height)
+				o.Bytes = max(o.Bytes, sizeOfFiles(filepath.Join(dir, filepath.Dir(chunk))))
 			}
 		}
 		slices.Sort(o.Heights)
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(o) // the sibling asks again
 	}
+}
+
+// sizeOfFiles returns the bytes in a directory, which the chain binary may be deleting.
+func sizeOfFiles(dir string) (bytes int64) {
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil {
+			bytes += info.Size()
+		}
+	}
+	return bytes
 }
 
 // siblingClient bypasses any proxy, as the peers' P2P connections do.

@@ -121,9 +121,9 @@ func TestWhichDataAndSnapshotsAreUsable(t *testing.T) {
 		"not that of a node that stalls": {[]sibling{node(1, 310), node(1, 250, 200)}, 0, 0},
 	} {
 		upgraded.siblings = scene.siblings
-		height, servers := upgraded.snapshot()
-		require.Equal(t, scene.height, height, name)
-		require.Len(t, servers, scene.servers, name)
+		newest := upgraded.snapshot()
+		require.Equal(t, scene.height, newest.height, name)
+		require.Len(t, newest.servers, scene.servers, name)
 	}
 }
 

@@ -88,9 +88,16 @@ func (h history) outdates(height int64) *outdatedError {
 	return nil
 }
 
-// snapshot returns the height of the newest snapshot that the current binary can restore, and the
-// siblings that can verify it; 0 if there is none.
-func (h history) snapshot() (height int64, servers []sibling) {
+// snapshot is a state sync snapshot that a sibling offers.
+type snapshot struct {
+	height int64
+	bytes  int64 // 0 if the sibling does not report it
+	// servers are the siblings that can verify it.
+	servers []sibling
+}
+
+// snapshot returns the newest snapshot that the current binary can restore; the zero value if there is none.
+func (h history) snapshot() (newest snapshot) {
 	verifies := func(p sibling, height int64) bool {
 		return p.Earliest <= height && height+verifyBlocks <= p.Height && p.Height+maxLag >= h.head
 	}
@@ -99,17 +106,17 @@ func (h history) snapshot() (height int64, servers []sibling) {
 			continue
 		}
 		for _, offered := range p.offer.Heights {
-			if offered >= h.upgrade && verifies(p, offered) {
-				height = max(height, offered)
+			if offered > newest.height && offered >= h.upgrade && verifies(p, offered) {
+				newest = snapshot{height: offered, bytes: p.offer.Bytes}
 			}
 		}
 	}
 	for _, p := range h.siblings {
-		if height > 0 && verifies(p, height) && len(servers) < lightServers {
-			servers = append(servers, p)
+		if newest.height > 0 && verifies(p, newest.height) && len(newest.servers) < lightServers {
+			newest.servers = append(newest.servers, p)
 		}
 	}
-	return height, servers
+	return newest
 }
 
 // interval returns the shortest snapshot interval of the siblings, and whether any has answered.
@@ -163,7 +170,8 @@ func (d supplier) awaitSnapshot(ctx context.Context, r nodeapi.Resync) (source, 
 // trust returns the block of the newest usable snapshot. The light client verifies later snapshots
 // from there, too.
 func trust(ctx context.Context, h history) (from source, found bool) {
-	height, servers := h.snapshot()
+	newest := h.snapshot()
+	height, servers := newest.height, newest.servers
 	if height == 0 {
 		return from, false
 	}

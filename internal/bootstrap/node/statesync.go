@@ -1,6 +1,7 @@
 package node
 
 import (
+	"os"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
@@ -17,6 +18,7 @@ type stateSync struct {
 	id       string         // of the request
 	settings map[string]any // for config.toml
 	patience time.Duration  // for a search without a result
+	optional *optionalSync  // nil unless the node could replay the blocks instead
 
 	searchingSince, reported time.Time
 }
@@ -25,7 +27,15 @@ type stateSync struct {
 // binary must be stopped: CometBFT only logs that its state sync has failed.
 func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, err error) {
 	if s.own != nil && s.own.Height > 0 {
+		if y.optional != nil {
+			_ = os.Remove(y.optional.attemptFile) // at worst, a later container of this pod replays
+		}
 		return true, y.volume.Synced()
+	}
+	if y.optional != nil {
+		if err := y.optional.overdue(s.at); err != nil {
+			return false, err
+		}
 	}
 	if seen.kind == nodelog.StateSyncFailure {
 		hint := remedy.Text("the next start deletes the partial data and tries again")
@@ -57,4 +67,12 @@ func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, er
 		y.volume.Report(nodeapi.Sync{ID: y.id, Phase: nodeapi.StateSyncing, Detail: detail})
 	}
 	return false, nil
+}
+
+// setAsideHeight returns the last block of the data that an optional state sync replaces; otherwise 0.
+func (y *stateSync) setAsideHeight() int64 {
+	if y == nil || y.optional == nil {
+		return 0
+	}
+	return y.optional.previousHeight
 }

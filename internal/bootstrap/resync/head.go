@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/opt"
@@ -18,6 +19,7 @@ type Head struct {
 	ChainID string
 	Height  int64  // 0 before the first block
 	Hash    string // uppercase hex
+	Time    time.Time
 }
 
 // ErrBackend is the error for a state database that is not goleveldb.
@@ -44,10 +46,16 @@ func ReadHead(home string) (h Head, err error) {
 	if err != nil {
 		return h, fmt.Errorf("read %s: %w", join.StateDB, err)
 	}
-	// The message is tendermint.state.State, and field 1 of a BlockID is the hash.
-	const chainID, lastBlockHeight, lastBlockID = 2, 3, 4
+	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // of tendermint.state.State
+	const blockIDHash, timestampSeconds = 1, 1
 	height, _ := protowire.ConsumeVarint(lastField(state, lastBlockHeight))
-	return Head{ChainID: string(lastField(state, chainID)), Height: int64(height), Hash: fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), 1))}, nil
+	seconds, _ := protowire.ConsumeVarint(lastField(lastField(state, lastBlockTime), timestampSeconds))
+	return Head{
+		ChainID: string(lastField(state, chainID)),
+		Height:  int64(height),
+		Hash:    fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), blockIDHash)),
+		Time:    time.Unix(int64(seconds), 0),
+	}, nil
 }
 
 // lastField returns the last value of a field in a protobuf message, without its length; nil if it

@@ -16,7 +16,10 @@ import (
 
 // This file decides between the new data and the previous data that a request has set aside.
 
-var errWithdrawn = errors.New("the request was withdrawn before the new data worked")
+var (
+	errWithdrawn = errors.New("the request was withdrawn before the new data worked")
+	errAbandoned = errors.New("the state sync did not complete, so the node continues from its previous data")
+)
 
 // setAside is the replacement that keeps a request's previous data.
 func setAside(r nodeapi.Resync) replacement {
@@ -45,12 +48,16 @@ func (r *replacement) replaced(work string) nodeapi.Sync {
 // Verifying reports whether the volume has new data that must be accepted or refused.
 func (v *Volume) Verifying() bool { return v.at(verifying) }
 
-// Revertible reports whether a request is in progress whose refusal restores the previous data.
+// Revertible reports whether a replacement is in progress whose refusal restores the previous data.
 func (v *Volume) Revertible() bool { return v.journal.Current.revertible() }
 
-// Withdraw refuses the request that is in progress, unless it has this ID.
+// Withdraw refuses the request that is in progress, unless it has this ID. It also restores the data from before an
+// optional state sync that is incomplete, or that a request supersedes.
 func (v *Volume) Withdraw(except string) error {
-	if r := v.journal.Current; r != nil && r.ID != "" && r.ID != except {
+	switch r := v.journal.Current; {
+	case r.optional() && (except != "" || !v.at(verifying)):
+		return v.Refuse("", errAbandoned)
+	case r != nil && r.ID != "" && r.ID != except:
 		return v.Refuse(r.ID, errWithdrawn)
 	}
 	return nil
@@ -62,7 +69,11 @@ func (v *Volume) Accept() error {
 	if !v.at(verifying) {
 		return nil
 	}
-	if v.journal.Accepted = r; r.Temporary {
+	v.journal.Accepted = r
+	switch {
+	case r.optional(): // a user may have asked to keep the other directories
+		v.journal.Obsolete = append(v.journal.Obsolete, r.KeepAs)
+	case r.Temporary:
 		entries, err := os.ReadDir(v.path(oldDataDir))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("list the previous chain data: %w", err)

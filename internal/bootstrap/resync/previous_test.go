@@ -160,3 +160,52 @@ func TestAnExportHasNoKeysAndNoMixOfVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOptionalStateSyncKeepsThePreviousDataUntilTheNewDataWorks(t *testing.T) {
+	t.Parallel()
+	const mark, kept = "data/application.db/mark", "old-data/earlier/data/a.db/1"
+	for name, c := range map[string]struct {
+		synced  bool
+		request string // in the ConfigMap at the next start
+		want    string
+	}{
+		"it is interrupted":       {want: "old"},
+		"it completes":            {synced: true, want: "new"},
+		"a request supersedes it": {synced: true, request: "x", want: "old"},
+	} {
+		home := fakeHome(t, "a-1", 60, "old")
+		write(t, home, kept, "kept")
+		before := files(t, home)
+		v := open(t, home)
+		_, err := v.BeginOptionalStateSync(60)
+		require.NoError(t, err, name)
+		write(t, home, mark, "new")
+		if c.synced {
+			require.NoError(t, v.Synced(), name)
+		}
+
+		v = open(t, home)
+		require.NoError(t, v.Withdraw(c.request), name)
+		require.NoError(t, v.Accept(), name)
+		require.NoError(t, v.Discard(), name)
+		after := files(t, home)
+		require.Equal(t, c.want, after[mark], name)
+		require.Equal(t, "kept", after[kept], name)
+		require.Equal(t, before[statePath], after[statePath], name)
+		require.NoDirExists(t, home+"/old-data/outdated-60", name)
+		if c.want == "old" {
+			require.Equal(t, before, after, name)
+		}
+	}
+}
+
+func TestAnOptionalStateSyncNeedsRoomForBothCopies(t *testing.T) {
+	t.Parallel()
+	home := fakeHome(t, "a-1", 60, "old")
+	before := files(t, home)
+	v := open(t, home)
+	v.free = func(string) (int64, error) { return reserve, nil }
+	_, err := v.BeginOptionalStateSync(60)
+	require.ErrorContains(t, err, "is free beside the previous data")
+	require.Equal(t, before, files(t, home))
+}

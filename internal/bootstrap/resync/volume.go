@@ -64,7 +64,8 @@ type replacement struct {
 	KeepAs string `json:"keepAs,omitempty"`
 	// Staged is true when stagingDir holds a verified archive.
 	Staged bool `json:"staged,omitempty"`
-	// Temporary is true if all data in oldDataDir is deleted once the new data works.
+	// Temporary is true if the previous data is deleted once the new data works. A request then deletes all data
+	// in oldDataDir.
 	Temporary bool `json:"temporary,omitempty"`
 	// Expendable is true if that data may be deleted earlier, when the volume is full.
 	Expendable bool `json:"expendable,omitempty"`
@@ -74,9 +75,14 @@ type replacement struct {
 	Failure string `json:"failure,omitempty"`
 }
 
-// revertible reports whether a request has set the previous data aside. What a node sets aside by
-// itself has failed already.
-func (r *replacement) revertible() bool { return r != nil && r.ID != "" && r.KeepAs != "" }
+// revertible reports whether the previous data is set aside, and may work. Any other data that a node
+// sets aside by itself has failed already.
+func (r *replacement) revertible() bool {
+	return r != nil && r.KeepAs != "" && (r.ID != "" || r.optional())
+}
+
+// optional reports whether a node has set working data aside by itself, to save the time of a replay.
+func (r *replacement) optional() bool { return r != nil && r.ID == "" && r.Temporary }
 
 // lost reports whether a request has deleted the previous data.
 func (r *replacement) lost() bool { return r != nil && r.ID != "" && r.KeepAs == "" }
@@ -325,6 +331,30 @@ func (v *Volume) BeginStateSync(r nodeapi.Resync, keepAs string) (chunks string,
 	if err := v.clear(r, keepAs); err != nil {
 		return "", err
 	}
+	return v.startSyncing()
+}
+
+// BeginOptionalStateSync is BeginStateSync for a node that could also continue from its data, which ends at a
+// height; 0 if there is none. That data is deleted once the new data works, and otherwise Withdraw restores it.
+func (v *Volume) BeginOptionalStateSync(height int64) (chunks string, err error) {
+	if height == 0 {
+		return v.BeginStateSync(nodeapi.Resync{}, "")
+	}
+	free, err := v.free(v.root())
+	if err != nil {
+		return "", err
+	}
+	if estimate := v.size(join.AppDB); free < estimate+reserve {
+		return "", fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.Size(estimate), join.Size(free))
+	}
+	if err := v.begin(replacement{KeepAs: fmt.Sprint("outdated-", height), Temporary: true}); err != nil {
+		return "", err
+	}
+	return v.startSyncing()
+}
+
+// startSyncing marks a cleared volume's data as partial, and returns an empty directory for the chunks.
+func (v *Volume) startSyncing() (chunks string, err error) {
 	chunks = v.path(chunksDir)
 	if err := errors.Join(os.RemoveAll(chunks), os.MkdirAll(chunks, 0o700)); err != nil {
 		return "", fmt.Errorf("create the state sync directory: %w", err)

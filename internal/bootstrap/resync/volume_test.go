@@ -96,7 +96,8 @@ func TestARequestIsCarriedOutOnce(t *testing.T) {
 	})
 	head, err := ReadHead(home)
 	require.NoError(t, err)
-	require.Equal(t, Head{ChainID: "a-1", Height: 90}, head)
+	require.Equal(t, "a-1", head.ChainID)
+	require.EqualValues(t, 90, head.Height)
 
 	second := nodeapi.Resync{ID: "second", Snapshot: url, ChainID: "a-1", MinSigningHeight: 95}
 	require.NoError(t, Restore(t.Context(), home, second, quiet))

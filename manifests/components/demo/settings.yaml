@@ -30,6 +30,9 @@ data:
     api.address = "tcp://0.0.0.0:1317"
     grpc.address = "0.0.0.0:9090"
     grpc-web.enable = false
+  # A new or far outdated node restores a snapshot of the other nodes if that is faster than a replay. It then lacks
+  # the older blocks. With "replay", every node executes and keeps all blocks.
+  sync-mode: fastest
   # Has no effect after the first block. A validator may miss half of 120 blocks, so a pod has a minute to
   # restart.
   genesis.yaml: |

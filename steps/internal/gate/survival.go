@@ -4,13 +4,17 @@ import (
 	"context"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -95,6 +99,9 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 		head, _ = workload.LogHead(ctx, s.Clients, unit.Pod) // without the log, the node's height is the evidence
 	}
 	result, start := judgeSurvival(t.Before.DataHeight, head, status, s.Now().Sub(unit.Pod.CreationTimestamp.Time))
+	if result == lost && b.replacesOutdatedData(ctx, unit.Pod, t.Before.DataHeight) {
+		result = kept
+	}
 	switch {
 	case result == lost && settled && restartcheck.Consents(s.Network, u.Order.Name(ordinal)): // a user has reset this node on purpose
 		return b.reportLoss(ctx, ordinal, v1alpha1.StorageStatus{}, start)
@@ -109,6 +116,17 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 	}
 	b.returned[unit.Pod.UID] = result != notStarted
 	return nil
+}
+
+// replacesOutdatedData reports whether rollcall-node has found the node's data, and has set it aside because a state
+// sync is faster than a replay.
+func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, before int64) bool {
+	if !nodepod.Runs(workload.NodeContainer(pod)) {
+		return false
+	}
+	log, _ := workload.LogHead(ctx, b.g.s.Clients, pod) // without the log, nothing excuses the missing blocks
+	prepared := nodeapi.ReadLog(log).Prepared
+	return prepared != nil && prepared.SetAsideHeight >= max(1, before-census.Window)
 }
 
 // reportLoss records a loss once, so that a later run can prove the node after it has synced again.

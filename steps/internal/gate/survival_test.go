@@ -8,11 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
@@ -65,6 +68,41 @@ func TestWhatARestartRecordsAboutTheChainData(t *testing.T) {
 			require.Equal(t, c.kept, record.KeptSince != nil)
 			require.Equal(t, c.lostBy, record.LostBy)
 			require.Equal(t, c.height == 1, g.Pending(0).Before.DataHeight == 0, "only a loss clears the baseline")
+		})
+	}
+}
+
+func TestAStateSyncInPlaceOfAReplayIsNoLossOfData(t *testing.T) {
+	t.Parallel()
+	const before = 1000
+	for name, c := range map[string]struct {
+		setAside int64
+		lost     bool
+	}{
+		"the node has set its data aside": {setAside: before},
+		"the volume was empty":            {lost: true},
+		"the volume had older data":       {setAside: 100, lost: true},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			revision := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: steptest.Revision, Namespace: f.Network.Namespace}}
+			revision.Data.Raw = []byte(`{"spec":{"template":{"spec":{"containers":[
+				{"name":"node","command":["rollcall-node","run"],"volumeMounts":[{"name":"data","mountPath":"/data"}]}]}}}}`)
+			require.NoError(t, f.Kube.Tracker().Add(revision))
+			f.Kube.PrependReactor("get", "pods/log", func(k8stesting.Action) (bool, runtime.Object, error) {
+				return true, &runtime.Unknown{Raw: fmt.Appendf(nil, `{"msg":%q,"setAsideHeight":%d}`, nodeapi.PreparedMessage, c.setAside)}, nil
+			})
+			v := f.Validators[0]
+			v.Claims = []string{"data"}
+			v.Pod.Spec.Containers[0].Command = []string{"/rollcall/rollcall-node", "run"}
+			f.Restarted(0).Before = &v1alpha1.Baseline{DataHeight: before}
+			g := gateOn(t, f)
+
+			err := g.Baselines.CompareData(t.Context(), g.Last.Units, map[int]chain.Node{0: {CatchingUp: true}}, roster.Ordinals{0})
+			if c.lost {
+				require.ErrorContains(t, err, "has lost its chain data")
+			} else {
+				require.NoError(t, err)
+			}
 		})
 	}
 }

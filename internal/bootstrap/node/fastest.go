@@ -1,0 +1,186 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// This file implements the sync mode "fastest": an optional state sync for a node that could also replay its
+// missing blocks. The node never waits for a snapshot, and replays the blocks if the state sync fails.
+
+const (
+	// replayPerBlock is how long a small node takes to download and execute an empty block.
+	replayPerBlock = 12 * time.Millisecond
+	// stateSyncOverhead is what any state sync adds to a start. CometBFT searches for snapshots for 5 seconds.
+	stateSyncOverhead = 6 * time.Second
+	// restorePerMiB is a cautious estimate of the time to import a MiB of compressed chunks.
+	restorePerMiB = time.Second
+	// minStateSyncTime lets a state sync search for snapshots several times before the node abandons it.
+	minStateSyncTime = 30 * time.Second
+	// minOutdatedAge spares an ordinary restart the requests to the siblings.
+	minOutdatedAge = 10 * time.Second
+)
+
+// prefersFastestSync reads the sync mode. An invalid entry must not keep a validator from starting.
+func (c Config) prefersFastestSync(log *slog.Logger) bool {
+	raw, err := os.ReadFile(filepath.Join(c.Settings, nodeapi.SyncModeEntry))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	mode := strings.ToLower(strings.TrimSpace(string(keys.PlainText(raw))))
+	if err == nil && mode != nodeapi.SyncFastest && mode != nodeapi.SyncByReplay {
+		err = fmt.Errorf("the value must be %s or %s", nodeapi.SyncFastest, nodeapi.SyncByReplay)
+	}
+	if err != nil {
+		log.Warn("ignoring an entry of ConfigMap chain-settings", "entry", nodeapi.SyncModeEntry, "error", err)
+	}
+	return mode == nodeapi.SyncFastest
+}
+
+// attemptFile exists from the start of an optional state sync until its success. It outlives the container but not
+// the pod, so a pod tries only once, even if the import kills its container.
+func (c Config) attemptFile() string { return filepath.Join(c.Memory, "state_sync_attempted") }
+
+// syncEstimate compares the two ways to reach the height of a snapshot.
+type syncEstimate struct {
+	replay  time.Duration // of the blocks that the snapshot skips
+	restore time.Duration // of the snapshot, without stateSyncOverhead
+	// fromGenesis is true if the replay must build the whole state, which takes longer than its import.
+	fromGenesis bool
+}
+
+// estimateSync is for a node whose data ends at a height; 0 for an empty volume.
+func estimateSync(height, initialHeight int64, s snapshot) syncEstimate {
+	skipped := s.height - max(height, initialHeight)
+	return syncEstimate{
+		replay:      time.Duration(skipped) * replayPerBlock,
+		restore:     time.Duration(s.bytes>>20) * restorePerMiB,
+		fromGenesis: height == 0,
+	}
+}
+
+func (e syncEstimate) stateSyncIsFaster() bool {
+	if e.fromGenesis {
+		return stateSyncOverhead < e.replay
+	}
+	return stateSyncOverhead+e.restore < e.replay
+}
+
+// limit is the time after which a replay would have been the better choice.
+func (e syncEstimate) limit() time.Duration {
+	return max(minStateSyncTime, e.replay) + 2*e.restore
+}
+
+// mayChooseStateSync reports whether this start may use a state sync that is not necessary.
+func (d supplier) mayChooseStateSync() bool {
+	if d.c.Join.ChainID != "" || !d.c.prefersFastestSync(d.log) {
+		return false
+	}
+	_, err := os.Stat(d.c.attemptFile())
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// skipOutdatedBlocks is stateSyncIfFaster for a volume with chain data.
+func (d supplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
+	if !d.mayChooseStateSync() {
+		return nil
+	}
+	head, err := resync.ReadHead(d.c.Home)
+	if err != nil || time.Since(head.Time) < minOutdatedAge {
+		return nil
+	}
+	h := d.peers.history(ctx)
+	// The pod may still have the binary from before the upgrade, which cannot use a later snapshot.
+	if head.Height < h.upgrade {
+		return nil
+	}
+	return d.stateSyncIfFaster(ctx, h, head.Height)
+}
+
+// stateSyncIfFaster prepares a state sync if the siblings have a snapshot that saves time. It returns nil if the
+// node should replay the blocks after the given height.
+func (d supplier) stateSyncIfFaster(ctx context.Context, h history, height int64) *stateSync {
+	newest := h.snapshot()
+	estimate := estimateSync(height, d.peers.initialHeight, newest)
+	haltsEarlier := d.c.HaltHeight > height && d.c.HaltHeight <= h.head
+	if !estimate.stateSyncIsFaster() || haltsEarlier {
+		return nil
+	}
+	from, found := trust(ctx, h)
+	if !found {
+		return nil
+	}
+	chunks, err := d.volume.BeginOptionalStateSync(height)
+	if err != nil {
+		d.log.Warn("cannot prepare a state sync: replaying the blocks", "error", err)
+		return nil
+	}
+	d.log.Info("a state sync is faster than a replay", "height", height, "snapshotHeight", newest.height,
+		"estimatedReplay", estimate.replay.Round(time.Second).String())
+	sync := d.stateSyncFrom(from, chunks, "")
+	sync.optional = &optionalSync{previousHeight: height, limit: estimate.limit(), attemptFile: d.c.attemptFile()}
+	return sync
+}
+
+// optionalSync is the part of a stateSync that applies if a replay is possible too.
+type optionalSync struct {
+	previousHeight int64 // of the data that is set aside; 0 if the volume was empty
+	limit          time.Duration
+	attemptFile    string
+	started        time.Time
+}
+
+// begin must precede the start of the chain binary. Earlier failures, such as a refusal by the double-sign guard,
+// do not use up the pod's attempt.
+func (o *optionalSync) begin() error {
+	o.started = time.Now()
+	return atomicfile.Write(o.attemptFile, nil)
+}
+
+// overdue returns an error once the state sync has used up its time.
+func (o *optionalSync) overdue(now time.Time) error {
+	if now.Sub(o.started) <= o.limit {
+		return nil
+	}
+	return fmt.Errorf("the state sync has not finished within %s", o.limit.Round(time.Second))
+}
+
+// replayError is why a node has abandoned an optional state sync.
+type replayError struct{ cause string }
+
+func (e *replayError) Error() string { return e.cause }
+
+// abandonedSync returns why the chain binary has ended before it completed an optional state sync; nil if it has
+// not, or if the pod is stopping.
+func (m *monitor) abandonedSync(ctx context.Context, e exit) *replayError {
+	if m.restoring == nil || m.restoring.optional == nil || ctx.Err() != nil {
+		return nil //nolint:nilerr // a node that was stopped has not failed
+	}
+	// Without its remote signer, the chain binary exits before it has tried to sync.
+	if m.output.symptoms().kind == nodelog.SignerMissing {
+		_ = os.Remove(m.restoring.optional.attemptFile) // otherwise the next start replays
+		return nil
+	}
+	var classified *fault.Error
+	switch {
+	case errors.As(m.failure, &classified): // its advice is for a state sync without an alternative
+		return &replayError{classified.Err.Error()}
+	case m.failure != nil:
+		return &replayError{m.failure.Error()}
+	}
+	return &replayError{e.String()}
+}
