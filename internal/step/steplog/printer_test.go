@@ -2,6 +2,7 @@ package steplog
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -87,4 +88,16 @@ func TestRemovedLogsAreReportedOncePerAttempt(t *testing.T) {
 	}
 	require.Empty(t, out.String())
 	require.Equal(t, strings.Repeat("warning: cannot show the progress of this attempt: the kubelet has removed its logs\n", 2), errOut.String())
+}
+
+func TestAReplayOfTwoHoursTakesFewLinesInAPipe(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	for second := 0; second < 7200; second += 5 {
+		state := fmt.Sprintf("pod validator-4: syncing blocks, at height %d; %d blocks, about %d min to go", 70*second, 69*(7200-second), (7200-second)/60)
+		log.WriteString(waitEntry(state, fmt.Sprint(second, "s")))
+	}
+	var out bytes.Buffer
+	printerTo(&out, 0).Print(strings.NewReader(log.String()), "main")
+	require.InDelta(t, 24, strings.Count(out.String(), "\n"), 4, out.String())
 }

@@ -71,10 +71,17 @@ func (p *Progress) write(w io.Writer, line string) {
 }
 
 // counters matches the parts of a wait's state that change with every block.
-var counters = regexp.MustCompile(`^at height \d+|(at height \d+ of|after height) \d+|\d+ (so far|blocks? remain)|(; )?\d+ blocks?, about [\d.]+ \w+`)
+var counters = regexp.MustCompile(strings.Join([]string{
+	`^at height \d+`,
+	`(at height \d+ of|after height|syncing blocks, at height) \d+`,
+	`\d+ (so far|blocks? remain|blocks? behind)`,
+	`(; )?\d+ blocks?, about [\d.]+ \w+`,
+	`\d+ (of \d+ )?chunks applied`,
+}, "|"))
 
-// countersEvery is how often a pipe gets a wait of which only the counters change.
-const countersEvery = 30 * time.Second
+// countersInterval is how often a pipe gets a wait of which only the counters change. It grows with the wait, so
+// that two hours take about 25 lines.
+func countersInterval(elapsed time.Duration) time.Duration { return max(30*time.Second, elapsed/5) }
 
 // WaitState is the state of a wait at a time since its start.
 type WaitState struct {
@@ -92,7 +99,7 @@ func (s WaitState) repeats(printed []WaitState) bool {
 			return true
 		}
 		otherWait := earlier.Elapsed > s.Elapsed && i < len(printed)-1
-		if otherWait || s.Elapsed-earlier.Elapsed >= countersEvery {
+		if otherWait || s.Elapsed-earlier.Elapsed >= countersInterval(s.Elapsed) {
 			break
 		}
 		if counters.ReplaceAllString(s.Text, "") == counters.ReplaceAllString(earlier.Text, "") {

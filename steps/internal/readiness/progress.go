@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
@@ -40,6 +41,7 @@ type slowStart struct {
 	marks    map[string]string // the last measurement of each kind
 	restarts int32             // at the first of them
 	leastLag time.Duration
+	replay   replay
 }
 
 // note takes a measurement, which changes whenever the work advances.
@@ -53,24 +55,25 @@ func (s *slowStart) note(p *corev1.Pod, kind, mark, phase string) {
 }
 
 // noteBlockSync counts only a gain on the chain, because a slower node never catches up.
-func (s *slowStart) noteBlockSync(node chain.Node, now time.Time) {
-	if s.phase = fmt.Sprintf("syncing blocks, at height %d", node.Height); node.BlockTime.IsZero() {
+func (s *slowStart) noteBlockSync(sample replaySample) {
+	s.phase = s.replay.add(sample)
+	if sample.node.BlockTime.IsZero() {
 		return
 	}
-	lag := now.Sub(node.BlockTime)
-	s.phase += fmt.Sprintf(" and %s behind", lag.Round(time.Second))
-	if s.advanced = s.leastLag > 0 && lag < s.leastLag-leastGain; s.advanced || s.leastLag == 0 {
+	lag := sample.at.Sub(sample.node.BlockTime)
+	s.advanced = s.leastLag > 0 && lag < s.leastLag-leastGain
+	if s.advanced || s.leastLag == 0 {
 		s.leastLag = lag
 	}
 }
 
 func (s *slowStart) noteLog(p *corev1.Pod, log string) {
-	var sync nodelog.StateSync
+	var restore nodelog.StateSync
 	for line := range strings.Lines(log) {
-		sync.Scan(line)
+		restore.Scan(line)
 	}
-	if sync.Chunks > 0 {
-		s.note(p, "chunks", fmt.Sprint(sync.Chunks), sync.Phase())
+	if restore.Chunks > 0 {
+		s.note(p, "chunks", fmt.Sprint(restore.Chunks), restore.Phase())
 	}
 	reports := nodeapi.ReadLog(log)
 	if r := reports.Sync; r != nil && r.Phase == nodeapi.Downloading {
@@ -114,13 +117,14 @@ func (x *slowStarts) see(ctx context.Context, u *workload.Units, ordinals roster
 
 func (x *slowStarts) measureNodes(ctx context.Context, u *workload.Units, running roster.Ordinals) {
 	nodes, _ := x.s.Nodes(ctx, running) // a node opens its RPC port only at the end of its start
+	head := sync.OnceValue(func() int64 { return x.chainHeight(ctx, u) })
 	for _, o := range running {
 		switch p, start, node := u.Each[o].Pod, x.pods[o], nodes[o]; {
 		case node.Height == 0:
 			log, _ := workload.LogTail(ctx, x.s.Clients, p) // without the permission, the progress is unknown
 			start.noteLog(p, log)
 		case node.CatchingUp || !workload.Ready(p):
-			start.noteBlockSync(node, x.s.Now())
+			start.noteBlockSync(replaySample{at: x.s.Now(), node: node, head: head()})
 			if !node.CatchingUp && !start.advanced { // something else keeps the pod from being ready
 				start.phase = ""
 			}
@@ -128,6 +132,22 @@ func (x *slowStarts) measureNodes(ctx context.Context, u *workload.Units, runnin
 			start.finished = true
 		}
 	}
+}
+
+// chainHeight returns the latest block of a few ready nodes; 0 if none of them is synced.
+func (x *slowStarts) chainHeight(ctx context.Context, u *workload.Units) (height int64) {
+	const asked = 2
+	ready := slices.DeleteFunc(slices.Clone(u.AskedNodes()), func(o int) bool {
+		start := x.pods[o]
+		return !workload.Ready(u.Each[o].Pod) || start != nil && len(start.replay.samples) > 0
+	})
+	nodes, _ := x.s.Nodes(ctx, ready[:min(asked, len(ready))]) // without an answer, the height is estimated
+	for _, node := range nodes {
+		if !node.CatchingUp {
+			height = max(height, node.Height)
+		}
+	}
+	return height
 }
 
 // Advances reports whether the start of an observed pod had progressed at its last measurement.

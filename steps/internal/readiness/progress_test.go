@@ -20,10 +20,42 @@ func TestABlockSyncAdvancesWhileItGainsOnTheChain(t *testing.T) {
 		lag      time.Duration
 		advances bool
 	}{{3 * time.Hour, false}, {2 * time.Hour, true}, {4 * time.Hour, false}, {2*time.Hour - time.Second, false}, {time.Hour, true}} {
-		s.noteBlockSync(chain.Node{Height: int64(100 + i), BlockTime: now.Add(-c.lag)}, now)
+		s.noteBlockSync(replaySample{at: now, node: chain.Node{Height: int64(100 + i), BlockTime: now.Add(-c.lag)}})
 		require.Equal(t, c.advances, s.advanced, "measurement %d", i)
 	}
-	require.Equal(t, "syncing blocks, at height 104 and 1h0m0s behind", s.phase)
+}
+
+func TestAReplayReportsTheRemainingBlocksAndTheirDuration(t *testing.T) {
+	t.Parallel()
+	// The chain makes a block each second, and is at height 10,000 at second 0.
+	start := time.Now()
+	sample := func(second, height int64, headKnown bool) replaySample {
+		s := replaySample{at: start.Add(time.Duration(second) * time.Second)}
+		s.node = chain.Node{Height: height, BlockTime: start.Add(time.Duration(height-10_000) * time.Second)}
+		if headKnown {
+			s.head = 10_000 + second
+		}
+		return s
+	}
+	for name, c := range map[string]struct {
+		samples []replaySample
+		want    string
+	}{
+		"the first sample":          {[]replaySample{sample(0, 1000, true)}, "at height 1000; 9000 blocks behind"},
+		"70 blocks a second":        {[]replaySample{sample(0, 1000, true), sample(10, 1700, true)}, "at height 1700; 8310 blocks, about 2 min to go"},
+		"the chain grows meanwhile": {[]replaySample{sample(0, 1000, true), sample(10, 1020, true)}, "at height 1020; 8990 blocks, about 2.5 h to go"},
+		"no other node is synced":   {[]replaySample{sample(0, 1000, false), sample(10, 1700, false)}, "at height 1700; 8310 blocks, about 2 min to go"},
+		"nothing to compare with":   {[]replaySample{sample(0, 1000, false)}, "at height 1000"},
+		"slower than the chain":     {[]replaySample{sample(0, 1000, true), sample(10, 1005, true)}, "at height 1005; 9005 blocks behind, and not gaining on the chain"},
+		"the node starts again":     {[]replaySample{sample(0, 1000, true), sample(10, 20, true)}, "at height 20; 9990 blocks behind"},
+	} {
+		var r replay
+		var text string
+		for _, s := range c.samples {
+			text = r.add(s)
+		}
+		require.Equal(t, "syncing blocks, "+c.want, text, name)
+	}
 }
 
 func TestAStartAdvancesWhileItsLogShowsNewWork(t *testing.T) {
