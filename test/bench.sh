@@ -4,14 +4,14 @@
 # times are only reported.
 #
 # ONLY selects parts, separated by commas. "speed" stands for the main figures of
-# docs/reference/performance.md.
+# docs/reference/performance.md. HEIGHT is the old chain's height in the part "height".
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-speed=reconcile,image,batches,scale,upgrade
+speed=reconcile,image,batches,scale,height,upgrade
 on_api_server=(program lock reconcile proof board)                                  # subtests in test/integration
 on_cluster=(image growth batches scale answers costs argo watcher roll upgrade)     # subtests in test/e2e
-all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}" names clusters)
+all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}" names height clusters)
 
 IFS=', ' read -ra parts <<<"${ONLY:-${all[*]}}"
 IFS=', ' read -ra parts <<<"${parts[*]/#speed/$speed}"
@@ -74,6 +74,10 @@ pattern=${subtests:+"^TestBench\$/^($subtests)\$"}
 if [ -n "$pattern" ]; then
 	echo "==> on the embedded cluster"
 	TAGS=bench,long test/e2e/run.sh -run "$pattern" "$@"
+fi
+if selected height; then
+	echo "==> a scale-up on an old chain"
+	TAGS=bench,long test/e2e/run.sh -run '^TestBenchHeight$' -height "${HEIGHT:-5000}"
 fi
 if selected upgrade; then
 	echo "==> an upgrade behind sentries"

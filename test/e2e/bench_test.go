@@ -41,7 +41,7 @@ const silence = 22
 func TestBench(t *testing.T) {
 	d := connect(t)
 	t.Run("image", d.benchImage)
-	// These come first, because new nodes replay the whole chain on the CPUs that all nodes share.
+	// These come first, because new nodes replay a young chain on the CPUs that all nodes share.
 	t.Run("growth", d.benchGrowth)
 	t.Run("batches", d.benchBatches)
 

@@ -1,0 +1,98 @@
+//go:build e2e && bench
+
+package e2e
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/test/bench"
+	"github.com/rollcall-dev/rollcall/test/chainview"
+)
+
+var oldHeight = flag.Int64("height", 5000, "the height of the old chain in TestBenchHeight")
+
+// agedNamespace has a devnet of two validators. Each block needs both, so neither is jailed at any pace.
+const agedNamespace = "aged"
+
+// fastBlocks makes dozens of blocks a second.
+const fastBlocks = `consensus.timeout_commit = "1ms"
+consensus.peer_gossip_sleep_duration = "1ms"
+p2p.flush_throttle_timeout = "1ms"
+`
+
+// TestBenchHeight adds validators to a devnet while it is new, and again when it is old.
+func TestBenchHeight(t *testing.T) {
+	d := connect(t)
+	d.ok(t, "kubectl", "delete", "namespace", namespace) // the demo's nodes would share the CPUs
+	manifest := filepath.Join(t.TempDir(), "devnet.yaml")
+	d.ok(t, "sh", "-c", `kubectl rollcall new devnet --chain demo-chain --name "$0" --validators 2 --accounts 6 --without-reconcile \
+		--image local.test/rollcall-demo-chain:dev --rollcall-image local.test/rollcall:dev --node-image local.test/rollcall-demo-chain:dev >"$1"`, agedNamespace, manifest)
+	d.ok(t, "kubectl", "apply", "-f", manifest)
+	d.awaitAgedHeight(t, 15)
+
+	newChain := d.addOneByOne(t)
+	d.ok(t, "kubectl", "rollcall", "-n", agedNamespace, "scale", "2", "--yes")
+	d.ok(t, "kubectl", "-n", agedNamespace, "delete", "pvc", "data-validator-2", "data-validator-3", "data-validator-4")
+	d.ageChain(t)
+	oldChain := d.addOneByOne(t)
+
+	bench.Report(t, bench.AtMost(fmt.Sprintf("one more validator at height %d, over a new chain", *oldHeight), bench.Time,
+		median(oldChain[:3])/median(newChain[:3]), 1.3, "times", fmt.Sprintf("by the plugin with a workflow; %s s and %s s", list(oldChain[:3]), list(newChain[:3]))))
+	bench.Report(t, bench.Figure{
+		Name: "the same for a validator that returns with its outdated volume", Kind: bench.Time, Value: oldChain[3].Seconds() / newChain[3].Seconds(), Unit: "times",
+		Detail: fmt.Sprintf("%s s and %s s", list(oldChain[3:]), list(newChain[3:])),
+	})
+}
+
+// addOneByOne scales from 2 to 6 validators, and returns the duration of each scale-up.
+func (d *demo) addOneByOne(t *testing.T) (took []time.Duration) {
+	t.Helper()
+	for to := 3; to <= 6; to++ {
+		took = append(took, timeOf(func() {
+			t.Log(d.ok(t, "kubectl", "rollcall", "-n", agedNamespace, "scale", strconv.Itoa(to)))
+		}))
+	}
+	return took
+}
+
+// ageChain lets the chain run without pauses up to oldHeight, and then restores its settings.
+func (d *demo) ageChain(t *testing.T) {
+	t.Helper()
+	restartWith := func(config string) (previous string) {
+		configMaps := d.kube.CoreV1().ConfigMaps(agedNamespace)
+		settings, err := configMaps.Get(request(t), "chain-settings", metav1.GetOptions{})
+		require.NoError(t, err)
+		previous, settings.Data["config.toml"] = settings.Data["config.toml"], config
+		_, err = configMaps.Update(request(t), settings, metav1.UpdateOptions{})
+		require.NoError(t, err)
+		d.ok(t, "kubectl", "-n", agedNamespace, "delete", "pod", "validator-0", "validator-1")
+		return previous
+	}
+	usual := restartWith(fastBlocks)
+	d.awaitAgedHeight(t, *oldHeight)
+	restartWith(usual)
+	// Rollcall measures the block interval on the latest blocks.
+	d.awaitAgedHeight(t, d.awaitAgedHeight(t, *oldHeight)+silence)
+}
+
+// awaitAgedHeight waits until the devnet has reached a height, and returns its height.
+func (d *demo) awaitAgedHeight(t *testing.T, height int64) (reached int64) {
+	t.Helper()
+	const slowestBlock = 200 * time.Millisecond // of fastBlocks, on a busy host
+	node := chainview.InPod(d.kube.CoreV1().Pods(agedNamespace), "validator-0")
+	eventuallyEvery(t, time.Second, runLimit+time.Duration(height)*slowestBlock, "blocks", func(ctx context.Context) (bool, string) {
+		var err error
+		reached, err = node.Height(ctx)
+		return err == nil && reached >= height, fmt.Sprintf("block %d of %d (%v)", reached, height, err)
+	})
+	return reached
+}
