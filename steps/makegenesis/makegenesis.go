@@ -45,6 +45,7 @@ type Config struct {
 	Settings string `envconfig:"SETTINGS_FOLDER" default:"/settings" desc:"directory with an optional genesis.yaml that overrides values in app_state"`
 	Stake    string `envconfig:"GENESIS_STAKE" desc:"stake of each genesis validator; defaults to the network's spec.stake.amount"`
 	Funds    string `envconfig:"GENESIS_FUNDS" desc:"comma-separated initial balance of each account, for example 1000000000stake,500uphoton"`
+	Accounts string `envconfig:"GENESIS_ACCOUNTS" desc:"space-separated further accounts with their initial balances, each as ADDRESS=COINS"`
 	Fee      string `envconfig:"GENESIS_FEE" desc:"fee of each genesis transaction, on chains that require a fee"`
 	Stage    string `envconfig:"GENESIS_STAGE" desc:"draft writes the genesis to draft.json for the chain binary to validate; store stores it only if it equals validated.json; if unset, the genesis is stored without validation"`
 	KeysOnly bool   `split_words:"true" desc:"generate keys but no genesis, to join an existing chain"`

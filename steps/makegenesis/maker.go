@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -88,6 +87,10 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 	}
 	if of.Funds, err = coins(m.c.Funds); err != nil && !m.c.KeysOnly {
 		return nil, err
+	}
+	of.Fundings, err = genesis.ParseFundings(strings.Fields(m.c.Accounts), adapter.AccountPrefix())
+	if err != nil {
+		return nil, fault.New(fault.Config, "ROLLCALL_GENESIS_ACCOUNTS: %w", err)
 	}
 	if of.Settings, err = m.settings(); err != nil {
 		return nil, err
@@ -207,16 +210,11 @@ func (m maker) settings() (all map[string]any, err error) {
 	return all, nil
 }
 
-var coinForm = regexp.MustCompile(`^([0-9]+)([a-zA-Z][a-zA-Z0-9/:._-]{2,127})$`)
-
-// coins reads amounts that are apart by commas.
-func coins(text string) (all []genesis.Coin, err error) {
-	for part := range strings.SplitSeq(text, ",") {
-		f := coinForm.FindStringSubmatch(strings.TrimSpace(part))
-		if f == nil {
-			return nil, fault.New(fault.Config, "ROLLCALL_GENESIS_FUNDS: %q is not an amount such as 1000000000stake", strings.TrimSpace(part))
-		}
-		all = append(all, genesis.Coin{Denom: f[2], Amount: f[1]})
+// coins reads the initial balance of each validator's account.
+func coins(text string) ([]genesis.Coin, error) {
+	all, err := genesis.ParseCoins(text)
+	if err != nil {
+		return nil, fault.New(fault.Config, "ROLLCALL_GENESIS_FUNDS: %w", err)
 	}
 	return all, nil
 }

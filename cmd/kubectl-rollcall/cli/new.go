@@ -135,6 +135,7 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
 	cmd.Flags().StringVar(&m.ChainID, "chain-id", "", "ID of the new chain; defaults to CHAIN-devnet-1")
 	cmd.Flags().BoolVar(&m.Each, "each", false, "create one StatefulSet for each validator instead of one for all")
 	cmd.Flags().DurationVar(&m.BlockTime, "block-time", time.Second, "time between blocks")
+	cmd.Flags().StringArrayVar(&m.Fund, "fund", nil, "fund an account in the genesis, as `ADDRESS=COINS` such as cosmos1...=1000000stake; can be repeated")
 	return cmd
 }
 

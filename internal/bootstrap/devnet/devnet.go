@@ -18,6 +18,7 @@ import (
 	yamlnode "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
@@ -40,6 +41,8 @@ type Options struct {
 	// Validators that the network begins with, and Accounts that there can ever be.
 	Validators, Accounts int
 	BlockTime            time.Duration
+	// Fund lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
+	Fund []string
 	// Each gives each validator a StatefulSet of its own.
 	Each bool
 	// WithoutReconcile omits the watcher and the reconcile CronJob.
@@ -50,7 +53,8 @@ type Options struct {
 
 const (
 	maxAccounts = 200
-	maxChainID  = 50 // CometBFT's
+	maxFunded   = 500 // Linux limits an environment variable to 128 KiB
+	maxChainID  = 50  // CometBFT's
 	// pair is the most validators that equal newcomers can't join, by the rule for new power.
 	pair = 2
 	// sturdy is the fewest validators that go on with one missing.
@@ -114,8 +118,28 @@ func (o *Options) Complete() error {
 	if err := o.Operators.check(o.Validators, o.Accounts); err != nil {
 		return err
 	}
-	_, err := cosmos.New(p.Options, o.ChainID, []chain.Endpoint{"http://validator-0"}) // says what is wrong with a profile of one's own
-	return err
+	adapter, err := cosmos.New(p.Options, o.ChainID, []chain.Endpoint{"http://validator-0"}) // says what is wrong with a profile of one's own
+	if err != nil {
+		return err
+	}
+	return o.normalizeFund(adapter.AccountPrefix())
+}
+
+// normalizeFund validates Fund, and removes the spaces from its entries.
+func (o *Options) normalizeFund(prefix string) error {
+	if len(o.Fund) > maxFunded {
+		return fault.New(fault.Config, "--fund lists %d accounts, but the limit is %d", len(o.Fund), maxFunded).
+			Hint("fund one account, and send tokens from it to the others")
+	}
+	fundings, err := genesis.ParseFundings(o.Fund, prefix)
+	if err != nil {
+		return fault.New(fault.Config, "invalid --fund").Wrap(err)
+	}
+	o.Fund = nil
+	for _, f := range fundings {
+		o.Fund = append(o.Fund, f.String())
+	}
+	return nil
 }
 
 func badName(name string) error {
@@ -187,6 +211,9 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	if o.NodeImage != "" {
 		t.is = append(t.is, install)
 	}
+	if len(o.Fund) > 0 {
+		t.is = append(t.is, funded)
+	}
 	all = t.documents(all)
 	workloads := 0
 	for _, d := range all {
@@ -247,10 +274,11 @@ func (o *Options) values() (map[string]any, error) {
 		"stake": power(newcomer) + denom, "genesisStake": power(first) + denom, "funds": strings.Join(all, ","), "genesisFee": p.GenesisFee,
 		"image": o.Image, "rollcallImage": o.RollcallImage, "nodeImage": o.NodeImage,
 		"run": o.run(), "init": append([]string{o.starter(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
-		"validate":    []string{o.starter(), "validate", "--", p.Binary},
-		"configTOML":  fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeouts,
-		"appTOML":     gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
-		"genesisYAML": settings, "storage": "2Gi", "votingPeriod": seconds(max(minVotingPeriod, votingBlocks*o.BlockTime)),
+		"fundedAccounts": strings.Join(o.Fund, " "),
+		"validate":       []string{o.starter(), "validate", "--", p.Binary},
+		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeouts,
+		"appTOML":        gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
+		"genesisYAML":    settings, "storage": "2Gi", "votingPeriod": seconds(max(minVotingPeriod, votingBlocks*o.BlockTime)),
 	}
 	if o.Join != nil {
 		maps.Copy(values, o.Join.values(p))

@@ -25,6 +25,9 @@ metadata:
 data:
   config.toml: <configTOML>
   app.toml: <appTOML>
+  # A new or far outdated node restores a snapshot of the other nodes if that is faster than a replay. It then lacks
+  # the older blocks. With "replay", every node executes and keeps all blocks.
+  sync-mode: !new fastest
   # Has no effect after the first block.
   genesis.yaml: !new <genesisYAML>
 ---
@@ -347,6 +350,7 @@ spec:
             - {name: ROLLCALL_GENESIS_STAGE, value: draft}
             - {name: ROLLCALL_GENESIS_STAKE, value: <genesisStake>}
             - {name: ROLLCALL_GENESIS_FUNDS, value: <funds>}
+            - !funded {name: ROLLCALL_GENESIS_ACCOUNTS, value: <fundedAccounts>}
             - {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}
             - {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: <votingPeriod>}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
@@ -376,6 +380,7 @@ spec:
             - !new {name: ROLLCALL_GENESIS_STAGE, value: store}
             - !new {name: ROLLCALL_GENESIS_STAKE, value: <genesisStake>}
             - !new {name: ROLLCALL_GENESIS_FUNDS, value: <funds>}
+            - !funded {name: ROLLCALL_GENESIS_ACCOUNTS, value: <fundedAccounts>}
             - !new {name: ROLLCALL_GENESIS_FEE, value: <genesisFee>}
             - !new {name: ROLLCALL_GENESIS_VOTING_PERIOD, value: <votingPeriod>}
             - !existing {name: ROLLCALL_KEYS_ONLY, value: "true"}

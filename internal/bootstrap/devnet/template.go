@@ -58,9 +58,10 @@ const (
 	sharedSet     = "!shared"  // one StatefulSet runs all validators
 	ownSets       = "!own"     // each has its own
 	install       = "!install" // rollcall-node isn't in the chain's image
+	funded        = "!funded"  // the genesis has accounts for users
 )
 
-var conditions = []string{newChain, existingChain, sharedSet, ownSets, install}
+var conditions = []string{newChain, existingChain, sharedSet, ownSets, install, funded}
 
 // template fills the placeholders of a manifest.
 type template struct {

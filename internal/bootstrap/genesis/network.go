@@ -41,6 +41,8 @@ type Network struct {
 	Staked     int
 	Stake      string // with its denomination
 	Funds      []Coin
+	// Fundings are further accounts, for the chain's users.
+	Fundings []Funding
 	// Fee of each genesis transaction; empty on most chains.
 	Fee string
 	// KeyType is that of cosmos.GenesisStake.
@@ -84,6 +86,11 @@ func Make(defaults []byte, n Network) (text []byte, without []string, err error)
 			return nil, nil, fmt.Errorf("stake %s in the genesis: %w", v.Name, err)
 		}
 		if err := g.Stake(tx); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, f := range n.Fundings {
+		if err := g.Fund(f.Address, f.Coins); err != nil {
 			return nil, nil, err
 		}
 	}

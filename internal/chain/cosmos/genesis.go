@@ -108,3 +108,6 @@ func (c commission) atLeast(least *big.Rat) commission {
 
 // Denom is what validators stake.
 func (a *Adapter) Denom() string { return a.denom }
+
+// AccountPrefix is the Bech32 prefix of account addresses.
+func (a *Adapter) AccountPrefix() string { return a.prefix }
