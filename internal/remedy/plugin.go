@@ -83,6 +83,9 @@ func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
 // AddCandidate generates and funds the keys of a new validator.
 func AddCandidate(name string) Command { return plugin("add-candidate", name, "--from", "ACCOUNT") }
 
+// RestoreCandidate repeats the edits of add-candidate for a validator whose keys it has generated.
+func RestoreCandidate(name string) Command { return plugin("add-candidate", name) }
+
 // PrintRBAC prints the permissions of the runs.
 func PrintRBAC() Command { return plugin("rbac") }
 

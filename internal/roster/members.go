@@ -127,6 +127,12 @@ func (o Order) First(count int) (Ordinals, error) {
 	return w, nil
 }
 
+// CandidateAnnotation of a Secret names the validator for which add-candidate has generated it.
+const CandidateAnnotation = "rollcall.dev/candidate"
+
+// GeneratesKeys reports whether add-candidate supports the chain.
+func (o Order) GeneratesKeys() bool { return o.generatesKeys }
+
 // OrAddCandidate adds to some advice the command that prepares a future validator, if the chain supports it.
 func (o Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
 	name := o.Name(ordinal)

@@ -23,6 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
 // The ports of a node.
@@ -238,8 +239,9 @@ func loadKeys(dir, name string) (keyFiles, error) {
 			if _, err := os.Stat(filepath.Join(dir, publicEntry)); err == nil && file == genesis.ConsensusEntry {
 				continue
 			}
-			return keyFiles{}, fault.New(fault.Config, "no key for %s: Secret %s-keys does not exist or has no %s", name, name, file).
-				Hint("create the Secret or the entry; the pod then starts within minutes")
+			return keyFiles{}, fault.New(fault.Config, "no key for %s: %s has no %s", name, dir, file).
+				Because("either the pod does not mount the validator's Secret, or that Secret or its entry is missing").
+				Hint("replace no key before you know which; find out with: %s", remedy.Doctor())
 		}
 		if err != nil {
 			return keyFiles{}, fmt.Errorf("read key of %s: %w", name, err)

@@ -211,7 +211,7 @@ func TestWhatIsWrongWithAPod(t *testing.T) {
 	}{
 		"no Secret": {
 			func(t *testing.T, c *Config) { require.NoError(t, os.Remove(c.Secrets+"/priv_validator_key.json")) },
-			"no key for validator-0: Secret validator-0-keys does not exist or has no priv_validator_key.json; create the Secret or the entry; the pod then starts within minutes",
+			"has no priv_validator_key.json: either the pod does not mount the validator's Secret, or that Secret or its entry is missing",
 		},
 		"a malformed node key": {
 			func(t *testing.T, c *Config) { write(t, c.Secrets+"/node_key.json", `{"priv_key":"sesame"}`) },

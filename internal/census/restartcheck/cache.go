@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
 // objectLife is how long an object is not read again. The nodes of one plan share most of their objects.
@@ -38,6 +39,8 @@ type object struct {
 	read               time.Time
 	missing, forbidden bool
 	keys               []string
+	// candidate is the validator for which add-candidate has generated a Secret.
+	candidate string
 }
 
 func load[V any](c *Cache, from *map[string]V, key string) (V, bool) {
@@ -82,8 +85,8 @@ func (s *subject) object(ctx context.Context, r workload.Reference) (object, err
 	if o, found := load(s.Cache, &s.Cache.objects, key); found && time.Since(o.read) < objectLife {
 		return o, nil
 	}
-	entries, err := readKeys(ctx, s.Clients.In(s.unit.Cluster), r)
-	o := object{time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err), entries}
+	o, err := readObject(ctx, s.Clients.In(s.unit.Cluster), r)
+	o.read, o.missing, o.forbidden = time.Now(), apierrors.IsNotFound(err), apierrors.IsForbidden(err)
 	if err != nil && !o.missing && !o.forbidden {
 		return o, kube.Explain(err, "get", strings.ToLower(r.Kind)+"s", s.Clients.Namespace, r.Name)
 	}
@@ -91,24 +94,24 @@ func (s *subject) object(ctx context.Context, r workload.Reference) (object, err
 	return o, nil
 }
 
-func readKeys(ctx context.Context, c *kube.Clients, r workload.Reference) (_ []string, err error) {
+func readObject(ctx context.Context, c *kube.Clients, r workload.Reference) (_ object, err error) {
 	switch api, options := c.Kube.CoreV1(), (metav1.GetOptions{}); r.Kind {
 	case workload.KindConfigMap:
 		m, err := api.ConfigMaps(c.Namespace).Get(ctx, r.Name, options)
 		if err != nil {
-			return nil, err
+			return object{}, err
 		}
-		return slices.AppendSeq(slices.Collect(maps.Keys(m.Data)), maps.Keys(m.BinaryData)), nil
+		return object{keys: slices.AppendSeq(slices.Collect(maps.Keys(m.Data)), maps.Keys(m.BinaryData))}, nil
 	case workload.KindSecret:
 		s, err := api.Secrets(c.Namespace).Get(ctx, r.Name, options)
 		if err != nil {
-			return nil, err
+			return object{}, err
 		}
-		return slices.Collect(maps.Keys(s.Data)), nil
+		return object{keys: slices.Collect(maps.Keys(s.Data)), candidate: s.Annotations[roster.CandidateAnnotation]}, nil
 	case workload.KindClaim:
 		_, err = api.PersistentVolumeClaims(c.Namespace).Get(ctx, r.Name, options)
 	case workload.KindServiceAccount:
 		_, err = api.ServiceAccounts(c.Namespace).Get(ctx, r.Name, options)
 	}
-	return nil, err
+	return object{}, err
 }

@@ -30,6 +30,7 @@ const (
 	Replacement Name = "pod replacement"
 	Unguarded   Name = "unguarded restarts"
 	References  Name = "references"
+	KeyMount    Name = "key mount"
 	Scheduling  Name = "scheduling"
 	Admission   Name = "pod creation"
 	Rollback    Name = "rollback"
@@ -50,6 +51,7 @@ var checks = []struct {
 	{Replacement, (*subject).replacement, "", true},
 	{Owner, (*subject).owner, "no operator controls the StatefulSets", true},
 	{References, (*subject).references, "the objects that new pods need exist", true},
+	{KeyMount, (*subject).keyMount, "", true},
 	{Scheduling, (*subject).scheduling, "a Kubernetes node would accept each new pod", true},
 	{Admission, (*subject).admission, "", true},
 	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"strconv"
 	"time"
 
@@ -102,6 +103,19 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 		return nil, err
 	}
 	return u, nil
+}
+
+// Including returns the units together with that of a validator above the replicas of the shared StatefulSet.
+func (u *Units) Including(ordinal int) *Units {
+	if u.Set == nil || u.Each[ordinal].Template != "" {
+		return u
+	}
+	unit := unitOf(u.Order, u.Set, ordinal-start(u.Set))
+	unit.Cluster = u.Order.Cluster(ordinal)
+	extended := *u
+	extended.Each = maps.Clone(u.Each)
+	extended.Each[ordinal] = unit
+	return &extended
 }
 
 // UnitsOf returns the units that one StatefulSet asks for.

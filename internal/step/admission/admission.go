@@ -51,7 +51,7 @@ type Subject struct {
 	Ordinal int
 	Purpose Purpose
 	Action  Action
-	// Units are the workloads, and Revision is that of the next pod. Only Replace needs them.
+	// Units are the workloads, and Revision is that of the next pod. Replace needs both, and a scale-up has Units.
 	Units    *workload.Units
 	Revision string
 	// Intended is the transition that a run would record; nil for the recorded one.

@@ -29,6 +29,7 @@ var Checks = []Check{
 		Surplus: noStake, Scaling: noStake,
 	}},
 	{Of: Start, Refuse: refuseForeignKey},
+	{Of: Start, Refuse: refuseUnmountedKey, Waivers: Waivers{Rollback: bestChance, Surplus: "no new pod is needed"}},
 	{Of: Replace, Refuse: refuseUnusableKey, Waivers: Waivers{
 		Restart: planned, Resync: planned, Rollback: bestChance,
 		KeyChange: "the key changes on purpose",
@@ -91,6 +92,20 @@ func accepts(t *v1alpha1.Transition, address string) bool {
 // refuseUnusableKey refuses a Secret with which a validator's next pod would not sign.
 func refuseUnusableKey(ctx context.Context, x Subject) error {
 	return IntendRecordedKey(ctx, x.Session, x.Units, x.Ordinal, &v1alpha1.Transition{})
+}
+
+// refuseUnmountedKey refuses a revision without the validator's key. The plan has made this check, but the pod
+// template may have changed since. A start without Units resumes a node that the same operation has stopped or moved.
+func refuseUnmountedKey(ctx context.Context, x Subject) error {
+	if x.Units == nil {
+		return nil
+	}
+	checks := x.Session.Checks(x.Units)
+	if x.Action == Start {
+		return checks.RefuseFirstPod(ctx, x.Ordinal)
+	}
+	result, err := checks.Check(ctx, restartcheck.KeyMount, restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision})
+	return cmp.Or(err, result.Err())
 }
 
 // refuseUnstartable runs the checks that adopt and doctor also report.

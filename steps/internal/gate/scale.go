@@ -33,7 +33,8 @@ func Scale(ctx context.Context, s *step.Session, u *workload.Units, pods roster.
 	}
 	var refusal error
 	for _, o := range pods.Without(u.Asked()) {
-		if err := admit(ctx, s, admission.Scaling, admission.Start, o); err != nil {
+		start := admission.Subject{Session: s, Ordinal: o, Purpose: admission.Scaling, Action: admission.Start, Units: u}
+		if err := admission.Refuse(ctx, start); err != nil {
 			refusal = cmp.Or(refusal, err)
 			pods = slices.DeleteFunc(slices.Clone(pods), func(other int) bool { return other == o || other > o && u.Set != nil })
 		}

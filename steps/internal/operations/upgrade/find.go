@@ -254,7 +254,7 @@ func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgr
 		all = append(all, DescribeReverted(u, bases, up.Requested)...)
 		var skip []restartcheck.Name
 		if up.Itself { // no pod is deleted
-			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References}
+			skip = []restartcheck.Name{restartcheck.Data, restartcheck.Owner, restartcheck.References, restartcheck.KeyMount}
 		}
 		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, nodes, up.Requested, bases), skip...)...)
 	}
