@@ -197,7 +197,7 @@ func (w Desired) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
 		return remedy.None
 	}
 	since := ""
-	if op := n.Status.LastOperation; op != nil && op.Validators == w.Wanted && op.User != "" {
+	if op := countSetter(n, w.Wanted); op != nil && op.User != "" {
 		since = fmt.Sprintf(" since %s's %s", op.User, op.Type)
 	}
 	return remedy.New("%s specifies %d validators, but the desired count is %d%s; to keep %d, set that count in the manifest or remove the field; to change to %d: %s",

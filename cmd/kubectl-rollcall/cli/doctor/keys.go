@@ -9,9 +9,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // load returns a validator's keys, as a run would read them.
@@ -68,7 +71,8 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	const check, blocked = "next candidate", "so scale-up and replace would fail"
 	more, err := x.order.First(x.wanted() + 1)
 	if err != nil {
-		x.add(check, Absent, x.plugin(remedy.AdoptSpare("NAME")), "spec.workload.names has no further validator, "+blocked)
+		fix := x.order.OrAddCandidate(remedy.AdoptSpare("NAME").Advice(), x.order.Next(x.wanted()))
+		x.add(check, Absent, fix.Map(x.qualified), "spec.workload.names has no further validator, "+blocked)
 		return
 	}
 	ordinal := more.Without(x.ordinals())[0]
@@ -77,10 +81,9 @@ func (x *examination) nextCandidate(ctx context.Context) {
 		x.note(check, Unknown, "not checked for %s: %s", name, x.units.Each[ordinal].Lacks)
 		return
 	}
-	create := x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE", secret, x.order.ConsensusEntry(ordinal))
 	k, err := x.load(ctx, ordinal)
 	if apierrors.IsNotFound(err) {
-		x.add(check, Absent, create, "Secret %s of %s does not exist, "+blocked, secret, name)
+		x.add(check, Absent, x.createKeys(ordinal), "Secret %s of %s does not exist, "+blocked, secret, name)
 		return
 	}
 	x.candidate = []int{ordinal}
@@ -97,6 +100,32 @@ func (x *examination) nextCandidate(ctx context.Context) {
 		x.addError(check, err, x.kubectlFor(ordinal, "edit secret %s", secret))
 	case other != "":
 		x.add(check, Failed, remedy.New("give it a new key: %s", x.kubectlFor(ordinal, "edit secret %s", secret)), "%s has the same consensus key as %s, and would double-sign", name, other)
+	default:
+		x.candidateMount(ctx, check, ordinal)
+	}
+}
+
+// createKeys returns the command that gives a candidate its missing Secret.
+func (x *examination) createKeys(ordinal int) remedy.Advice {
+	hadKeys := network.Entry(x.n, ordinal) != nil || x.units != nil && workload.Ready(x.units.Each[ordinal].Pod)
+	if x.order.GeneratesKeys() && !hadKeys {
+		return x.plugin(remedy.AddCandidate(x.order.Name(ordinal)))
+	}
+	return x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE", x.order.Secret(ordinal), x.order.ConsensusEntry(ordinal))
+}
+
+// candidateMount reports whether the pod of a candidate with valid keys would get them.
+func (x *examination) candidateMount(ctx context.Context, check string, ordinal int) {
+	var r restartcheck.Result
+	var err error
+	if x.units != nil {
+		r, err = x.d.Checks(x.units).CheckFirstPod(ctx, ordinal)
+	}
+	switch name := x.order.Name(ordinal); {
+	case err != nil:
+		x.note(check, Unknown, "the keys of %s are valid, but their mount was not checked: %v", name, err)
+	case r.Verdict == restartcheck.Refused:
+		x.add(check, Warning, r.Fix.Map(x.qualified), "%s, so scale-up and replace would fail", r.Text())
 	default:
 		x.note(check, OK, "the keys of %s are valid", name)
 	}

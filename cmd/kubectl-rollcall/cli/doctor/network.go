@@ -46,7 +46,15 @@ func (x *examination) network(ctx context.Context, name string) bool {
 		x.order = order
 	}
 	x.note(check, OK, "%s/%s has %d desired validators on chain %s", x.n.Namespace, x.n.Name, x.wanted(), x.n.Spec.Chain.ChainID)
+	x.count()
 	return true
+}
+
+// count reports a desired count outside the safety limits, which makes every operation fail.
+func (x *examination) count() {
+	if err := network.CheckCount(x.n, x.wanted()); err != nil && x.wanted() > 0 {
+		x.addError("validator count", err, x.editNetwork())
+	}
 }
 
 // ordinals are those of the wanted validators; none without a network.

@@ -21,3 +21,14 @@ func TestTheFixForAConditionIsItsOwnRemedy(t *testing.T) {
 	x.conditions()
 	require.Equal(t, "kubectl rollcall upgrade IMAGE", x.checks[0].Fix)
 }
+
+func TestADesiredCountAboveTheLimitFails(t *testing.T) {
+	t.Parallel()
+	x := examineFour(func(n *v1alpha1.ValidatorNetwork) { n.Spec.Safety.MaxValidators = 4 })
+	x.count()
+	require.Empty(t, x.checks)
+	x.n.Spec.Safety.MaxValidators = 3
+	x.count()
+	require.Equal(t, Failed, x.checks[0].Result)
+	require.Equal(t, "4 validators are above the limit of 3", x.checks[0].Message)
+}

@@ -1,0 +1,45 @@
+package doctor
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// examineFour returns an examination of four desired validators, on a fake API server without Secrets.
+func examineFour(change func(*v1alpha1.ValidatorNetwork)) *examination {
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Name, n.Namespace, n.Spec.Wanted, n.Spec.Safety.MaxValidators = "demo", "net", 4, 16
+	n.Spec.Chain.Adapter, n.Spec.Stake.Amount = "cosmos", "100stake"
+	n.Spec.Workload.StatefulSet, n.Spec.Keys.Secret = "validator", "{pod}-keys"
+	change(n)
+	s := &step.Session{}
+	s.Clients = &kube.Clients{Namespace: n.Namespace, Kube: fake.NewSimpleClientset()}
+	return &examination{d: s, n: n, order: roster.OrderOf(n)}
+}
+
+func TestTheFixForAMissingCandidate(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change func(*v1alpha1.ValidatorNetwork)
+		fix    string
+	}{
+		"a new validator": {func(*v1alpha1.ValidatorNetwork) {}, "add-candidate validator-4 --from ACCOUNT"},
+		"another adapter": {func(n *v1alpha1.ValidatorNetwork) { n.Spec.Chain.Adapter = "exec" }, "create secret generic validator-4-keys"},
+		"a former member": {func(n *v1alpha1.ValidatorNetwork) { network.Ensure(n, 4).State = "Unstaking" }, "create secret generic validator-4-keys"},
+		"no name is left": {func(n *v1alpha1.ValidatorNetwork) {
+			n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a", "b", "c", "d"}}
+		}, "add-candidate NAME --from ACCOUNT"},
+	} {
+		x := examineFour(c.change)
+		x.nextCandidate(t.Context())
+		require.Contains(t, x.checks[0].Fix, c.fix, name)
+	}
+}
