@@ -173,7 +173,7 @@ func (g Grant) YAML() ([]byte, error) {
 }
 
 // Apply creates or replaces the Role and the RoleBinding. With dryRun, the API server only checks
-// that it would accept them.
+// that it would accept them. A nil Binding leaves the RoleBinding as it is.
 func (g Grant) Apply(ctx context.Context, c *kube.Clients, dryRun bool) error {
 	options := metav1.PatchOptions{FieldManager: "kubectl-rollcall", Force: ptr.To(true)}
 	if dryRun {
@@ -190,6 +190,9 @@ func (g Grant) Apply(ctx context.Context, c *kube.Clients, dryRun bool) error {
 	}
 	if _, err := c.Kube.RbacV1().Roles(c.Namespace).Patch(ctx, name, types.ApplyPatchType, role, options); err != nil {
 		return explain(err, "roles", c.Namespace, name)
+	}
+	if g.Binding == nil {
+		return nil
 	}
 	_, err = c.Kube.RbacV1().RoleBindings(c.Namespace).Patch(ctx, name, types.ApplyPatchType, binding, options)
 	// To prevent privilege escalation, the API server reads the Role, which a dry run has not stored.

@@ -3,6 +3,7 @@ package runs
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"strings"
 )
 
@@ -21,4 +22,9 @@ func Short(name string, limit int) string {
 	}
 	sum := sha256.Sum256([]byte(name))
 	return strings.TrimRight(name[:limit-hashLength-1], "-.") + "-" + hex.EncodeToString(sum[:])[:hashLength]
+}
+
+// RepairName returns the name of the Workflow of a repair that reconcile has planned after the lock had a token.
+func RepairName(network string, token int64) string {
+	return Short(fmt.Sprintf("repair-%s-%d", network, token+1), maxName)
 }

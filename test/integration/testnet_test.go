@@ -4,12 +4,14 @@ package integration
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,6 +47,7 @@ func TestATestnetGrowsAndVotes(t *testing.T) {
 	t.Run("a refused scale-up names add-candidate", x.refusalsNameTheCommand)
 	t.Run("bad input changes nothing", x.badCandidatesChangeNothing)
 	t.Run("a killed payment is made once", x.killedPaymentIsMadeOnce)
+	t.Run("the edits for a staked validator are restored", x.editsOfAMemberAreRestored)
 	t.Run("edits that a tool would revert are printed", x.managedEditsArePrinted)
 	t.Run("a named candidate is listed", x.namedCandidateIsListed)
 	t.Run("a bad proposal sends nothing", x.badProposalsSendNothing)
@@ -224,6 +227,24 @@ func (x *testnet) killedPaymentIsMadeOnce(t *testing.T) {
 	x.requireFreeLock(t)
 	e := x.must(t, "run", "planned", map[string]string{"VALIDATORS": "6", "DRY_RUN": "true"}) // with the runs' own permissions
 	require.Contains(t, e.stdout, "Pods to start: validator-4, validator-5")
+}
+
+// The operator of validator-5 holds less than this amount, as it does once it has staked.
+func (x *testnet) editsOfAMemberAreRestored(t *testing.T) {
+	before, secrets, sent := x.network(t).Status.Roster, x.storedSecrets(t), x.gateway.sent.Load()
+	setRoster := func(entries []v1alpha1.RosterEntry) {
+		raw, err := json.Marshal(entries)
+		require.NoError(t, err)
+		x.patchAsRun(t, `{"status":{"roster":`+string(raw)+`}}`, "status")
+	}
+	setRoster(append(slices.Clone(before), v1alpha1.RosterEntry{Ordinal: 5, State: "Bonded"}))
+	defer setRoster(before)
+	x.patchNetwork(t, `{"spec":{"safety":{"maxValidators":5}}}`)
+
+	x.rollcall(t, "add-candidate validator-5 --yes --from validator-0 --amount 500000000stake", 0, "raise spec.safety.maxValidators to 6")
+	require.EqualValues(t, 6, x.network(t).Spec.Safety.MaxValidators)
+	require.Equal(t, sent, x.gateway.sent.Load())
+	require.Equal(t, secrets, x.storedSecrets(t))
 }
 
 func (x *testnet) managedEditsArePrinted(t *testing.T) {

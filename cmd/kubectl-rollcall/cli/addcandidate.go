@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
@@ -38,7 +36,8 @@ StatefulSet that does not mount the new Secret, it extends the pod template and 
 It prints the edits of objects that Helm, Flux or Argo CD manage, and does not make them.
 
 The command uses your own permissions, and asks for confirmation. It stakes nothing, and never
-changes an existing Secret. After an interruption, repeat it: no operator is paid twice.`,
+changes an existing Secret. After an interruption, repeat it: no operator is paid twice.
+If an apply has reverted its edits, repeat it too: it restores them, also for a staked validator.`,
 		Example: `  kubectl rollcall add-candidate validator-16 --from validator-0 --dry-run
   kubectl rollcall add-candidate erin frank --from secret/faucet --amount 150000000stake --yes`,
 		Args:              cobra.MinimumNArgs(1),
@@ -107,14 +106,7 @@ func (o *options) applyCandidatePlan(cmd *cobra.Command, f candidateFlags, p *ca
 	if err != nil || !p.Roll {
 		return p, err
 	}
-	t, err := o.namedTarget(cmd, operation.Roll, nil)
-	if err != nil {
-		return nil, err
-	}
-	return p, t.submit(cmd, f.runner, operation.Values{
-		operation.ParamAllowPause: strconv.FormatBool(f.allowPause), operation.ParamLockWait: f.lockWait.String(),
-		operation.ParamReason: "mount the keys of " + fault.Names(f.request.Names),
-	})
+	return p, o.rollForCandidates(cmd, f, p.Token)
 }
 
 func writeCandidatePlan(out io.Writer, subject string, p *candidate.Plan) {
@@ -142,10 +134,12 @@ type candidateResult struct {
 	Remaining  []string       `json:"remaining"`
 	Note       string         `json:"note,omitempty"`
 	Next       string         `json:"next,omitempty"`
+
+	needsScaleUp bool
 }
 
 func newCandidateResult(to remedy.Caller, p *candidate.Plan, dryRun bool) candidateResult {
-	r := candidateResult{Changes: orEmpty(p.Changes), Roll: p.Roll, Candidates: []genesis.Node{}, Remaining: []string{}}
+	r := candidateResult{Changes: orEmpty(p.Changes), Roll: p.Roll, Candidates: []genesis.Node{}, Remaining: []string{}, needsScaleUp: p.NeedsScaleUp()}
 	for _, task := range p.Remaining {
 		r.Remaining = append(r.Remaining, to.Render(task))
 	}
@@ -156,13 +150,20 @@ func newCandidateResult(to remedy.Caller, p *candidate.Plan, dryRun bool) candid
 	for _, v := range p.Validators {
 		r.Candidates = append(r.Candidates, v.Node)
 	}
-	r.Note, r.Next = p.ManifestNote, to.Line(remedy.Scale(p.Count))
+	r.Note = p.ManifestNote
+	if r.needsScaleUp {
+		r.Next = to.Line(remedy.Scale(p.Count))
+	}
 	return r
 }
 
 func (r candidateResult) writeRemaining(w io.Writer) {
+	heading := "You must also"
+	if r.needsScaleUp {
+		heading = "Before the scale-up, you must"
+	}
 	if len(r.Remaining) > 0 {
-		fmt.Fprintf(w, "Before the scale-up, you must:\n  %s\n", strings.Join(r.Remaining, "\n  "))
+		fmt.Fprintf(w, "%s:\n  %s\n", heading, strings.Join(r.Remaining, "\n  "))
 	}
 }
 

@@ -121,7 +121,7 @@ const startTimeout = 15 * time.Second
 
 // request is the repair's run. One decision is one run: every run raises the token.
 func request(name string, c Settings, token int64, parameters map[string]string) runs.Request {
-	r := runs.Request{Name: fmt.Sprintf("repair-%s-%d", name, token+1), Template: operation.RepairName, Network: name, Parameters: parameters}
+	r := runs.Request{Name: runs.RepairName(name, token), Template: operation.RepairName, Network: name, Parameters: parameters}
 	if c.InstanceID != "" {
 		r.Instance = &c.InstanceID
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -48,6 +49,10 @@ type Plan struct {
 	ManifestNote string
 	// Count is the number of validators that includes every candidate.
 	Count int
+	// Members are the named validators that have joined before. Only their edits are restored.
+	Members roster.Ordinals
+	// Token is that of the lock under which Apply has made the changes.
+	Token int64
 	// Validators have new keys in each plan, until Apply has stored them. Never show an address before that.
 	Validators []genesis.Validator
 
@@ -92,6 +97,11 @@ func (p *Plan) add(effect func(context.Context) error, changes ...string) {
 	p.effects, p.Changes = append(p.effects, effect), append(p.Changes, changes...)
 }
 
+// NeedsScaleUp reports whether a named validator is not among the desired validators, or has never joined.
+func (p *Plan) NeedsScaleUp() bool {
+	return len(p.Members) < len(p.Validators) || p.Count > int(network.Target(p.network, network.Facts{}))
+}
+
 // leave adds a task for the user.
 func (p *Plan) leave(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
 
@@ -109,6 +119,7 @@ func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan
 		if slices.ContainsFunc(applied.Changes, unconfirmed) || applied.Roll && !p.Roll {
 			return fault.New(fault.Transient, "the network has changed since the plan; nothing was changed").Hint("%s", remedy.CommandAgain)
 		}
+		applied.Token = p.s.Held.Token()
 		for _, effect := range applied.effects {
 			if err := effect(ctx); err != nil {
 				return err

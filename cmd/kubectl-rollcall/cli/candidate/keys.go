@@ -19,17 +19,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 )
 
-// Annotation of a Secret names the candidate for which it was generated. A repeated command continues with those keys.
-const Annotation = "rollcall.dev/candidate"
-
 func (p *Plan) planKeys(ctx context.Context) error {
 	for _, ordinal := range p.ordinals() {
 		v, err := p.planKeysOf(ctx, ordinal)
-		if err == nil {
+		if err == nil && !p.Members.Has(ordinal) {
 			err = p.refuseUsedOperator(ctx, v)
 		}
 		if err != nil {
@@ -46,6 +44,9 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 	if err != nil {
 		return v, err
 	}
+	if stored != nil && p.hasStake(ordinal) {
+		p.Members = p.Members.And(roster.Ordinals{ordinal})
+	}
 	generated, err := genesis.NewKeys(rand.Reader)
 	if err != nil {
 		return v, err
@@ -55,7 +56,8 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 		content = map[string][]byte{p.order.ConsensusEntry(ordinal): generated[genesis.ConsensusEntry], genesis.NodeEntry: generated[genesis.NodeEntry]}
 	}
 	entry, all := census.OperatorEntry(p.network, ordinal), maps.Clone(content)
-	if entry != "" && content[entry] == nil {
+	// A member has its operator already, even if that key has been taken out of the cluster.
+	if entry != "" && content[entry] == nil && !p.Members.Has(ordinal) {
 		if all[entry], err = p.planOperatorSecret(ctx, ordinal, entry, generated[genesis.OperatorEntry]); err != nil {
 			return v, err
 		}
@@ -82,10 +84,13 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	switch ownSecret := name + "-keys"; {
 	case err != nil:
 		return nil, err
-	case e != nil && (chain.Status(e.State).Staked() || chain.Status(e.State) == chain.Moved):
-		return nil, fault.New(fault.Config, "%s already exists, and is staked", title).Hint("choose another name")
-	case found && secret.Annotations[Annotation] == name:
+	case e != nil && chain.Status(e.State) == chain.Moved:
+		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", title).Hint("choose another name")
+	case found && secret.Annotations[roster.CandidateAnnotation] == name:
 		return secret.Data, nil
+	case e != nil && chain.Status(e.State).Staked():
+		return nil, fault.New(fault.Config, "%s already exists, and is staked", title).
+			Hint("choose another name; if that validator does not work, find the cause with: %s", remedy.Doctor())
 	case found && p.holdsKey(secret, ordinal):
 		return nil, fault.New(fault.Config, "%s already has keys, in Secret %s", title, secret.Name).
 			Hint("choose another name; a scale-up can stake that validator without this command")
@@ -102,11 +107,17 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	}
 }
 
+// hasStake reports whether the roster shows a validator as staked, or as unbonding.
+func (p *Plan) hasStake(ordinal int) bool {
+	e := network.Entry(p.network, ordinal)
+	return e != nil && (chain.Status(e.State).Staked() || chain.Status(e.State) == chain.Unstaking)
+}
+
 func (p *Plan) holdsKey(secret *corev1.Secret, ordinal int) bool {
 	return secret.Data[p.order.ConsensusEntry(ordinal)] != nil || secret.Data[p.order.Expand(p.network.Spec.Keys.PublicEntry, ordinal)] != nil
 }
 
-// planOperatorSecret returns the key that the separate operator Secret has or gets; nil if that Secret cannot take the key.
+// planOperatorSecret returns the key that the separate operator Secret has or gets; nil if the network has no such Secret.
 func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, entry string, generated keys.Secret) (keys.Secret, error) {
 	name := census.OperatorSecretName(p.network, ordinal)
 	if name == "" || name == p.order.Secret(ordinal) {
@@ -115,6 +126,9 @@ func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, entry string
 	switch secret, found, err := p.readSecret(ctx, ordinal, name); {
 	case err != nil:
 		return nil, err
+	case found && secret.Data[entry] == nil: // in the node's Secret, a pod could read the key
+		return nil, fault.New(fault.Config, "Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.order.Title(ordinal)).
+			Hint("%s, and %s", remedy.SupplyOperatorKey.As("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", entry), remedy.CommandAgain)
 	case found:
 		return secret.Data[entry], nil
 	}
@@ -132,7 +146,7 @@ func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *cor
 }
 
 func (p *Plan) create(ordinal int, secret *corev1.Secret) {
-	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, Annotation, p.order.Name(ordinal))
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, roster.CandidateAnnotation, p.order.Name(ordinal))
 	cluster := p.order.Cluster(ordinal)
 	p.add(func(ctx context.Context) error {
 		c := p.s.Clients.In(cluster)

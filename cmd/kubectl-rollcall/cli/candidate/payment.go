@@ -22,11 +22,17 @@ import (
 )
 
 func (p *Plan) planPayment(ctx context.Context) (err error) {
+	if len(p.Members) == len(p.Validators) { // the chain may be halted for lack of their keys
+		return nil
+	}
 	f := cosmos.Funding{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
 	if f.From, err = p.funder(ctx); err != nil {
 		return err
 	}
 	for _, v := range p.Validators {
+		if p.Members.Has(v.Ordinal) { // its balance is low because it has staked the payment
+			continue
+		}
 		if v.Account == "" { // the network signs offline
 			p.leave(remedy.New("create and fund an operator account, and add {name: %s, operator: ADDRESS} to spec.stake.validators", v.Name))
 			continue

@@ -125,7 +125,12 @@ func (p *Plan) mountAll(pod *corev1.PodSpec) (volume *corev1.Volume) {
 		if slices.Contains(workload.SecretsOf(*pod), p.order.Secret(v.Ordinal)) {
 			continue
 		}
-		if volume = project(pod, p.slotOf(v.Ordinal-1), p.slotOf(v.Ordinal)); volume == nil {
+		// An apply may also have removed the mounts of the validators before this one.
+		volume = nil
+		for model := v.Ordinal - 1; volume == nil && model >= p.order.Start(); model-- {
+			volume = project(pod, p.slotOf(model), p.slotOf(v.Ordinal))
+		}
+		if volume == nil {
 			return nil
 		}
 	}

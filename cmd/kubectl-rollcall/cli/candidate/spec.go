@@ -5,21 +5,17 @@ import (
 	"fmt"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/api/equality"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file makes room for the candidates in the ValidatorNetwork and in its Role.
+// This file makes room for the candidates in the ValidatorNetwork.
 
 // maxValidators is the CRD's limit.
 const maxValidators = 1000
@@ -144,32 +140,4 @@ func (p *Plan) noteManifest() {
 	if p.generated && last.Name == fmt.Sprint("validator-", last.Ordinal) {
 		p.ManifestNote += fmt.Sprintf(" A manifest that you generate again with --accounts %d has them.", last.Ordinal+1)
 	}
-}
-
-// planRole gives the runs access to the candidates' Secrets and pods.
-func (p *Plan) planRole(ctx context.Context) error {
-	grant := rbac.ForNetwork(p.network, p.order)
-	for _, cluster := range rbac.Clusters(p.network) {
-		c, title := p.s.Clients.In(cluster), "Role "+grant.Role.Name+kube.InCluster(cluster)
-		// The dry run below reports why a Role is unreadable.
-		if role, err := c.Kube.RbacV1().Roles(c.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{}); err == nil {
-			if equality.Semantic.DeepEqual(role.Rules, grant.Role.Rules) {
-				continue
-			}
-			if tool := managerOf(role); tool != "" {
-				p.leave(remedy.New("once the ValidatorNetwork is edited, replace %s in the source from which %s applies it with the output of: %s",
-					title, tool, remedy.PrintRBAC()))
-				continue
-			}
-		}
-		switch err := grant.Apply(ctx, c, true); {
-		case fault.Is(err, fault.Config):
-			p.leave(remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC()))
-		case err != nil:
-			return err
-		default:
-			p.add(func(ctx context.Context) error { return grant.Apply(ctx, c, false) }, "update "+title)
-		}
-	}
-	return nil
 }
