@@ -86,7 +86,7 @@ func New(c Code, format string, args ...any) *Error {
 }
 
 func errorf(format string, args ...any) error {
-	err := fmt.Errorf(format, args...)
+	err := fmt.Errorf(format, roundDurations(args)...)
 	if commands := remedy.Among(args); commands != nil {
 		return &formattedError{err, commands}
 	}
