@@ -212,7 +212,7 @@ chains:
     timeoutCommit: 1s
     options: {bech32Prefix: nibi, denom: unibi, gasPrice: 0.05unibi}
     devnet: likely
-    notes: ["an account that gets its first coins after genesis is an EthAccount, which the adapter refuses"]
+    notes: ["an account that gets its first coins after genesis is an EthAccount, which the adapter reads like any other"]
     at: d6206f055
     sources:
       - "NibiruChain/nibiru: app/app.go, app/prefix.go, app/appconst/consensus_config.go, cmd/nibid/localnet.sh"
@@ -291,7 +291,7 @@ chains:
             denom_units: [{denom: axpla, exponent: 0}, {denom: xpla, exponent: 18}]
     genesisFee: 56000000000000000axpla # 200,000 gas at that price
     devnet: likely
-    notes: ["a devnet starts with Cosmos keys; live operators with Ethereum keys are not supported yet"]
+    notes: ["a devnet starts with Cosmos keys; for live operators with Ethereum keys, set the option operatorKey to ethsecp256k1"]
     at: 99e0252
     sources: ["xpladev/xpla: app/app.go, types/address.go, types/cointype.go, ante/sigverify.go, local_node.sh"]
 
@@ -309,7 +309,7 @@ chains:
       powerReduction: "1000000000000000000"
       gasPrice: 80000000000amantra
     devnet: likely
-    notes: ["a devnet starts with Cosmos keys; live operators with Ethereum keys are not supported yet"]
+    notes: ["a devnet starts with Cosmos keys; for live operators with Ethereum keys, set the option operatorKey to ethsecp256k1"]
     at: d7cd4d26
     sources:
       - "MANTRA-Chain/mantrachain: app/app.go, app/evmosante.go, cmd/mantrachaind/main.go, Makefile"
