@@ -1,9 +1,7 @@
 package cosmos
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/big"
@@ -23,7 +21,6 @@ const (
 	pathGovParams = "/cosmos.gov.v1.Query/Params"
 	pathProposal  = "/cosmos.gov.v1.Query/Proposal"
 	pathVote      = "/cosmos.gov.v1.Query/Vote"
-	pathAuthority = "/cosmos.upgrade.v1beta1.Query/Authority"
 
 	urlSubmitProposal = "/cosmos.gov.v1.MsgSubmitProposal"
 	urlVote           = "/cosmos.gov.v1.MsgVote"
@@ -52,17 +49,11 @@ func (a *Adapter) governance(ctx context.Context, e chain.Endpoint) (governance,
 	if err != nil {
 		return g, err
 	}
-	if g.authority, _, err = ask(ctx, a, e, pathAuthority, nil, 0, textAt(1)); err != nil {
-		return g, a.explainUpgrade(err)
-	}
-	module := sha256.Sum256([]byte("gov"))
-	if raw, err := a.operatorBytes(g.authority); err != nil || !bytes.Equal(raw, module[:20]) {
-		return g, a.refuseProposal(fmt.Sprintf("account %.100q schedules its upgrades, and not x/gov", g.authority))
-	}
-	return g, nil
+	g.authority, err = a.upgradeAuthority(ctx, e)
+	return g, err
 }
 
-func (a *Adapter) refuseProposal(cause string) error {
+func (a *Adapter) refuseProposal(cause string) *fault.Error {
 	return fault.New(fault.Refused, "Rollcall cannot propose an upgrade on chain %s", a.ChainID()).Because("%s", cause).
 		Hint("schedule the upgrade with the chain's own CLI, then run: %s", remedy.UpgradeTo("IMAGE"))
 }

@@ -1,0 +1,107 @@
+package cosmos
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+// This file finds out whether a vote can schedule an upgrade. x/gov executes a proposal's message only after
+// the vote, so a simulation of the proposal does not show that.
+
+const (
+	pathAuthority       = "/cosmos.upgrade.v1beta1.Query/Authority"
+	pathConsensusParams = "/cosmos.consensus.v1.Query/Params"
+	pathDisabledList    = "/cosmos.circuit.v1.Query/DisabledList"
+
+	fieldAuthorityAddress  = 1 // of cosmos.upgrade.v1beta1.QueryAuthorityResponse
+	fieldConsensusParams   = 1 // of cosmos.consensus.v1.QueryParamsResponse
+	fieldAuthorityParams   = 6 // of tendermint.types.ConsensusParams
+	fieldOverrideAuthority = 1 // of tendermint.types.AuthorityParams
+	fieldDisabledList      = 1 // of cosmos.circuit.v1.DisabledListResponse
+)
+
+// upgradeAuthority returns the account of x/gov. It refuses a chain on which that account cannot schedule an upgrade.
+func (a *Adapter) upgradeAuthority(ctx context.Context, e chain.Endpoint) (string, error) {
+	if err := a.refuseSignalling(ctx, e); err != nil {
+		return "", err
+	}
+	authority, _, err := ask(ctx, a, e, pathAuthority, nil, 0, textAt(fieldAuthorityAddress))
+	if err != nil {
+		return "", a.explainUpgrade(err)
+	}
+	override, _, err := ask(ctx, a, e, pathConsensusParams, nil, 0, parseAuthorityOverride)
+	if err != nil && !isUnavailable(err) {
+		return "", err
+	}
+	if override != "" {
+		authority = override
+	}
+	module := sha256.Sum256([]byte("gov"))
+	if raw, err := a.operatorBytes(authority); err != nil || !bytes.Equal(raw, module[:20]) {
+		return "", a.refuseProposal(fmt.Sprintf("account %.100q schedules its upgrades, and not x/gov", authority))
+	}
+	return authority, a.refuseDisabledMessages(ctx, e)
+}
+
+// isUnavailable reports whether a chain has rejected a query, as it does for a module that it lacks.
+func isUnavailable(err error) bool { return fault.Is(err, fault.Chain) }
+
+func (a *Adapter) refuseSignalling(ctx context.Context, e chain.Endpoint) error {
+	_, err := a.SignalledUpgrade(ctx, e)
+	if isUnavailable(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return a.refuseProposal("the chain upgrades by signalling, without a vote or a halt").
+		Hint("put the new image into the pod template, and deploy it with %s; then signal its version with the chain's own CLI", remedy.Roll())
+}
+
+func (a *Adapter) refuseDisabledMessages(ctx context.Context, e chain.Endpoint) error {
+	disabled, _, err := ask(ctx, a, e, pathDisabledList, nil, 0, parseDisabledList)
+	if isUnavailable(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, url := range []string{urlSoftwareUpgrade, urlSubmitProposal, urlVote} {
+		if slices.Contains(disabled, url) {
+			return a.refuseProposal("x/circuit disables "+url).
+				Hint("enable that message with the chain's own CLI (tx circuit reset), and %s", remedy.CommandAgain)
+		}
+	}
+	return nil
+}
+
+// parseAuthorityOverride returns the consensus parameter that replaces every module's authority from
+// Cosmos SDK 0.54 on; empty if it is not set.
+func parseAuthorityOverride(raw []byte) (string, error) {
+	text, err := textAt(fieldConsensusParams, fieldAuthorityParams, fieldOverrideAuthority)(raw)
+	// CometBFT 1.0 has an encoded duration under the same field numbers.
+	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return "", nil
+	}
+	return text, err
+}
+
+func parseDisabledList(raw []byte) (urls []string, err error) {
+	err = fields(raw, func(f field) error {
+		if f.is(fieldDisabledList, protowire.BytesType) {
+			urls = append(urls, string(f.bytes))
+		}
+		return nil
+	})
+	return urls, err
+}
