@@ -12,7 +12,7 @@ env:
   CHAIN: wasmd # a name from "kubectl rollcall profile list"; for another chain, replace --chain with --profile FILE
   RELEASED_IMAGE: registry.example.com/chain:v1 # needs Cosmos SDK 0.47 or later, for the proposal
   CANDIDATE_IMAGE: chain:candidate
-  UPGRADE: v2 # the name of the candidate's upgrade handler
+  UPGRADE: v2 # the name of the candidate's upgrade handler; RELEASED_IMAGE must not have that handler
 defaults:
   run:
     shell: bash

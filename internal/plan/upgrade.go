@@ -37,6 +37,8 @@ type Upgrading struct {
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
 	// Vote describes the proposal and the votes that the run sends first; empty if the chain plans the upgrade.
 	Vote string `json:"vote,omitempty"`
+	// HeightRule describes how the height relates to the vote; empty unless the run submits the proposal.
+	HeightRule string `json:"heightRule,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
 	// cosmovisor is the result of CosmovisorWarnings.
@@ -137,6 +139,10 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	fmt.Fprintf(w, "Plan: upgrade %s at height %d%s\n", strconv.Quote(u.Name), u.Height, when)
 	if u.Vote != "" {
 		fmt.Fprintf(w, "Vote:  %s\n", u.Vote)
+		fmt.Fprintf(w, "Name:  the chain halts unless the new binary has the upgrade handler %q, and the running binary lacks it\n", u.Name)
+	}
+	if u.HeightRule != "" {
+		fmt.Fprintf(w, "Height: %s\n", u.HeightRule)
 	}
 	if p.Empty() {
 		return

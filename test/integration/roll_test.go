@@ -77,7 +77,7 @@ func (w *world) patchStatus(ctx context.Context, p *corev1.Pod, status string) {
 const missingImage = "chain:missing"
 
 // versions are the upgrades that the program in an image is for.
-var versions = map[string]string{"chain:v2": "v2", "chain:v3": "v2 v3"}
+var versions = map[string]string{"chain:v2": "v2", "chain:v3": "v2 v3", "chain:v3.1": "v2 v3"}
 
 func (w *world) podName(ordinal int) string {
 	if w.names != nil {

@@ -13,10 +13,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/test/kubetest"
@@ -53,6 +55,7 @@ func TestATestnetGrowsAndVotes(t *testing.T) {
 	t.Run("a bad proposal sends nothing", x.badProposalsSendNothing)
 	t.Run("a rejected proposal costs only fees", x.rejectedProposalCostsOnlyFees)
 	t.Run("a killed run makes no second proposal", x.killedProposalIsContinued)
+	t.Run("a handler in the running binary has a remedy", x.earlyHandlerHasARemedy)
 	t.Run("no key is printed", func(t *testing.T) {
 		for _, secret := range x.storedSecrets(t) {
 			w.held = append(w.held, secret)
@@ -299,6 +302,7 @@ func (x *testnet) rejectedProposalCostsOnlyFees(t *testing.T) {
 	t.Log(e.log)
 	require.Equal(t, []string{"REJECTED"}, x.proposals(t))
 	require.InDelta(t, before, x.balance(t, x.chain.Node(0).Account), 1000, "the deposit is refunded")
+	require.Empty(t, x.network(t).Spec.Upgrades, "the retry removes the entry of the first attempt")
 	x.requireFreeLock(t)
 }
 
@@ -316,6 +320,50 @@ func (x *testnet) killedProposalIsContinued(t *testing.T) {
 	x.must(t, "run", "again", proposing(nil))
 	x.run(t, "run", "used", proposing(map[string]string{"IMAGE": "chain:v3"})).is(t, 2, `upgrade "v2" already took place`)
 	require.Equal(t, []string{"REJECTED", "PASSED"}, x.proposals(t))
+}
+
+// The chain has applied v2, and gets the binary for v3 without that upgrade.
+func (x *testnet) earlyHandlerHasARemedy(t *testing.T) {
+	_, err := x.Admin().AppsV1().StatefulSets(x.NS).Patch(t.Context(), "validator", types.StrategicMergePatchType,
+		[]byte(`{"spec":{"template":{"spec":{"containers":[{"name":"node","image":"chain:v3"}]}}}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	x.must(t, "run", "early-roll", map[string]string{"OPERATION": "roll"})
+	patch, sent := proposing(map[string]string{"IMAGE": "chain:v3.1", "PROPOSE": "v3"}), x.gateway.sent.Load()
+	x.rollcall(t, "upgrade chain:v3.1 --propose v3 --dry-run", 5, "probably has the handler", "spec.upgrades")
+	x.run(t, "run", "suspected", patch).is(t, 5, "probably has the handler")
+	require.Equal(t, sent, x.gateway.sent.Load())
+
+	x.patchNetwork(t, `{"spec":{"upgrades":[{"name":"v3","image":"chain:v3.1"}]}}`)
+	x.rollcall(t, "upgrade chain:v3.1 --propose v3 --dry-run", 0, "Warning: the running binary may have the handler")
+	p := x.start(t, "run", "confirmed", patch)
+	for i := range 4 {
+		x.crashWithLog(t, i, regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER.*?Downgrade your binary`))
+	}
+	t.Log(p.wait(t).is(t, 7, "BINARY UPDATED BEFORE TRIGGER", "recover").log)
+
+	x.must(t, "run", "downgrade", map[string]string{"OPERATION": "recover", "IMAGE": "chain:v2"})
+	x.must(t, "run", "continued", patch)
+	x.requireUpgraded(t, "chain:v3.1")
+}
+
+// crashWithLog waits for a message in a node's log. It then stops the node, and reports the message as a kubelet would.
+func (x *testnet) crashWithLog(t *testing.T, ordinal int, message *regexp.Regexp) {
+	t.Helper()
+	var found []byte
+	observe.Until(t, stepLimit, stepLimit/1000, "the node's failure", func(context.Context) error {
+		log, err := os.ReadFile(x.chain.LogPath(ordinal))
+		found = message.Find(log)
+		if err == nil && found == nil {
+			return fmt.Errorf("the log lacks %s", message)
+		}
+		return err
+	})
+	if x.chain.Running(ordinal) {
+		x.chain.StopNode(ordinal, syscall.SIGKILL)
+	}
+	x.patchStatus(t.Context(), x.pod(t, ordinal), fmt.Sprintf(`{"conditions":[{"type":"Ready","status":"False"}],"containerStatuses":[{
+		"name":"node","image":"","imageID":"","ready":false,"restartCount":1,
+		"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1,"message":%q}}}]}`, found))
 }
 
 // The second ValidatorNetwork has a StatefulSet for each validator, which another tool installs.

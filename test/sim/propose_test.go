@@ -14,10 +14,16 @@ import (
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
-const opposeProposals history.Kind = "let the delegators vote no if N is 1"
+const (
+	opposeProposals history.Kind = "let the delegators vote no if N is 1"
+	failVotes       history.Kind = "let the next N votes fail"
+	addHandlerEarly history.Kind = "give the running binary the handler of the next proposal"
+)
 
 func init() {
 	topicActions[opposeProposals] = func(w *world, a history.Action, _ *validator) { w.chain.DelegatorsVoteNo = a.N == 1 }
+	topicActions[failVotes] = func(w *world, a history.Action, _ *validator) { w.chain.FailingVotes = a.N }
+	topicActions[addHandlerEarly] = func(w *world, _ history.Action, _ *validator) { w.chain.HandlerTooEarly = true }
 }
 
 func TestAProposedUpgrade(t *testing.T) {
@@ -33,6 +39,17 @@ func TestAProposedUpgrade(t *testing.T) {
 		"a new run may follow a rejection": {
 			history: scenario(history.Setup{}, action{Kind: opposeProposals, N: 1}, propose, on(opposeProposals, 0), propose),
 			codes:   []fault.Code{fault.Chain, ok}, shows: `result: .*proposal 1 .* was rejected`,
+		},
+		"failed votes are repeated": {
+			history: scenario(history.Setup{}, action{Kind: failVotes, N: 7}, propose), codes: []fault.Code{ok}, shows: "Upgraded", lacks: twoProposals,
+		},
+		"votes that always fail are the cause of the rejection": {
+			history: scenario(history.Setup{}, action{Kind: failVotes, N: 1000}, propose),
+			codes:   []fault.Code{fault.Chain}, shows: `result: .*was rejected.*did not record the vote of validator-0.*out of gas`,
+		},
+		"a handler in the running binary is reported, and the remedy works": {
+			history: scenario(history.Setup{}, on(addHandlerEarly, 0), propose, propose, on(history.RecoverImage, 0), propose),
+			codes:   []fault.Code{fault.Chain, fault.Chain, ok, ok}, shows: `(?s)Upgraded.*result: .*BEFORE TRIGGER.*recover --image.*result: .*BEFORE TRIGGER`,
 		},
 		"a minority is refused": {
 			history: scenario(history.Setup{Sole: true}, propose), codes: []fault.Code{refused}, shows: "alone, with a voting power of 100 of 500", lacks: "UpgradeProposed",

@@ -98,6 +98,11 @@ type Chain struct {
 	Proposals []chain.Proposal
 	// DelegatorsVoteNo rejects the proposals that transactions submit.
 	DelegatorsVoteNo bool
+	// FailingVotes is the number of coming votes that fail in their block.
+	FailingVotes int
+	// HandlerTooEarly gives every binary that is not fixed the handler of a proposed upgrade. PanicHeight is then
+	// the block after the vote.
+	HandlerTooEarly bool
 
 	blocks   []block          // by height; index 0 is the genesis
 	sets     [][]chain.Member // by height, up to two above the last block

@@ -67,6 +67,9 @@ func (c *Chain) tally(b *block) {
 			p.Status = chain.ProposalFailed
 		default:
 			p.Status, b.plan = chain.ProposalPassed, p.Upgrade
+			if c.HandlerTooEarly {
+				c.PanicHeight = b.Height + 1
+			}
 		}
 	}
 }

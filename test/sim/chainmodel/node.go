@@ -72,7 +72,7 @@ type Node struct {
 // Start starts a node. A binary that cannot execute the node's next block exits at once.
 func (c *Chain) Start(n *Node) {
 	if n.Failure = n.Disk.Damage; c.Panics(n) {
-		n.Failure = panicMessage
+		n.Failure = c.panicMessage()
 	} else if n.Disk.Stored > n.Disk.Executed && n.halts(n.Disk.Stored) {
 		n.Failure = n.haltMessage()
 	}
@@ -90,7 +90,14 @@ func (c *Chain) Start(n *Node) {
 	c.nodes = append(c.nodes, n)
 }
 
-const panicMessage = "panic: runtime error: index out of range"
+const beforeTrigger = `BINARY UPDATED BEFORE TRIGGER! UPGRADE "v%d" - in binary but not executed on chain. Downgrade your binary`
+
+func (c *Chain) panicMessage() string {
+	if c.HandlerTooEarly {
+		return fmt.Sprintf(beforeTrigger, c.Version(c.PanicHeight)+1)
+	}
+	return "panic: runtime error: index out of range"
+}
 
 // Panics reports whether a node has stored a block on which its binary panics.
 func (c *Chain) Panics(n *Node) bool {
@@ -115,7 +122,7 @@ func (n *Node) stuck() bool { return n.stuckAt > n.Disk.Executed }
 // mismatch returns the error of x/upgrade for a binary that cannot execute its next block.
 func (c *Chain) mismatch(n *Node) string {
 	if n.Version > c.Version(n.Disk.Executed+1) {
-		return fmt.Sprintf(`BINARY UPDATED BEFORE TRIGGER! UPGRADE "v%d" - in binary but not executed on chain. Downgrade your binary`, n.Version)
+		return fmt.Sprintf(beforeTrigger, n.Version)
 	}
 	u := c.upgrades[n.Version-1]
 	if n.Disk.Executed >= u.Height {
@@ -174,7 +181,7 @@ func (c *Chain) executeNext(n *Node) {
 	case n.halts(d.Stored):
 		n.Failure, n.Exited = n.haltMessage(), exits
 	case c.Panics(n):
-		n.Failure, n.Exited = panicMessage, exits
+		n.Failure, n.Exited = c.panicMessage(), exits
 	default:
 		d.Executed++
 		d.computed = computedHash{d.Executed, n.Forked && c.ForkHeight > 0 && d.Executed >= c.ForkHeight}

@@ -68,7 +68,11 @@ func (c *Chain) includeTxs(b *block) {
 			return false
 		}
 		r := result{Height: b.Height}
-		if err := b.apply(w.Tx, b.Height, b.Time); err != nil {
+		if w.Message == Vote && c.FailingVotes > 0 {
+			c.FailingVotes--
+			b.validator(w.Operator).sequence++
+			r.Failure = "out of gas"
+		} else if err := b.apply(w.Tx, b.Height, b.Time); err != nil {
 			r.Failure = err.Error()
 		}
 		c.results[w.Hash] = r

@@ -98,7 +98,7 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, e
 	if err != nil {
 		return step.Outcome{}, err
 	}
-	f, err := Observe(ctx, w.s)
+	f, err := observeReachable(ctx, w.s)
 	if err != nil {
 		return step.Outcome{}, err
 	}

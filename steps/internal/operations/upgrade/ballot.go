@@ -22,24 +22,19 @@ import (
 
 // This file decides whether and how the network proposes an upgrade. It changes nothing; propose.go does.
 
-const (
-	// votingBlocks is the shortest voting period in which the votes can follow the proposal.
-	votingBlocks = 4
-	// The run needs some time and some blocks to get the proposal included, and to prepare the upgrade after the vote.
-	leadTime   = 10 * time.Second
-	leadBlocks = 10
-)
-
 // ballot is the vote that an upgrade needs.
 type ballot struct {
 	s       *step.Session
 	adapter chain.Proposer
 	rules   chain.VoteRules
 	upgrade chain.Upgrade
-	// voters have their operator keys. accounts are their addresses, and power is their voting power.
-	voters   []keys.Validator
-	accounts []string
-	power    int64
+	// accounts are the addresses of the voters, and power is their part of totalPower.
+	voters            []*voter
+	accounts          []string
+	power, totalPower int64
+	// repeatAt is when failed votes may be sent again, which is repeatPause after the last attempt.
+	repeatAt    time.Time
+	repeatPause time.Duration
 	// id is that of the network's proposal; 0 until proposer has submitted it.
 	id       uint64
 	proposer keys.Validator
@@ -84,7 +79,7 @@ func draftBallot(ctx context.Context, s *step.Session, t Target, minHeight int64
 		return nil, fault.New(fault.Config, "the %s adapter cannot submit a proposal", s.Network.Spec.Chain.Adapter).Hint("%s", voteManually(t))
 	}
 	b := &ballot{s: s, adapter: adapter, upgrade: chain.Upgrade{Name: t.Propose, Height: int64(t.Height)}, minHeight: minHeight}
-	f, err := Observe(ctx, s)
+	f, err := observeReachable(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -107,15 +102,31 @@ func draftBallot(ctx context.Context, s *step.Session, t Target, minHeight int64
 	if err := b.findProposal(ctx); err != nil {
 		return nil, err
 	}
-	if b.id == 0 {
-		if b.upgrade.Height, err = proposedHeight(c, b.rules.Period, t); err != nil {
-			return nil, err
-		}
-		if err := b.chooseProposer(ctx); err != nil {
-			return nil, err
-		}
+	if b.id != 0 {
+		return b, b.planUpgrade(ctx, f, t)
 	}
-	return b, b.planUpgrade(ctx, f, t, c.Power.Total)
+	return b, b.planProposal(ctx, f, c, t)
+}
+
+// planProposal is planUpgrade for a proposal that has yet to be submitted.
+func (b *ballot) planProposal(ctx context.Context, f *Facts, c *census.Census, t Target) (err error) {
+	b.upgrade.Height, err = proposedHeight(c, b.rules.Period, t)
+	if err != nil {
+		return err
+	}
+	if err := b.chooseProposer(ctx); err != nil {
+		return err
+	}
+	if err := b.planUpgrade(ctx, f, t); err != nil {
+		return err
+	}
+	up := b.plan.Rolling.Upgrade
+	up.HeightRule = describeHeight(c, b.rules.Period, t, b.upgrade.Height)
+	warning, err := b.checkHandler(ctx, f, t)
+	if !warning.Empty() {
+		up.Warnings = append(up.Warnings, warning)
+	}
+	return err
 }
 
 func voteManually(t Target) remedy.Advice {
@@ -170,6 +181,7 @@ func (b *ballot) findVoters(ctx context.Context, c *census.Census, t Target) err
 		}
 	}
 	total := c.Power.Total
+	b.totalPower = total
 	if b.rules.PassesAlone(b.power, total) {
 		return nil
 	}
@@ -200,7 +212,9 @@ func (b *ballot) addVoter(ctx context.Context, v census.Validator) error {
 		err = b.adapter.PreflightVote(ctx, k)
 	}
 	if err == nil {
-		b.voters, b.accounts, b.power = append(b.voters, k), append(b.accounts, id.Account), b.power+v.Power()
+		b.voters = append(b.voters, &voter{keys: k, power: v.Power()})
+		b.accounts = append(b.accounts, id.Account)
+		b.power += v.Power()
 	}
 	return err
 }
@@ -231,31 +245,10 @@ func (b *ballot) findProposal(ctx context.Context) error {
 	return nil
 }
 
-// proposedHeight returns a height that the chain reaches only after the vote, because x/upgrade rejects a past height.
-func proposedHeight(c *census.Census, period time.Duration, t Target) (int64, error) {
-	if c.Interval <= 0 {
-		return 0, fault.New(fault.Transient, "the chain has too few blocks to measure its block time")
-	}
-	// Blocks are slower for a while after a restart, so the fastest one counts. Header times jitter, which bounds it.
-	fastest := c.Interval
-	for i := 1; i < len(c.Commits); i++ {
-		fastest = min(fastest, max(c.Interval/3, c.Commits[i].Time.Sub(c.Commits[i-1].Time)))
-	}
-	if period < votingBlocks*fastest {
-		return 0, fault.New(fault.Refused, "the voting period of %s is shorter than the %d blocks that the votes may need", period, votingBlocks).
-			Hint("%s", voteManually(t))
-	}
-	earliest := c.Height + int64((period+period/10+leadTime)/fastest) + leadBlocks
-	if t.Height != 0 && int64(t.Height) < earliest {
-		return 0, fault.New(fault.Refused, "the chain may reach height %d before the voting period of %s ends", t.Height, period).
-			Hint("omit the height, or specify a height well above %d", earliest)
-	}
-	return cmp.Or(int64(t.Height), earliest), nil
-}
-
 // chooseProposer finds the first voter that can pay the deposit.
 func (b *ballot) chooseProposer(ctx context.Context) (refusal error) {
-	for _, k := range b.voters {
+	for _, v := range b.voters {
+		k := v.keys
 		err := b.adapter.PreflightProposal(ctx, chain.ProposeRequest{Keys: k, Upgrade: b.upgrade})
 		if !fault.Is(err, fault.Chain) {
 			b.proposer = k
@@ -267,7 +260,7 @@ func (b *ballot) chooseProposer(ctx context.Context) (refusal error) {
 }
 
 // planUpgrade plans and admits the upgrade as if the vote had passed, and spec.upgrades had its entry.
-func (b *ballot) planUpgrade(ctx context.Context, f *Facts, t Target, totalPower int64) (err error) {
+func (b *ballot) planUpgrade(ctx context.Context, f *Facts, t Target) (err error) {
 	s, stored := b.s, b.s.Network
 	defer func() { s.Network = stored }()
 	s.Network, f.Planned = stored.DeepCopy(), b.upgrade
@@ -283,6 +276,6 @@ func (b *ballot) planUpgrade(ctx context.Context, f *Facts, t Target, totalPower
 	if b.id == 0 {
 		proposal = fmt.Sprintf("%s proposes it with a deposit of %s", s.Order.Title(b.proposer.Ordinal), cmp.Or(b.rules.Deposit, "0"))
 	}
-	b.plan.Rolling.Upgrade.Vote = fmt.Sprintf("%s; the network votes yes with power %d of %d; voting takes %s", proposal, b.power, totalPower, b.rules.Period)
+	b.plan.Rolling.Upgrade.Vote = fmt.Sprintf("%s; the network votes yes with power %d of %d; voting takes %s", proposal, b.power, b.totalPower, b.rules.Period)
 	return admitPlan(ctx, s, b.plan)
 }

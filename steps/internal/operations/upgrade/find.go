@@ -59,7 +59,7 @@ var errNoAnswer = fault.New(fault.Transient, "no synced node responds, and none 
 
 // follow updates the height from the chain's plan with the same name.
 func (n *Next) follow(ctx context.Context, s *step.Session) error {
-	f, err := Observe(ctx, s)
+	f, err := observeReachable(ctx, s)
 	switch {
 	case err != nil:
 		return err
@@ -173,7 +173,7 @@ func Draft(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := Observe(ctx, s)
+	f, err := observeReachable(ctx, s)
 	if err != nil {
 		return nil, err
 	}

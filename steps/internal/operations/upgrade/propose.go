@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -25,6 +24,25 @@ func Propose(ctx context.Context, s *step.Session, t Target, lockWait time.Durat
 	if t.Propose == "" {
 		return nil
 	}
+	err := passVote(ctx, s, t, lockWait)
+	if errors.Is(err, errNotPassed) {
+		removeOwnEntry(ctx, s, t.Propose)
+	}
+	return err
+}
+
+// removeOwnEntry removes an entry of spec.upgrades unless a user has declared it. An earlier attempt may have
+// added it, so only the field managers show that.
+func removeOwnEntry(ctx context.Context, s *step.Session, name string) {
+	if fieldmanager.UserHasEntry(s.Network.ManagedFields, name, "spec", "upgrades") {
+		return
+	}
+	if err := s.Store.RemoveUpgradeEntry(ctx, name); err != nil {
+		s.Log.Warn("cannot remove the upgrade from spec.upgrades", "error", err)
+	}
+}
+
+func passVote(ctx context.Context, s *step.Session, t Target, lockWait time.Duration) error {
 	b, err := awaitBallot(ctx, s, t, 0)
 	if err != nil {
 		releaseLeftLock(ctx, s)
@@ -38,7 +56,6 @@ func Propose(ctx context.Context, s *step.Session, t Target, lockWait time.Durat
 			return err
 		}
 	}
-	declared := network.UpgradeEntry(s.Network, t.Propose) != nil
 	err = s.WithLock(ctx, lockWait, func(ctx context.Context) error {
 		minHeight, err := s.AwaitTransactions(ctx, v1alpha1.TxPropose)
 		if err == nil {
@@ -52,15 +69,10 @@ func Propose(ctx context.Context, s *step.Session, t Target, lockWait time.Durat
 		}
 		return b.cast(ctx)
 	})
-	if err == nil && b.plan != nil {
-		err = b.awaitResult(ctx)
+	if err != nil || b.plan == nil {
+		return err
 	}
-	if errors.Is(err, errNotPassed) && !declared {
-		if err := s.Store.RemoveUpgradeEntry(ctx, t.Propose); err != nil {
-			s.Log.Warn("cannot remove the upgrade from spec.upgrades", "error", err)
-		}
-	}
-	return err
+	return b.awaitResult(ctx)
 }
 
 // releaseLeftLock frees the lock of an earlier attempt that was killed while it sent the transactions. After a
@@ -97,7 +109,7 @@ func (b *ballot) cast(ctx context.Context) error {
 			return err
 		}
 	}
-	return b.s.Transact(ctx, v1alpha1.TxVote, func(origin chain.Origin) error { return b.vote(ctx, origin) })
+	return b.sendVotes(ctx)
 }
 
 func (b *ballot) submit(ctx context.Context, origin chain.Origin) error {
@@ -123,34 +135,6 @@ func (b *ballot) submit(ctx context.Context, origin chain.Origin) error {
 	return nil
 }
 
-// vote sends all votes at once, because the voting period may be only a few blocks.
-func (b *ballot) vote(ctx context.Context, origin chain.Origin) error {
-	var all sync.WaitGroup
-	receipts, errs := make([]chain.Receipt, len(b.voters)), make([]error, len(b.voters))
-	for i, k := range b.voters {
-		all.Go(func() {
-			receipts[i], errs[i] = b.adapter.Vote(ctx, chain.VoteRequest{Keys: k, Proposal: b.id, Origin: origin})
-		})
-	}
-	all.Wait()
-	sent := 0
-	for i, k := range b.voters {
-		switch {
-		// The other votes may pass the proposal, and the run must then carry out the upgrade.
-		case fault.Is(errs[i], fault.Chain), fault.Is(errs[i], fault.TimedOut):
-			b.s.Log.Warn("the vote of "+b.s.Order.Title(k.Ordinal)+" has failed", "error", errs[i])
-		case errs[i] != nil:
-			return fault.Wrap(errs[i], "%s cannot vote for proposal %d", b.s.Order.Title(k.Ordinal), b.id)
-		case receipts[i].Sent:
-			sent++
-		}
-	}
-	if sent > 0 {
-		b.s.Log.Info(fmt.Sprintf("%s voted yes on proposal %d", plan.Count(sent, "validator"), b.id))
-	}
-	return nil
-}
-
 // awaitResult waits until the proposal has passed, and the node that the upgrade follows reports its plan.
 func (b *ballot) awaitResult(ctx context.Context) error {
 	s, every := b.s, min(pollEvery, max(time.Second, b.rules.Period/100))
@@ -161,7 +145,7 @@ func (b *ballot) awaitResult(ctx context.Context) error {
 		if err := s.Choose(ctx, network.Facts{}); err != nil {
 			return step.Outcome{}, err
 		}
-		f, err := Observe(ctx, s)
+		f, err := observeReachable(ctx, s)
 		if err != nil {
 			return step.Outcome{}, err
 		}
@@ -176,11 +160,25 @@ func (b *ballot) awaitResult(ctx context.Context) error {
 			return step.Outcome{}, err
 		case i < 0:
 			return step.Waiting("the chain no longer lists the proposal, which may have been cancelled"), nil
-		case all[i].Status == chain.InVotingPeriod, all[i].Status == chain.ProposalPassed:
-			return step.Waiting("the voting period ends at " + all[i].VotingEnd.Format(time.RFC3339)), nil
 		}
-		return step.Outcome{}, notPassed(all[i])
+		return b.followProposal(ctx, all[i])
 	})
+}
+
+// followProposal repeats the missing votes of an open proposal, and fails for one that has not passed.
+func (b *ballot) followProposal(ctx context.Context, p chain.ProposalRecord) (step.Outcome, error) {
+	waiting := step.Waiting("the voting period ends at " + p.VotingEnd.Format(time.RFC3339))
+	switch {
+	case p.Status == chain.InVotingPeriod:
+		return waiting, b.repeatVotes(ctx)
+	case p.Status == chain.ProposalPassed:
+		return waiting, nil
+	case p.Status == chain.ProposalRejected && b.lacksVotes():
+		return step.Outcome{}, fault.New(fault.Chain, "proposal %d for %s was rejected, so %w", p.ID, Describe(p.Name, p.Height), errNotPassed).
+			Because("%s: %s", b.describeMissingVotes(), step.Line(b.missingVoters()[0].failure)).
+			Hint("fix the cause, and %s for a new proposal", remedy.CommandAgain)
+	}
+	return step.Outcome{}, notPassed(p)
 }
 
 var errNotPassed = errors.New("the chain plans no upgrade")
