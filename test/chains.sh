@@ -5,7 +5,6 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 tests=(. -tags 'chain,long' -count=1 -p 2 -timeout 30m "$@" -run 'TestConformance|TestChangesThatWouldStop'
 	./internal/chain/cosmos ./internal/chain/cometbft ./internal/chain/exec ./internal/chain/pocket)
-[ -z "${SELECTION:-}" ] || exec test/gotest.sh "${tests[@]}"
 ROLLCALL_CONFORMANCE=$(mktemp)
 export ROLLCALL_CONFORMANCE
 trap 'rm -f "$ROLLCALL_CONFORMANCE"' EXIT

@@ -10,14 +10,20 @@ jobs:
   list:
     runs-on: ubuntu-24.04
     outputs:
-      targets: ${{ steps.list.outputs.targets }}
+      suites: ${{ steps.list.outputs.suites }}
+      searches: ${{ steps.list.outputs.searches }}
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: go.mod, cache: false}
       - id: list
+        shell: bash
         run: |
-          targets=$(make --silent list-long-suites | jq --raw-input . | jq --slurp --compact-output .)
-          echo "targets=$targets" >>"$GITHUB_OUTPUT"
+          names() { go run ./test/runner -names "$@" | jq --raw-input . | jq --slurp --compact-output .; }
+          suites=$(names gate extended)
+          searches=$(names search)
+          printf 'suites=%s\nsearches=%s\n' "$suites" "$searches" >>"$GITHUB_OUTPUT"
   suite:
     needs: list
     runs-on: ubuntu-24.04
@@ -25,11 +31,27 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON(needs.list.outputs.targets) }}
+        case: ${{ fromJSON(needs.list.outputs.suites) }}
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - uses: mamba-org/setup-micromamba@v2
       - uses: ./.github/actions/run-as-root
         with:
-          command: make ${{ matrix.target }}
+          command: make test-${{ matrix.case }}
+  # A search draws a new sample, and prints its seed. A finding fails its job, but not the workflow.
+  search:
+    needs: list
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    continue-on-error: true
+    strategy:
+      fail-fast: false
+      matrix:
+        case: ${{ fromJSON(needs.list.outputs.searches) }}
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/run-as-root
+        with:
+          command: make test-${{ matrix.case }}

@@ -8,8 +8,18 @@ permissions:
 jobs:
   checks:
     uses: ./.github/workflows/checks.yaml
-  publish:
+  gate:
     needs: checks
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/run-as-root
+        with: {command: make test-release-gate}
+  publish:
+    needs: gate
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

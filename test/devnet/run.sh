@@ -7,7 +7,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 GOGC=400 GOFLAGS="-trimpath -buildvcs=false -gcflags=all=-dwarf=false"
-[ -z "${SELECTION:-}" ] || exec test/gotest.sh . -tags e2e -run "${ONLY:-.}" ./test/devnet
 name=${ROLLCALL_CLUSTER:-rollcall-devnet}
 [ "$#" -gt 0 ] || set -- pocket
 

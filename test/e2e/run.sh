@@ -6,7 +6,6 @@
 # KUBERNETES and ARGO choose other releases than the demo's.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-[ -z "${SELECTION:-}" ] || exec test/gotest.sh . -tags "e2e${TAGS:+,$TAGS}" "$@" ./test/e2e
 export ROLLCALL_CLUSTER=${ROLLCALL_CLUSTER:-rollcall-e2e}
 
 up=0

@@ -31,9 +31,8 @@ for name in "$@"; do
 done
 selected=${*:-${known//$'\n'/ }}
 tags=e2e${suite:+,$suite}${TAGS:+,$TAGS}
-flags=(-test.timeout 90m -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
+flags=(-test.timeout 90m -test.skip "${SKIP:-}" -test.parallel "${NETWORKS:-2}" -test.run "/^(${selected// /|})\$")
 [ -z "$suite" ] || flags+=(-test.run "$pattern")
-[ -z "${SELECTION:-}" ] || exec test/gotest.sh . -tags "$tags" "${flags[@]}" ./test/interactions
 
 out=$(mktemp -d)
 cluster() { bin/cluster --name "$ROLLCALL_CLUSTER" "$@"; }

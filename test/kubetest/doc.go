@@ -19,5 +19,5 @@
 //
 // The first start on a machine builds Kubernetes, which takes longer than go
 // test's default limit: run "go run ./cmd/cluster build" in test/cluster
-// before (the Makefile does).
+// before (test/runner does).
 package kubetest

@@ -71,6 +71,9 @@ func TestTheGitHubWorkflowsCallExistingTargets(t *testing.T) {
 		require.NotEmpty(t, matches, path)
 		for _, match := range matches {
 			for target := range strings.FieldsSeq(match[1]) {
+				if strings.HasPrefix(target, "test-") {
+					continue // test/runner checks these, which can name a case of its table
+				}
 				require.Contains(t, string(makefile), "\n"+target+":", "%s calls make %s", path, target)
 			}
 		}
