@@ -3,14 +3,18 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/runs"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // repairDelay is how long add-candidate waits for the watcher's roll. It exceeds the watcher's default resync period.
@@ -22,14 +26,10 @@ func (o *options) rollForCandidates(cmd *cobra.Command, f candidateFlags, token 
 	if err != nil {
 		return err
 	}
-	// A second roll would take the lock first, and make the watcher's workflow fail.
+	// A second roll would make the watcher's fail on the lock, or restart every validator again.
 	if t.network.Spec.Drift.Rolls() {
-		fmt.Fprintf(cmd.OutOrStdout(), "spec.drift has reconcile deploy the pod template; waiting up to %s for its roll\n", repairDelay)
-		find := func() (runs.Found, error) { return o.findRun(cmd, "workflow/"+runs.RepairName(t.network.Name, token)) }
-		if repair, found := awaitRoll(cmd.Context(), find); found {
-			t.run = repair.Run
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", repair.Run, t.what)
-			return t.attend(cmd, repair.Runner, runs.Watch{StartTimeout: startTimeout}, false)
+		if followed, err := o.followRepair(cmd, t, token, f.lockWait); followed {
+			return err
 		}
 	}
 	return t.submit(cmd, f.runner, operation.Values{
@@ -38,18 +38,76 @@ func (o *options) rollForCandidates(cmd *cobra.Command, f candidateFlags, token 
 	})
 }
 
-// awaitRoll returns the run that find reports within repairDelay, if that is a roll. There may be none: the
-// watcher is optional, and does not pause a chain.
-func awaitRoll(ctx context.Context, find func() (runs.Found, error)) (_ runs.Found, found bool) {
-	ctx, cancel := context.WithTimeout(ctx, repairDelay)
-	defer cancel()
-	for {
-		if run, err := find(); err == nil {
-			return run, run.Operation == operation.Roll
+// followRepair follows the roll that reconcile starts after a token, and returns its result. There may be
+// none: the watcher is optional, and does not pause a chain.
+func (o *options) followRepair(cmd *cobra.Command, t *target, token int64, lockWait time.Duration) (followed bool, _ error) {
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
+	fmt.Fprintf(out, "spec.drift lets reconcile deploy the pod template; waiting up to %s for its roll\n", repairDelay)
+	find := func(name string) (runs.Found, error) { return o.findRun(cmd, "workflow/"+name) }
+	var workflow *runs.Found
+	var recorded *v1alpha1.Operation
+	readStatus := func() {
+		if n, err := t.session.Store.Get(ctx); err == nil { // the next poll repeats a failed request
+			recorded = rollAfter(n, token)
 		}
+	}
+	pollFor(ctx, repairDelay, func() bool {
+		readStatus()
+		workflow = rollWorkflow(t.network.Name, token, find)
+		return workflow != nil || recorded != nil
+	})
+	switch {
+	case workflow != nil:
+		t.run = workflow.Run
+		fmt.Fprintf(out, "%s: %s\n", t.run, t.what)
+		return true, t.attend(cmd, workflow.Runner, runs.Watch{StartTimeout: startTimeout}, false)
+	case recorded == nil:
+		return false, nil
+	}
+	// Without Argo, the roll runs in the watcher's own process, which has no log to follow.
+	fmt.Fprintf(out, "waiting up to %s for the roll by %s to end\n", lockWait, recorded.User)
+	pollFor(ctx, lockWait, func() bool {
+		readStatus()
+		return recorded == nil || recorded.Phase != v1alpha1.OperationRunning
+	})
+	units, err := workload.New(t.session.Clients, t.network).List(ctx)
+	if err != nil {
+		return true, err
+	}
+	// The roll may have been a user's, for only some validators.
+	outdated := slices.ContainsFunc(units.Asked(), func(o int) bool { return units.Each[o].Old })
+	return recorded != nil && recorded.Phase == v1alpha1.OperationSucceeded && !outdated, nil
+}
+
+// rollWorkflow returns the Workflow of the roll that reconcile has submitted after a token; nil if there is none.
+func rollWorkflow(name string, token int64, find func(string) (runs.Found, error)) *runs.Found {
+	// Reconcile cannot look up a plugin that holds the lock, so it may have used the next token to test that lock.
+	for _, after := range []int64{token, token + 1} {
+		if run, err := find(runs.RepairName(name, after)); err == nil && run.Operation == operation.Roll {
+			return &run
+		}
+	}
+	return nil
+}
+
+// rollAfter returns the latest roll that has started after a token; nil if there is none.
+func rollAfter(n *v1alpha1.ValidatorNetwork, token int64) *v1alpha1.Operation {
+	for _, op := range network.Operations(n) {
+		if op.Token > token && op.Type == operation.Roll {
+			return &op
+		}
+	}
+	return nil
+}
+
+// pollFor calls done once a second, until it returns true or the time is over.
+func pollFor(ctx context.Context, limit time.Duration, done func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for !done() {
 		select {
 		case <-ctx.Done():
-			return runs.Found{}, false
+			return
 		case <-time.After(time.Second):
 		}
 	}

@@ -3,27 +3,38 @@ package cli
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
-func TestAddCandidateFollowsOnlyARollOfTheWatcher(t *testing.T) {
+func TestAddCandidateFollowsOnlyARollAfterItsEdits(t *testing.T) {
 	t.Parallel()
-	for repair, follows := range map[operation.Name]bool{operation.Roll: true, operation.ScaleUp: false, "": false} {
-		synctest.Test(t, func(t *testing.T) {
-			polls := 0
-			_, found := awaitRoll(t.Context(), func() (runs.Found, error) {
-				polls++
-				if polls < 3 || repair == "" {
-					return runs.Found{}, errors.New("the fake has no such run")
-				}
-				return runs.Found{Operation: repair}, nil
-			})
-			require.Equal(t, follows, found, repair)
+	const token = 2
+	for name, c := range map[string]struct {
+		workflow  string
+		operation operation.Name
+		token     int64
+		follows   bool
+	}{
+		"the next run":             {"repair-demo-3", operation.Roll, 3, true},
+		"after a test of the lock": {"repair-demo-4", operation.Roll, 4, true},
+		"an earlier roll":          {"repair-demo-1", operation.Roll, 1, false},
+		"another repair":           {"repair-demo-3", operation.ScaleUp, 3, false},
+	} {
+		found := rollWorkflow("demo", token, func(workflow string) (runs.Found, error) {
+			if workflow != c.workflow {
+				return runs.Found{}, errors.New("the fake has no such run")
+			}
+			return runs.Found{Operation: c.operation}, nil
 		})
+		require.Equal(t, c.follows, found != nil, name)
+
+		n := &v1alpha1.ValidatorNetwork{}
+		n.Status.LastOperation = &v1alpha1.Operation{Type: string(c.operation), Token: c.token}
+		require.Equal(t, c.follows, rollAfter(n, token) != nil, name)
 	}
 }
