@@ -34,8 +34,11 @@ func (c Config) admit(ctx context.Context, s *subject, v volume, floor signingSt
 	return nil
 }
 
-// takeVolume runs the double-sign guard and then records which key the volume runs with.
+// takeVolume checks the volume's history, runs the double-sign guard, and then records which key the volume runs with.
 func (c Config) takeVolume(ctx context.Context, s subject, id identity, floor signingState, log *slog.Logger) error {
+	if err := c.refusePreviousHistory(ctx, s); err != nil {
+		return err
+	}
 	record := releaseKey // a remote signer guards its own key
 	if id.ConsensusAddress != "" {
 		record = forgetRelease

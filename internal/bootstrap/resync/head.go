@@ -17,9 +17,9 @@ import (
 // Head is the last block that a node has executed.
 type Head struct {
 	ChainID string
-	Height  int64  // 0 before the first block
-	Hash    string // uppercase hex
-	Time    time.Time
+	Height  int64     // 0 before the first block
+	Hash    string    // uppercase hex
+	Time    time.Time // in the block's header; zero if the state has none
 }
 
 // ErrBackend is the error for a state database that is not goleveldb.
@@ -46,16 +46,29 @@ func ReadHead(home string) (h Head, err error) {
 	if err != nil {
 		return h, fmt.Errorf("read %s: %w", join.StateDB, err)
 	}
-	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // of tendermint.state.State
-	const blockIDHash, timestampSeconds = 1, 1
-	height, _ := protowire.ConsumeVarint(lastField(state, lastBlockHeight))
-	seconds, _ := protowire.ConsumeVarint(lastField(lastField(state, lastBlockTime), timestampSeconds))
+	// The message is tendermint.state.State, and field 1 of a BlockID is the hash.
+	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5
 	return Head{
 		ChainID: string(lastField(state, chainID)),
-		Height:  int64(height),
-		Hash:    fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), blockIDHash)),
-		Time:    time.Unix(int64(seconds), 0),
+		Height:  lastNumber(state, lastBlockHeight),
+		Hash:    fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), 1)),
+		Time:    parseTimestamp(lastField(state, lastBlockTime)),
 	}, nil
+}
+
+// parseTimestamp decodes a google.protobuf.Timestamp; zero if it is absent.
+func parseTimestamp(message []byte) time.Time {
+	if len(message) == 0 {
+		return time.Time{}
+	}
+	const seconds, nanos = 1, 2
+	return time.Unix(lastNumber(message, seconds), lastNumber(message, nanos))
+}
+
+// lastNumber is lastField for an integer; 0 if it is absent.
+func lastNumber(message []byte, number protowire.Number) int64 {
+	value, _ := protowire.ConsumeVarint(lastField(message, number))
+	return int64(value)
 }
 
 // lastField returns the last value of a field in a protobuf message, without its length; nil if it
