@@ -21,12 +21,13 @@ const syncHold, syncPoll = 900 * time.Millisecond, 100 * time.Millisecond
 // serveReady answers /readyz with 200 while the node has blocks, is not catching up, is not
 // behind its peers, and its consensus has not failed. On a chain that lacks a quorum all nodes
 // stay ready, so that nothing cuts off validators that are needed to resume. It also serves the
-// node's offer of snapshots, and its data.
+// node's offer of snapshots, its data, and the digest of its settings.
 func serveReady(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /readyz", ready(m))
 	mux.Handle("GET "+offerPath, serveOffer(m.trial.c.Home, m.trial.c.configuredInterval()))
 	mux.Handle("GET "+nodeapi.DataPath, serveData(m))
+	mux.HandleFunc("GET "+nodeapi.SettingsPath, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, nodeapi.SettingsDigest(m.trial.files())) })
 	s := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()

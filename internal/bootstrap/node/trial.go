@@ -9,11 +9,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -113,7 +113,7 @@ func readSettingsFiles(dir string) (settingsFiles, error) {
 	}
 	files := settingsFiles{}
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), ".toml") {
+		if !nodeapi.IsSetting(e.Name()) {
 			continue
 		}
 		raw, err := os.ReadFile(filepath.Join(dir, e.Name()))

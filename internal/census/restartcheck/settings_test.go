@@ -1,0 +1,66 @@
+package restartcheck
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// fakeNodeResponse is the body of a response of rollcall-node; empty for a version without the path.
+type fakeNodeResponse string
+
+func (r fakeNodeResponse) DoRaw(context.Context) ([]byte, error) {
+	if r == "" {
+		return nil, errors.New("404 page not found")
+	}
+	return []byte(r), nil
+}
+
+func (r fakeNodeResponse) Stream(context.Context) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader(string(r))), nil
+}
+
+func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
+	t.Parallel()
+	const container = "command: [rollcall-node], volumeMounts: [{name: gone, mountPath: /settings}]"
+	atStart := map[string]string{"app.toml": "a = 1", "genesis.yaml": "staking: {}", nodeapi.PeerEntry("v-4"): "id@host:1"}
+	reported := fakeNodeResponse(nodeapi.SettingsDigest(atStart))
+	for name, scene := range map[string]struct {
+		edit     map[string]string
+		response fakeNodeResponse
+		stale    bool
+	}{
+		"genesis.yaml":                {map[string]string{"genesis.yaml": "gov: {}"}, reported, false},
+		"a label":                     {nil, reported, false},
+		"app.toml":                    {map[string]string{"app.toml": "a = 2"}, reported, true},
+		"app.toml and genesis.yaml":   {map[string]string{"app.toml": "a = 2", "genesis.yaml": "gov: {}"}, reported, true},
+		"a file that a setting names": {map[string]string{"oracle.json": "{}"}, reported, true},
+		"a node that does not report": {map[string]string{"genesis.yaml": "gov: {}"}, "", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, client := checkerOf(t, container, container)
+			for _, unit := range c.Units.Each {
+				running := &corev1.ContainerStateRunning{StartedAt: metav1.Unix(100, 0)}
+				unit.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", State: corev1.ContainerState{Running: running}}}
+			}
+			edit := metav1.ManagedFieldsEntry{Manager: "kubectl", Time: new(metav1.Unix(200, 0)), FieldsV1: metav1.NewFieldsV1(`{"f:data":{"f:app.toml":{}}}`)}
+			settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "gone", ManagedFields: []metav1.ManagedFieldsEntry{edit}}, Data: maps.Clone(atStart)}
+			maps.Copy(settings.Data, scene.edit)
+			require.NoError(t, client.Tracker().Add(settings))
+			client.PrependProxyReactor("pods", func(clienttesting.Action) (bool, rest.ResponseWrapper, error) { return true, scene.response, nil })
+			require.Equal(t, scene.stale, len(c.StaleSettings(t.Context())) > 0)
+		})
+	}
+}
