@@ -2,12 +2,13 @@
 // validators. For an existing chain it generates only the keys, and starts nodes that are staked
 // later.
 //
-// An existing Secret is used unchanged. Nothing is generated once a genesis exists. Validators
-// start only after all keys and the genesis exist. If the step is killed or runs concurrently with
-// another instance, it resumes from the existing objects. A key is written only to its Secret. An
-// operator key gets a separate Secret with spec.keys.operatorSecret, and is not generated with
-// spec.keys.offline. The Job has the chain binary validate the genesis before it is stored, which
-// does not guarantee that the chain starts from it.
+// An existing Secret is used unchanged. Nothing is generated once a genesis exists, and the step
+// reports the settings that have changed since. Validators start only after all keys and the
+// genesis exist. If the step is killed or runs concurrently with another instance, it resumes from
+// the existing objects. A key is written only to its Secret. An operator key gets a separate Secret
+// with spec.keys.operatorSecret, and is not generated with spec.keys.offline. The Job has the chain
+// binary validate the genesis before it is stored, which does not guarantee that the chain starts
+// from it.
 package makegenesis
 
 import (
@@ -33,6 +34,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -88,7 +90,11 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	m := maker{s: s, c: c, service: set.Spec.ServiceName}
+	settings, err := readFile(c.Settings, nodeapi.GenesisEntry)
+	if err != nil {
+		return step.Result{}, fmt.Errorf("read settings: %w", err)
+	}
+	m := maker{s: s, c: c, service: set.Spec.ServiceName, settings: settings}
 	made, err := m.existing(ctx)
 	if err != nil {
 		return step.Result{}, err
@@ -102,9 +108,9 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		}
 	}
 	if c.Stage == stageDraft {
-		return step.Result{Message: "nothing to do: the genesis exists"}, nil
+		return step.Result{Message: "nothing to do: the genesis exists" + made.describeEdits()}, nil
 	}
-	started, err := m.startAll(ctx, order, made, int(network.Target(s.Network, network.Facts{})))
+	started, err := m.startAll(ctx, order, &made.Summary, int(network.Target(s.Network, network.Facts{})))
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -116,7 +122,15 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if started > 0 {
 		msg += fmt.Sprintf("; started %d", started)
 	}
-	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(made.Validators)}}, nil
+	return step.Result{Message: msg + made.describeEdits(), Outputs: map[string]string{"validators": strconv.Itoa(made.Validators)}}, nil
+}
+
+// describeEdits returns the end of the step's message; empty if the genesis has all inputs.
+func (g *storedGenesis) describeEdits() string {
+	if len(g.edits) == 0 {
+		return ""
+	}
+	return "; warning: " + genesis.DescribeEdits(g.edits) + "; " + genesis.EditAdvice
 }
 
 // startAll has the wanted validators run, unless they were started before. Of those with a

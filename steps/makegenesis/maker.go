@@ -1,17 +1,16 @@
 package makegenesis
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/yaml"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/census"
@@ -25,14 +24,24 @@ import (
 
 // maker makes one network's objects.
 type maker struct {
-	s       *step.Session
-	c       Config
-	service string // headless, by which nodes find each other
-	fresh   bool   // there was no genesis when this run began, so no node has run
+	s        *step.Session
+	c        Config
+	service  string // headless, by which nodes find each other
+	settings []byte // genesis.yaml, read once: the kubelet updates it at any time
+	fresh    bool   // there was no genesis when this run began, so no node has run
 }
 
+// storedGenesis is the content of the genesis' ConfigMap.
+type storedGenesis struct {
+	genesis.Summary
+	// edits describes the inputs of this run that the genesis was not made from.
+	edits []string
+}
+
+func (m maker) inputs() genesis.Inputs { return genesis.InputsOf(m.settings, os.Environ()) }
+
 // existing returns what was made before; nil if there is no genesis yet.
-func (m maker) existing(ctx context.Context) (*genesis.Summary, error) {
+func (m maker) existing(ctx context.Context) (*storedGenesis, error) {
 	ns, n := m.s.Clients.Namespace, m.s.Network
 	found, err := m.s.Clients.Kube.CoreV1().ConfigMaps(ns).Get(ctx, configMap, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -62,12 +71,12 @@ func (m maker) existing(ctx context.Context) (*genesis.Summary, error) {
 			return nil, kube.Explain(err, "get", "secrets", ns, name)
 		}
 	}
-	return &made, nil
+	return &storedGenesis{made, m.inputs().Edits(found.Data)}, nil
 }
 
 // create makes the Secrets that are missing, and the genesis. Another run may do so at the
 // same time: what it was first with counts.
-func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
+func (m maker) create(ctx context.Context) (*storedGenesis, error) {
 	n := m.s.Network
 	if err := checkNetwork(n); err != nil {
 		return nil, err
@@ -92,7 +101,8 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 	if err != nil {
 		return nil, fault.New(fault.Config, "ROLLCALL_GENESIS_ACCOUNTS: %w", err)
 	}
-	if of.Settings, err = m.settings(); err != nil {
+	of.Settings, err = parseSettings(m.settings)
+	if err != nil {
 		return nil, err
 	}
 	defaults, err := readFile(m.c.Folder, "genesis.json")
@@ -135,13 +145,15 @@ func (m maker) create(ctx context.Context) (*genesis.Summary, error) {
 				object.Data["accounts"] += v.Name + " " + v.Account + "\n"
 			}
 		}
+	} else {
+		object.Data[genesis.InputsEntry] = m.inputs().Encode()
 	}
 	ns := m.s.Clients.Namespace
 	_, err = m.s.Clients.Kube.CoreV1().ConfigMaps(ns).Create(ctx, object, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return m.existing(ctx)
 	}
-	return made, kube.Explain(err, "create", "configmaps", ns, configMap)
+	return &storedGenesis{Summary: *made}, kube.Explain(err, "create", "configmaps", ns, configMap)
 }
 
 // genesis makes a new chain's; one that exists has its own.
@@ -191,18 +203,9 @@ func (m maker) read(ctx context.Context, adapter *cosmos.Adapter, name string, c
 	return genesis.Describe(adapter, roster.OrderOf(m.s.Network).Name(ordinal), k, content[genesis.NodeEntry])
 }
 
-// settings are what people want otherwise in the application's state.
-func (m maker) settings() (all map[string]any, err error) {
-	text, err := readFile(m.c.Settings, "genesis.yaml")
-	if err != nil {
-		return nil, fmt.Errorf("read settings: %w", err)
-	}
-	inJSON, err := yaml.YAMLToJSONStrict(text)
-	if err == nil {
-		d := json.NewDecoder(bytes.NewReader(inJSON))
-		d.UseNumber()
-		err = d.Decode(&all)
-	}
+// parseSettings returns the overrides of the application's state in genesis.yaml.
+func parseSettings(text []byte) (map[string]any, error) {
+	all, err := genesis.ParseSettings(text)
 	if err != nil {
 		return nil, fault.New(fault.Config, "ConfigMap chain-settings, entry genesis.yaml").Wrap(err).
 			Hint("the entry must map module names to their settings, like app_state in the genesis")

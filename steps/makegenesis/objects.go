@@ -15,8 +15,8 @@ import (
 )
 
 // configMap is the one with the network's public files: genesis.json (or genesis.json.gz),
-// persistent_peers, later_peers, chain_id and network.json.
-const configMap = "chain-genesis"
+// persistent_peers, later_peers, chain_id, network.json and inputs.json.
+const configMap = genesis.ConfigMap
 
 // maxPlain is how large a genesis may be to be kept as text: a ConfigMap holds 1 MiB.
 const maxPlain = 900_000

@@ -28,7 +28,7 @@ data:
   # A new or far outdated node restores a snapshot of the other nodes if that is faster than a replay. It then lacks
   # the older blocks. With "replay", every node executes and keeps all blocks.
   sync-mode: !new fastest
-  # Has no effect after the first block.
+  # Read once, when the genesis Job stores the genesis. A later edit needs a new genesis: see docs/guides/reset-a-chain.md.
   genesis.yaml: !new <genesisYAML>
 ---
 apiVersion: rollcall.dev/v1alpha1

@@ -33,8 +33,8 @@ data:
   # A new or far outdated node restores a snapshot of the other nodes if that is faster than a replay. It then lacks
   # the older blocks. With "replay", every node executes and keeps all blocks.
   sync-mode: fastest
-  # Has no effect after the first block. A validator may miss half of 120 blocks, so a pod has a minute to
-  # restart.
+  # Read once, when the genesis Job stores the genesis. A validator may miss half of 120 blocks, so a pod has a
+  # minute to restart.
   genesis.yaml: |
     staking: {params: {unbonding_time: 20s, max_validators: 20}}
     slashing: {params: {signed_blocks_window: "120", downtime_jail_duration: 60s}}

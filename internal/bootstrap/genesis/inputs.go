@@ -1,0 +1,171 @@
+package genesis
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+const (
+	// ConfigMap has the stored genesis, and InputsEntry the Inputs that it was made from.
+	ConfigMap   = "chain-genesis"
+	InputsEntry = "inputs.json"
+	// EditAdvice is the remedy for the result of DescribeEdits.
+	EditAdvice = "revert the edit, or reset the chain with a new genesis: see docs/guides/reset-a-chain.md"
+
+	variablePrefix = "ROLLCALL_GENESIS_"
+	// maxValue bounds a recorded value, because the ConfigMap has a size limit.
+	maxValue = 80
+)
+
+// procedural are the variables with that prefix that do not affect the content of the genesis.
+var procedural = []string{variablePrefix + "STAGE", variablePrefix + "FOLDER"}
+
+// appended are the lists to which Make adds entries after the settings.
+var appended = []string{"auth.accounts", "bank.balances", "bank.supply", "genutil.gen_txs"}
+
+// Inputs are what a user can edit about a genesis. A stored genesis is immutable, so a later edit has no effect.
+type Inputs struct {
+	// Settings are the values of genesis.yaml, by their dotted paths; nil if the file is not valid.
+	Settings map[string]string `json:"settings"`
+	// Variables are those of the genesis Job; nil if they are unknown.
+	Variables map[string]string `json:"variables"`
+}
+
+// IsInput reports whether a variable of the genesis Job affects the content of the genesis.
+func IsInput(variable string) bool {
+	return strings.HasPrefix(variable, variablePrefix) && !slices.Contains(procedural, variable)
+}
+
+// ParseSettings decodes genesis.yaml.
+func ParseSettings(text []byte) (all map[string]any, _ error) {
+	inJSON, err := yaml.YAMLToJSONStrict(text)
+	if err != nil {
+		return nil, err
+	}
+	d := json.NewDecoder(bytes.NewReader(inJSON))
+	d.UseNumber()
+	err = d.Decode(&all)
+	return all, err
+}
+
+// InputsOf returns the inputs in genesis.yaml and in the genesis Job's environment, which has the form of
+// os.Environ, and is nil if it is unknown.
+func InputsOf(settings []byte, environment []string) (in Inputs) {
+	if parsed, err := ParseSettings(settings); err == nil {
+		in.Settings = flatten(parsed)
+	}
+	if environment != nil {
+		in.Variables = map[string]string{}
+	}
+	for _, variable := range environment {
+		name, value, _ := strings.Cut(variable, "=")
+		if IsInput(name) && value != "" {
+			in.Variables[name] = shorten(value)
+		}
+	}
+	return in
+}
+
+// Encode returns the content of InputsEntry.
+func (in Inputs) Encode() string {
+	text, _ := json.MarshalIndent(in, "", "  ") // maps of strings always encode
+	return string(text) + "\n"
+}
+
+// Edits describes each input that a stored genesis was not made from. stored is the data of ConfigMap.
+func (in Inputs) Edits(stored map[string]string) []string {
+	var before Inputs
+	if json.Unmarshal([]byte(stored[InputsEntry]), &before) != nil {
+		before = in.presumedOf(stored["genesis.json"])
+	}
+	var edits []string
+	switch {
+	case before.Settings == nil:
+	case in.Settings == nil:
+		edits = []string{nodeapi.GenesisEntry + " is not valid any more"}
+	default:
+		edits = differences(before.Settings, in.Settings, " in "+nodeapi.GenesisEntry)
+	}
+	if before.Variables != nil && in.Variables != nil {
+		edits = append(edits, differences(before.Variables, in.Variables, "")...)
+	}
+	return edits
+}
+
+// DescribeEdits is the sentence for the result of Edits.
+func DescribeEdits(edits []string) string {
+	return "edits after the genesis was stored have no effect, not even after a reset: " + fault.Several(edits)
+}
+
+// presumedOf returns the values that a genesis without InputsEntry has for the current settings. Such a genesis is
+// from an earlier version, and shows neither a removed setting nor a variable.
+func (in Inputs) presumedOf(text string) Inputs {
+	var doc struct {
+		State map[string]any `json:"app_state"`
+	}
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	if d.Decode(&doc) != nil {
+		return Inputs{}
+	}
+	state, settings := flatten(doc.State), map[string]string{}
+	for path, value := range in.Settings {
+		module, _, _ := strings.Cut(path, ".")
+		_, merged := doc.State[module]
+		verbatim := merged && !slices.Contains(appended, path) && !strings.Contains(value, "{account}") && len(value) <= maxValue
+		settings[path] = value
+		if verbatim {
+			settings[path] = state[path]
+		}
+	}
+	return Inputs{Settings: settings}
+}
+
+func differences(before, now map[string]string, where string) (all []string) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if before[name] != now[name] {
+			all = append(all, fmt.Sprintf("%s%s is %s, but was %s", name, where, cmp.Or(now[name], "unset"), cmp.Or(before[name], "unset")))
+		}
+	}
+	return all
+}
+
+// flatten returns the values of nested objects by their dotted paths. A number equals the same digits in quotes.
+func flatten(object map[string]any) map[string]string {
+	all := map[string]string{}
+	for name, value := range object {
+		switch value := value.(type) {
+		case map[string]any:
+			for path, text := range flatten(value) {
+				all[name+"."+path] = text
+			}
+		case string:
+			all[name] = shorten(cmp.Or(value, `""`))
+		default:
+			text, _ := json.Marshal(value) // it was decoded from JSON
+			all[name] = shorten(string(text))
+		}
+	}
+	return all
+}
+
+// shorten replaces the end of a long value with its digest. The result is longer than maxValue only then.
+func shorten(value string) string {
+	if len(value) <= maxValue {
+		return value
+	}
+	return fmt.Sprintf("%s... (sha256 %.6x)", strings.ToValidUTF8(value[:maxValue], ""), sha256.Sum256([]byte(value)))
+}
