@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -12,6 +13,15 @@ import (
 
 // Title names a recorded operation, such as "scale-up to 5" or "roll".
 func Title(op *v1alpha1.Operation) string { return operation.Of(op.Type).Headline(int(op.Validators)) }
+
+// DescribeRun identifies the run of an operation, such as "Workflow scale-up-x, token 7". A run outside a cluster has
+// only its token.
+func DescribeRun(op *v1alpha1.Operation) string {
+	if op.Run.Kind == "" && op.Run.Name == "" {
+		return fmt.Sprintf("token %d", op.Token)
+	}
+	return fmt.Sprintf("%s, token %d", strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), op.Token)
+}
 
 // Retry returns the command that continues a failed operation.
 // It is empty when the recorded plan does not show what was requested: a

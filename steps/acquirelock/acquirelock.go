@@ -97,8 +97,7 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
 	}
 	s.Network = n
-	msg := fmt.Sprintf("%s started by %s (%s %s, token %d)",
-		operation.Of(op.Type).Subject(wanted), op.User, op.Run.Kind, op.Run.Name, op.Token)
+	msg := fmt.Sprintf("%s started by %s (%s)", operation.Of(op.Type).Subject(wanted), op.User, plan.DescribeRun(&op))
 	s.Event(ctx, network.Normal, "Started", msg)
 	return step.Result{
 		Message: msg,

@@ -71,8 +71,7 @@ func (p picture) writeText(w io.Writer) error {
 	p.pendingRows(w, n, row)
 	row("Lock", p.lock())
 	if op := n.Status.LastOperation; op != nil {
-		row("Last operation", fmt.Sprintf("%s by %s (%s %s, token %d): %s in step %s%s",
-			plan.Title(op), op.User, op.Run.Kind, op.Run.Name, op.Token, lastPhase(n), op.Step, ago(op)))
+		row("Last operation", fmt.Sprintf("%s by %s (%s): %s in step %s%s", plan.Title(op), op.User, plan.DescribeRun(op), lastPhase(n), op.Step, ago(op)))
 		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
 			row("", paint(w, red, p.stored(op.Message)))
 		}
