@@ -102,7 +102,8 @@ func (c Checker) runsCurrent(ctx context.Context, s suspect) bool {
 // hasOtherFiles reports whether a ConfigMap has entries that the chain binary may read without rollcall-node.
 func hasOtherFiles(m *corev1.ConfigMap) bool {
 	for entry := range m.Data {
-		if !nodeapi.IsSetting(entry) && !nodeapi.IsRequest(entry) && entry != nodeapi.GenesisEntry {
+		needsNoRestart := nodeapi.IsRequest(entry) || entry == nodeapi.GenesisEntry || entry == nodeapi.SyncModeEntry
+		if !nodeapi.IsSetting(entry) && !needsNoRestart {
 			return true
 		}
 	}

@@ -34,7 +34,7 @@ func (r fakeNodeResponse) Stream(context.Context) (io.ReadCloser, error) {
 func TestOnlyAnEditOfTheNodeSettingsNeedsARoll(t *testing.T) {
 	t.Parallel()
 	const container = "command: [rollcall-node], volumeMounts: [{name: gone, mountPath: /settings}]"
-	atStart := map[string]string{"app.toml": "a = 1", "genesis.yaml": "staking: {}", nodeapi.PeerEntry("v-4"): "id@host:1"}
+	atStart := map[string]string{"app.toml": "a = 1", "genesis.yaml": "staking: {}", nodeapi.SyncModeEntry: "fastest", nodeapi.PeerEntry("v-4"): "id@host:1"}
 	reported := fakeNodeResponse(nodeapi.SettingsDigest(atStart))
 	for name, scene := range map[string]struct {
 		edit     map[string]string
