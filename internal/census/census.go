@@ -323,6 +323,9 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 	if err := t.sameChain(c); err != nil {
 		return err
 	}
+	if err := t.refuseLeftoverHead(c); err != nil {
+		return err
+	}
 	if err := t.consensus(ctx, c, o); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ const (
 	CauseMissedUpgrade   Cause = "MissedUpgrade"
 	CauseHaltHeight      Cause = "HaltHeight"
 	CauseAppHash         Cause = "AppHashMismatch"
+	CausePreviousHistory Cause = "PreviousHistory" // a node runs on data from before a reset
 	CauseBinaryFails     Cause = "BinaryFails"
 	CauseProbeFailed     Cause = "ProbeFailed"
 	CauseOOMKilled       Cause = "OOMKilled"

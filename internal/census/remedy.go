@@ -52,7 +52,7 @@ func declaresHalt(n *v1alpha1.ValidatorNetwork, height int64) bool {
 // adviseCopy names two nodes with different states, if there are any: a halted chain makes no
 // snapshot, so only a copy of another node's data repairs one of the diverged nodes.
 func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
-	sources := slices.DeleteFunc(slices.Clone(reports), func(r nodeReport) bool { return r.inspection.Height == 0 })
+	sources := slices.DeleteFunc(slices.Clone(reports), func(r nodeReport) bool { return r.inspection.Height == 0 || r.leftover })
 	if countResponding(reports) == 0 {
 		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s", remedy.RestoreData.As("restore the chain data from a backup"), d.Remedy)
 	}
@@ -79,8 +79,10 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 	}
 }
 
-// servesData reports whether a node counts as synced, which a resync needs of its source.
-func (r nodeReport) servesData() bool { return r.node != nil && r.node.Peers > 0 && !r.node.CatchingUp }
+// servesData reports whether a node counts as synced with the current history, which a resync needs of its source.
+func (r nodeReport) servesData() bool {
+	return r.node != nil && r.node.Peers > 0 && !r.node.CatchingUp && !r.leftover
+}
 
 // adviseRepair adds the remedy for damaged data, which fails like a faulty binary. Only the log
 // distinguishes the two.

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -166,8 +167,8 @@ type Reset struct {
 	ChainID string
 	// Evidence is a clause for the user.
 	Evidence string
-	// Voting is the number of validators whose nodes report voting power.
-	Voting int
+	// Proven are the nodes that show the new chain.
+	Proven roster.Ordinals
 }
 
 // testimony is what one node shows about the recorded history.
@@ -176,40 +177,65 @@ type testimony struct {
 	evidence string // of another history; empty if there is none
 }
 
-// ProveReset asks every validator's node and every witness. It returns a fault.Refused if one of them has the recorded
-// history, and a fault.Transient unless more than two thirds have another.
+// ProveReset asks every node and every witness. It returns a fault.Refused if one of them has the recorded history or
+// an earlier one, and a fault.Transient unless more than two thirds of the validators' nodes and witnesses have another.
 func (t *Taker) ProveReset(ctx context.Context, u *workload.Units) (r Reset, _ error) {
-	var sources []Source
-	ordinals := roster.WithoutFollowers(u.AskedNodes().And(slices.Sorted(maps.Keys(u.Pods()))))
-	for _, o := range ordinals {
-		sources = append(sources, Source{Title: "the node of " + u.Order.Title(o), Endpoint: t.endpoint(o)})
+	ordinals := u.AskedNodes().And(slices.Sorted(maps.Keys(u.Pods())))
+	answers, errs := askEach(ordinals, func(o int) (testimony, error) { return t.testimonyOf(ctx, t.endpoint(o)) })
+	nodes := map[int]chain.Node{}
+	for o, answer := range answers {
+		nodes[o] = answer.Node
 	}
-	for _, w := range t.Witnesses {
-		if w.Err == nil {
-			sources = append(sources, Source{Title: w.Title(), Endpoint: w.Endpoint})
-		}
+	if leftovers := t.leftovers(nodes, t.queried(ctx)); len(leftovers) > 0 {
+		return r, leftoverError(u, leftovers[0], nodes[leftovers[0]])
 	}
-	answers, errs := askEach(indexes(sources), func(i int) (testimony, error) { return t.testimonyOf(ctx, sources[i].Endpoint) })
+	var statements []statement
+	for _, o := range roster.WithoutFollowers(ordinals) {
+		statements = append(statements, statement{"the node of " + u.Order.Title(o), answers[o], errs[o]})
+	}
+	statements = append(statements, t.witnessStatements(ctx)...)
+	r, err := agreeOnReset(statements)
+	if err != nil {
+		return r, err
+	}
+	r.Proven = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return answers[o].evidence == "" || answers[o].ChainID != r.ChainID })
+	return r, nil
+}
+
+// statement is the testimony of a node or a witness, or why it has none.
+type statement struct {
+	title string
+	testimony
+	err error
+}
+
+func (t *Taker) witnessStatements(ctx context.Context) []statement {
+	usable := slices.DeleteFunc(slices.Clone(t.Witnesses), func(w Witness) bool { return w.Err != nil })
+	return concurrent.Map(usable, max(1, len(usable)), func(w Witness) statement {
+		answer, err := t.testimonyOf(ctx, w.Endpoint)
+		return statement{w.Title(), answer, err}
+	})
+}
+
+// agreeOnReset returns the ID of the new chain, and the evidence for it.
+func agreeOnReset(statements []statement) (r Reset, _ error) {
 	var silent []string
-	for i, s := range sources {
-		switch a := answers[i]; {
-		case errs[i] != nil:
-			silent = append(silent, fmt.Sprintf("%s: %v", s.Title, errs[i]))
-		case a.evidence == "":
-			return r, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d", s.Title, a.ChainID, a.Height).
+	for _, s := range statements {
+		switch {
+		case s.err != nil:
+			silent = append(silent, fmt.Sprintf("%s: %v", s.title, s.err))
+		case s.evidence == "":
+			return r, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d", s.title, s.ChainID, s.Height).
 				Hint("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
-		case r.ChainID != "" && r.ChainID != a.ChainID:
-			return r, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", s.Title, a.ChainID, r.ChainID).
+		case r.ChainID != "" && r.ChainID != s.ChainID:
+			return r, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", s.title, s.ChainID, r.ChainID).
 				Hint("give all nodes the same genesis, then %s", remedy.CommandAgain)
 		default:
-			r.ChainID, r.Evidence = a.ChainID, cmp.Or(r.Evidence, "the nodes' chain "+a.evidence)
-			if i < len(ordinals) && !roster.IsFurther(ordinals[i]) && a.VotingPower > 0 {
-				r.Voting++
-			}
+			r.ChainID, r.Evidence = s.ChainID, cmp.Or(r.Evidence, "the nodes' chain "+s.evidence)
 		}
 	}
-	if len(answers) <= 2*len(silent) {
-		return r, fault.New(fault.Transient, "only %d of %d nodes show a new chain", len(answers), len(sources)).Because("%s", fault.Several(silent)).
+	if answered := len(statements) - len(silent); answered <= 2*len(silent) {
+		return r, fault.New(fault.Transient, "only %d of %d nodes show a new chain", answered, len(statements)).Because("%s", fault.Several(silent)).
 			Hint("wait until the nodes produce blocks, or stop them and delete their claims; then %s", remedy.CommandAgain)
 	}
 	return r, nil

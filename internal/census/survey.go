@@ -28,6 +28,7 @@ type nodeReport struct {
 	divergence string
 	planned    chain.Upgrade // in the state of a node that has not executed its last block
 	starting   bool          // its process runs without RPC, and shows no sign of failing
+	leftover   bool          // its data is from a previous history of the chain
 	keyless    bool          // a handover has taken its key, and needs blocks to continue
 	log        string        // its end, and the last termination message
 }
@@ -38,6 +39,8 @@ type survey struct {
 	ordinals roster.Ordinals // of the reports
 	reports  []nodeReport
 	total    int64 // voting power of the consensus set
+	// leftoversAhead have a previous history of the chain, with blocks above the current height.
+	leftoversAhead roster.Ordinals
 }
 
 // Diagnose finds the likely cause of a halt. Unlike a census it needs no synced node and no Secret.
@@ -56,6 +59,9 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 	}
 	d.admit(t.Network, s.units.Order, roster.WithoutFollowers(s.ordinals), s.reports)
 	t.addPeers(ctx, d, s)
+	if len(s.leftoversAhead) > 0 {
+		d.blameLeftovers(s.units, s.leftoversAhead)
+	}
 	if nodes := s.units.Unknown(); len(nodes) > 0 && !d.Command.Is(remedy.Upgrade()) { // any other command would stop
 		d.Remedy, d.Command = remedy.Text("restore access to cluster "+s.units.Each[nodes[0]].Cluster+", whose validators may still be signing, then run doctor again"), remedy.Command{}
 	}
@@ -71,9 +77,10 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 	running := roster.Ordinals(slices.Sorted(maps.Keys(pods))).Without(Elsewhere(t.Network))
 	nodes, _ := t.Nodes(ctx, running)   // a node that does not respond is a finding
 	witnesses, _ := t.AskWitnesses(ctx) // a census reports a witness of another chain
-	power, total := t.votingPower(ctx, nodes, witnesses)
+	current, leftovers, ahead := t.setLeftoversAside(ctx, nodes, len(running))
+	power, total := t.votingPower(ctx, current, witnesses)
 	inspected := t.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
-	diverged := t.divergences(ctx, t.references(nodes, witnesses), inspected, power)
+	diverged := t.divergences(ctx, t.references(current, witnesses), inspected, power)
 	ordinals := running.And(slices.Collect(maps.Keys(power))).And(units.Order.Followers())
 	keyless := map[int]bool{}
 	for _, e := range t.Network.Status.Roster {
@@ -83,7 +90,7 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		r := nodeReport{ordinal: o, name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
-		r.keyless = keyless[o]
+		r.keyless, r.leftover = keyless[o], leftovers.Has(o)
 		if n, responds := nodes[o]; responds {
 			r.node = &n
 		}
@@ -101,7 +108,7 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 	for _, o := range ordinals {
 		reports = append(reports, found[o])
 	}
-	return &survey{units: units, ordinals: ordinals, reports: reports, total: total}, nil
+	return &survey{units: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
 
 // startMargin is how much longer than its predecessor a container must run to count as starting.

@@ -82,6 +82,24 @@ func (w *world) recordUpgrade(t *testing.T, height int, previousImage string) {
 		height, previousImage), "status")
 }
 
+func claimNamed(name string) corev1.PersistentVolumeClaim {
+	return corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+	}}
+}
+
+// awaitForgettable waits until forget-chain has no objection, as after the deletion of a claim.
+func (u user) awaitForgettable(t *testing.T) {
+	t.Helper()
+	observe.Until(t, time.Minute, 100*time.Millisecond, "the deletion of the claim", func(context.Context) error {
+		if out, code := u.try(t, "forget-chain --dry-run"); code != fault.OK {
+			return fmt.Errorf("exit code %d: %s", code, out)
+		}
+		return nil
+	})
+}
+
 func TestAResetChain(t *testing.T) {
 	w, n, g := onChain(t, localnet.Options{}, nil)
 	n.WaitHeight(0, 12)
@@ -164,10 +182,7 @@ func TestAStoppedChainIsForgottenOnceItsClaimsAreGone(t *testing.T) {
 		spec["workload"] = map[string]any{"statefulSet": "stopped"}
 		spec["upgrades"] = []any{map[string]any{"name": "mine"}}
 	}})
-	claim := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
-		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
-	}}
+	claim := claimNamed("data")
 	w.CreateStatefulSet(t, "stopped", 0, map[string]string{"app": "stopped"}, func(set *appsv1.StatefulSetSpec) {
 		set.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{claim}
 		set.Template.Spec.Containers[0].Env = []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: "2000"}}
@@ -182,17 +197,20 @@ func TestAStoppedChainIsForgottenOnceItsClaimsAreGone(t *testing.T) {
 	admin.run(t, "forget-chain --yes", fault.Refused, "claim data-stopped-5 exists")
 
 	require.NoError(t, claims.Delete(t.Context(), claim.Name, metav1.DeleteOptions{}))
-	observe.Until(t, time.Minute, 100*time.Millisecond, "the deletion of the claim", func(context.Context) error {
-		if out, code := admin.try(t, "forget-chain --dry-run"); code != fault.OK {
-			return fmt.Errorf("exit code %d: %s", code, out)
-		}
-		return nil
-	})
+	admin.awaitForgettable(t)
 	w.must(t, "acquire-lock", "holder", map[string]string{"VALIDATORS": "6"})
 	admin.run(t, "forget-chain --yes --lock-wait 0", fault.LockBusy)
 	w.must(t, "release-lock", "holder", nil)
 
-	admin.run(t, "forget-chain --yes", fault.OK, "remove halt height 2000", "from 6 to 4", "scale statefulset/stopped --replicas=4")
+	for name, data := range map[string]map[string]string{
+		"chain-genesis":  {"genesis.json": `{"app_state":{"staking":{"params":{"max_validators":5}}}}`},
+		"chain-settings": {"genesis.yaml": "staking: {params: {max_validators: 10}}"},
+	} {
+		_, err := w.Admin().CoreV1().ConfigMaps(w.NS).Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}, metav1.CreateOptions{})
+		require.NoError(t, err)
+	}
+	admin.run(t, "forget-chain --yes", fault.OK, "remove halt height 2000", "from 6 to 4", "scale statefulset/stopped --replicas=4",
+		"staking.params.max_validators in genesis.yaml is 10, but was 5")
 	n, set := w.network(t), w.StatefulSet(t, "stopped")
 	require.Equal(t, []v1alpha1.UpgradeSpec{{Name: "mine"}}, n.Spec.Upgrades)
 	require.Empty(t, n.Status.Upgrades)

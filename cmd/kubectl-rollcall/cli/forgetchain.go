@@ -30,6 +30,7 @@ have added to the spec, halt heights and retired validators. If the nodes have a
 it recreates the ValidatorNetwork with that ID. It prints the changes, asks, and takes the lock.
 
 The command is refused unless the nodes run another history, or are stopped and have no claims.
+Beside a new chain, it is also refused while a claim exists that no node of that chain uses.
 It starts and stops no pod, and changes no key, volume or signing state.`,
 		Example: `  kubectl rollcall forget-chain --dry-run
   kubectl rollcall forget-chain --yes`,
@@ -66,8 +67,11 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 	for _, change := range p.Changes {
 		fmt.Fprintln(out, " ", change)
 	}
+	for _, warning := range p.Warnings {
+		fmt.Fprintln(out, "Warning:", warning)
+	}
 	if f.dryRun {
-		return forgetResult{p.Changes, "Dry run: nothing was changed."}, nil
+		return forgetResult{p.Changes, p.Warnings, "Dry run: nothing was changed."}, nil
 	}
 	if !f.yes {
 		agreed, err := confirm(cmd, "Forget the previous chain?")
@@ -78,13 +82,14 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 			return forgetResult{}, fault.New(fault.Refused, "%s was not confirmed; nothing was changed", forget.Operation)
 		}
 	}
-	return forgetResult{p.Changes, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(p.Next)}, p.Apply(cmd.Context(), s, f.lockWait)
+	return forgetResult{p.Changes, p.Warnings, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(p.Next)}, p.Apply(cmd.Context(), s, f.lockWait)
 }
 
 // forgetResult is the output of forget-chain.
 type forgetResult struct {
-	Changes []string `json:"changes"`
-	Message string   `json:"message"`
+	Changes  []string `json:"changes"`
+	Warnings []string `json:"warnings,omitempty"`
+	Message  string   `json:"message"`
 }
 
 func (r forgetResult) writeText(w io.Writer) error {

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
+	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/storedgenesis"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/genesis"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -27,6 +30,8 @@ type Plan struct {
 	census.Reset
 	// Changes has a line for each change.
 	Changes []string
+	// Warnings are about the new chain, and prevent nothing.
+	Warnings []string
 	// Next is what the user does afterwards.
 	Next remedy.Advice
 
@@ -52,19 +57,42 @@ func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
 	if p.Reset, err = prove(ctx, s, units, sets); err != nil {
 		return nil, err
 	}
-	if p.validators = int32(p.Voting); units.Set != nil {
-		p.validators = int32(workload.Replicas(units.Set))
+	p.validators, err = countValidators(ctx, s, units, p.ChainID)
+	if err != nil {
+		return nil, err
 	}
 	after := s.Network.DeepCopy()
 	network.ForgetChain(after, p.validators)
 	p.describe(s.Network, after)
 	p.planWorkloads(s.Network, units, sets)
 	p.advise(units, after.Spec.Wanted)
+	if edits := storedgenesis.Read(ctx, s.Clients, s.Network.Name).Edits; len(edits) > 0 {
+		p.Warnings = append(p.Warnings, genesis.DescribeEdits(edits)+"; "+genesis.EditAdvice)
+	}
 	if p.ChainID != s.Network.Spec.Chain.ChainID {
 		p.add("recreate the ValidatorNetwork with chain ID %s; also change the ID in your manifest", p.ChainID)
 		return p, mayRecreate(ctx, s, p.ChainID)
 	}
 	return p, nil
+}
+
+// countValidators returns the desired count for the new chain; 0 if no node shows it.
+func countValidators(ctx context.Context, s *step.Session, u *workload.Units, chainID string) (int32, error) {
+	var replicas int
+	if u.Set != nil { // the user may have started more pods than the genesis has validators
+		replicas = workload.Replicas(u.Set)
+	}
+	if stopped(u) {
+		return int32(replicas), nil
+	}
+	relaunched := s.Network.DeepCopy()
+	relaunched.Spec.Chain.ChainID = chainID
+	t, err := live.Taker(ctx, s, relaunched)
+	if err != nil {
+		return 0, err
+	}
+	voting, err := t.CountVoting(ctx, u)
+	return int32(max(voting, replicas)), err
 }
 
 func (p *Plan) add(format string, args ...any) {

@@ -3,16 +3,11 @@ package forget
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
-
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/live"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -40,9 +35,12 @@ func prove(ctx context.Context, s *step.Session, u *workload.Units, sets []nodeS
 	}
 	reset, err := t.ProveReset(ctx, u)
 	if op := n.Status.LastOperation; fault.Is(err, fault.Refused) && census.RecordedHeight(n) == 0 && op != nil && op.Type == Operation {
-		err = ErrNothingRecorded
+		return reset, ErrNothingRecorded
 	}
-	return reset, err
+	if err != nil || census.RecordedHeight(n) == 0 { // a mistyped chain ID has left no data
+		return reset, err
+	}
+	return reset, requireProvenClaims(ctx, s, u, sets, reset.Proven)
 }
 
 // requireNoData refuses stopped nodes that could continue the recorded history.
@@ -57,34 +55,17 @@ func requireNoData(ctx context.Context, s *step.Session, sets []nodeSet) error {
 	if len(sets) == 0 || slices.ContainsFunc(s.Order.Separate(), s.Order.Uneditable) {
 		return refuse("the volumes of the nodes are unknown")
 	}
-	claims := map[string][]corev1.PersistentVolumeClaim{} // by cluster
-	for _, set := range sets {
-		if len(set.Spec.VolumeClaimTemplates)+len(set.namedClaims()) == 0 {
-			return refuse("%s keeps its data in no claim", workload.Of(set.StatefulSet))
-		}
-		cluster := s.Order.Cluster(set.node)
-		if _, listed := claims[cluster]; !listed {
-			l, err := s.ClientsOf(set.node).Kube.CoreV1().PersistentVolumeClaims(set.Namespace).List(ctx, metav1.ListOptions{})
-			if err != nil {
-				return kube.Explain(err, "list", "persistentvolumeclaims", set.Namespace, "")
-			}
-			claims[cluster] = l.Items
-		}
-		if i := slices.IndexFunc(claims[cluster], set.uses); i >= 0 {
-			return refuse("claim %s exists%s", claims[cluster][i].Name, kube.InCluster(cluster)).
-				Hint("to reset the chain, delete the nodes' claims, or start the nodes on the new chain; then %s", remedy.CommandAgain)
-		}
+	if i := slices.IndexFunc(sets, func(set nodeSet) bool { return !set.hasClaims() }); i >= 0 {
+		return refuse("%s keeps its data in no claim", workload.Of(sets[i].StatefulSet))
 	}
-	return nil
-}
-
-func (s nodeSet) namedClaims() []string {
-	return workload.ReferencedNames(&s.Spec.Template.Spec, workload.KindClaim)
-}
-
-// uses reports whether a pod of the workload, with any ordinal, would mount a claim.
-func (s nodeSet) uses(claim corev1.PersistentVolumeClaim) bool {
-	return slices.Contains(s.namedClaims(), claim.Name) || slices.ContainsFunc(s.Spec.VolumeClaimTemplates, func(t corev1.PersistentVolumeClaim) bool {
-		return regexp.MustCompile(`^` + regexp.QuoteMeta(t.Name+"-"+s.Name) + `-\d+$`).MatchString(claim.Name)
-	})
+	claims, err := listClaims(ctx, s, sets)
+	if err != nil || len(claims) == 0 {
+		return err
+	}
+	exist := "exists"
+	if len(claims) > 1 {
+		exist = "exist"
+	}
+	return refuse("%s %s", describeClaims(claims), exist).
+		Hint("to reset the chain, run %s, or start the nodes if their claims already have the new chain; then %s", deleteCommands(claims), remedy.CommandAgain)
 }

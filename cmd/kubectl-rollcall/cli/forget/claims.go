@@ -1,0 +1,140 @@
+package forget
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/step"
+)
+
+// claim is a PersistentVolumeClaim in a member cluster.
+type claim struct{ cluster, name string }
+
+// listClaims returns the claims that a pod of the network mounts, or would mount after a scale-up.
+func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (all []claim, _ error) {
+	byCluster := map[string][]nodeSet{}
+	for _, set := range sets {
+		if set.hasClaims() {
+			cluster := s.Order.Cluster(set.node)
+			byCluster[cluster] = append(byCluster[cluster], set)
+		}
+	}
+	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
+		local := byCluster[cluster]
+		list, err := s.ClientsOf(local[0].node).Kube.CoreV1().PersistentVolumeClaims(local[0].Namespace).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, kube.Explain(err, "list", "persistentvolumeclaims", local[0].Namespace, "")
+		}
+		mounted := claimPattern(s.Order, local)
+		for _, item := range list.Items {
+			if mounted.MatchString(item.Name) {
+				all = append(all, claim{cluster, item.Name})
+			}
+		}
+	}
+	return all, nil
+}
+
+// claimPattern matches the claims of workloads at any ordinal. It includes those of the StatefulSets that do not
+// exist, because a scale-up creates them as copies of another.
+func claimPattern(order roster.Order, sets []nodeSet) *regexp.Regexp {
+	var patterns []string
+	for _, set := range sets {
+		for _, name := range set.namedClaims() {
+			patterns = append(patterns, regexp.QuoteMeta(name))
+		}
+		for _, template := range set.Spec.VolumeClaimTemplates {
+			for w := range order.Workloads() {
+				patterns = append(patterns, regexp.QuoteMeta(template.Name+"-"+w.Name)+`-\d+`)
+			}
+		}
+	}
+	slices.Sort(patterns)
+	return regexp.MustCompile(`^(?:` + strings.Join(slices.Compact(patterns), "|") + `)$`)
+}
+
+func (s nodeSet) namedClaims() []string {
+	return workload.ReferencedNames(&s.Spec.Template.Spec, workload.KindClaim)
+}
+
+func (s nodeSet) hasClaims() bool { return len(s.Spec.VolumeClaimTemplates)+len(s.namedClaims()) > 0 }
+
+// readMounts returns the nodes whose pods mount each claim. It reads the pods again, because those in the units have
+// no volumes.
+func readMounts(ctx context.Context, s *step.Session, u *workload.Units) (map[claim]roster.Ordinals, error) {
+	mountedBy := map[claim]roster.Ordinals{}
+	for o, listed := range u.Pods() {
+		clients := s.ClientsOf(o)
+		pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{})
+		if err != nil {
+			return nil, kube.Explain(err, "get", "pods", clients.Namespace, listed.Name)
+		}
+		for _, name := range workload.ReferencedNames(&pod.Spec, workload.KindClaim) {
+			c := claim{s.Order.Cluster(o), name}
+			mountedBy[c] = mountedBy[c].And(roster.Ordinals{o})
+		}
+	}
+	return mountedBy, nil
+}
+
+// requireProvenClaims refuses the claims that no node of the new chain mounts. The status keeps every operation from
+// starting a pod on them only for as long as it records the previous history.
+func requireProvenClaims(ctx context.Context, s *step.Session, u *workload.Units, sets []nodeSet, proven roster.Ordinals) error {
+	claims, err := listClaims(ctx, s, sets)
+	if err != nil || len(claims) == 0 {
+		return err
+	}
+	mountedBy, err := readMounts(ctx, s, u)
+	if err != nil {
+		return err
+	}
+	unused := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return len(mountedBy[c]) > 0 })
+	if len(unused) > 0 {
+		return fault.New(fault.Refused, "the recorded history may still exist, and a pod that starts on it would halt the new chain").
+			Because("no node of the new chain uses %s", describeClaims(unused)).
+			Hint("run %s; then %s", deleteCommands(unused), remedy.CommandAgain)
+	}
+	for _, c := range claims {
+		if nodes := mountedBy[c]; !slices.ContainsFunc(nodes, proven.Has) {
+			return fault.New(fault.Transient, "the recorded history may still exist in %s", describeClaims([]claim{c})).
+				Because("the node of %s does not show the new chain", u.Order.Title(nodes[0])).
+				Hint("wait until that node follows the new chain, or %s; then %s", census.DiscardDataAdvice(u, nodes[0]), remedy.CommandAgain)
+		}
+	}
+	return nil
+}
+
+func describeClaims(claims []claim) string {
+	var names []string
+	for _, c := range claims {
+		names = append(names, c.name+kube.InCluster(c.cluster))
+	}
+	if len(names) == 1 {
+		return "claim " + names[0]
+	}
+	return "the claims " + fault.Names(names)
+}
+
+// deleteCommands has one command for each cluster.
+func deleteCommands(claims []claim) remedy.Advice {
+	objects := map[string][]string{}
+	for _, c := range claims {
+		objects[c.cluster] = append(objects[c.cluster], "pvc/"+c.name)
+	}
+	var commands []remedy.Advice
+	for _, cluster := range slices.Sorted(maps.Keys(objects)) {
+		commands = append(commands, remedy.Kubectl("delete %s", strings.Join(objects[cluster], " ")).InCluster(cluster).Advice())
+	}
+	return remedy.Join(" and ", commands...)
+}
