@@ -1,4 +1,5 @@
 # Starts a devnet of your chain on kind, scales it, and tests the upgrade to the commit under test.
+# It sends a transaction before and after the upgrade: replace those commands with your own tests.
 # Copy this file to .github/workflows in your chain's repository, and set the values under env.
 # This workflow passes actionlint, but has not run on GitHub.
 name: Devnet
@@ -10,6 +11,8 @@ permissions:
 env:
   ROLLCALL_RELEASE: main # a branch, a tag or a commit of Rollcall; pin a commit
   CHAIN: wasmd # a name from "kubectl rollcall profile list"; for another chain, replace --chain with --profile FILE
+  CLI: wasmd # the chain's binary in the candidate image
+  DENOM: stake
   RELEASED_IMAGE: registry.example.com/chain:v1 # needs Cosmos SDK 0.47 or later, for the proposal
   CANDIDATE_IMAGE: chain:candidate
   UPGRADE: v2 # the name of the candidate's upgrade handler; RELEASED_IMAGE must not have that handler
@@ -43,17 +46,46 @@ jobs:
           mkdir plugin
           tar -C plugin -xzf dist/kubectl-rollcall-linux-amd64.tar.gz
           echo "$PWD/plugin" >>"$GITHUB_PATH"
+      - name: Prepare the accounts and the test
+        run: |
+          mkdir "$RUNNER_TEMP/bin" "$RUNNER_TEMP/wallet"
+          echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
+          cd "$RUNNER_TEMP/bin"
+          cat >chain <<'EOF'
+          #!/bin/sh
+          exec docker run --rm -i --network host --user "$(id -u)" -v "$RUNNER_TEMP/wallet:/wallet" --entrypoint "$CLI" "$CANDIDATE_IMAGE" "$@" --home /wallet
+          EOF
+          # A port forward ends when its pod restarts, so each test starts its own.
+          cat >send-tokens <<'EOF'
+          #!/bin/bash
+          set -euo pipefail
+          kubectl port-forward service/validator-rpc 26657 >/dev/null &
+          trap "kill $!" EXIT
+          curl -sf --retry 20 --retry-connrefused --retry-delay 1 localhost:26657/health
+          chain_id=$(kubectl get vnet/devnet -o jsonpath='{.spec.chain.chainID}')
+          bob=$(chain keys show bob -a --keyring-backend test)
+          chain tx bank send alice "$bob" "1000$DENOM" --chain-id "$chain_id" --keyring-backend test --yes --output json |
+            chain query wait-tx --output json | jq -e '.code == 0'
+          EOF
+          chmod +x chain send-tokens
+          ./chain keys add alice --keyring-backend test
+          ./chain keys add bob --keyring-backend test
       - name: Start four validators
         run: |
           kubectl rollcall new definitions | kubectl apply --server-side -f -
           kubectl wait --for=condition=Established crd/validatornetworks.rollcall.dev crd/deploymentlocks.rollcall.dev
-          kubectl rollcall new devnet --name devnet --chain "$CHAIN" --image "$RELEASED_IMAGE" --without-argo | kubectl apply -f -
+          alice=$(chain keys show alice -a --keyring-backend test)
+          kubectl rollcall new devnet --name devnet --chain "$CHAIN" --image "$RELEASED_IMAGE" --fund "$alice=1000000000$DENOM" --without-argo | kubectl apply -f -
           kubectl config set-context --current --namespace devnet
           kubectl wait --for=jsonpath='{.status.readyReplicas}'=4 statefulset/validator --timeout=10m
       - name: Scale to five validators
         run: kubectl rollcall scale 5
+      - name: Send a transaction
+        run: send-tokens
       - name: Test the upgrade
         run: kubectl rollcall upgrade "$CANDIDATE_IMAGE" --propose "$UPGRADE"
+      - name: Send a transaction after the upgrade
+        run: send-tokens
       - name: Show the cause of a failure
         if: failure()
         run: |

@@ -24,6 +24,8 @@ func TestSharedTutorialOfADevnet(t *testing.T) {
 	u.run(t, "new devnet", fault.OK)
 	first := u.requireSigners(t, 4)
 
+	require.Regexp(t, `(?s)code: 0.*amount: "1000"`, u.run(t, "port-forward", fault.OK))
+
 	require.Regexp(t, `(?s)Plan: scale-up from 4 to 5.*verify-consensus .* 5 validators signed`, u.run(t, "argo submit", fault.OK))
 	u.requireSigners(t, 5)
 
@@ -61,7 +63,9 @@ func (u *tutorial) setUpDemoChain(t *testing.T) {
 	t.Helper()
 	script := tutorialBlock.FindStringSubmatch(readFile(t, "../../docs/tutorials/devnet.md"))[1]
 	script = strings.Replace(script, "cluster load", "cluster "+strings.Join(clusterArgs("load"), " "), 1)
-	variables := execute(t, "", "bash", "-aec", "cd ../..; {\n"+script+"} >/dev/null; env | grep -E '^(CHAIN|UPGRADE|[A-Z_]*IMAGE)='")
+	const printVariables = "env | grep -E '^(CHAIN|CLI|DENOM|UPGRADE|[A-Z_]*IMAGE)='; rmdir $WALLET"
+	variables := execute(t, "", "bash", "-aec", "cd ../..; {\n"+script+"} >/dev/null; "+printVariables)
+	u.env = append(u.env, "WALLET="+t.TempDir())
 	u.env = append(u.env, strings.Fields(variables)...)
 }
 

@@ -11,7 +11,7 @@ import (
 
 func writeOperations(p *page, _ fs.FS) error {
 	p.paragraph("# Operations")
-	p.paragraph("Each operation has a plugin command, a WorkflowTemplate and a [CronJob](../guides/without-argo.md). " +
+	p.paragraph("Each operation has a plugin command, a WorkflowTemplate and a [CronJob](../guides/run-operations.md#as-a-job). " +
 		"Set a value with the plugin's flag, with `argo submit -p`, or with the Job's variable. " +
 		"In a workflow parameter, write `$$` for a dollar sign, because Kubernetes expands `$(NAME)`.")
 	p.paragraph("A Workflow that has ended has the output parameter `result`, which `argo get` prints: `succeeded`, or the cause of the failure. " +
