@@ -325,14 +325,16 @@ func (p *Plan) change(c *census.Census, v census.Validator, tx string, power int
 // slow is from which block time on people want to know how long an operation takes.
 const slow = 5 * time.Second
 
-// estimate describes how long the batches take at best: a block to be included in, two until
-// that is effective, three signatures before the next batch, and the whole proof at last.
+// BatchBlocks is how long a batch takes at best: a block to be included in, two until that is
+// effective, and three signatures before the next batch.
+const BatchBlocks = 1 + 2 + 3
+
+// estimate describes how long the batches take at best, with the whole proof at last.
 func (p *Plan) estimate(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	if c.Interval < slow || len(p.Batches) == 0 {
 		return
 	}
-	const batch = 1 + 2 + 3
-	p.Takes = census.Blocks(batch*len(p.Batches)+max(0, census.ProofBlocks(n)-3), c.Interval)
+	p.Takes = census.Blocks(BatchBlocks*len(p.Batches)+max(0, census.ProofBlocks(n)-3), c.Interval)
 }
 
 // Admit describes which transaction brings a validator in, or why none may.

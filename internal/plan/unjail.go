@@ -71,13 +71,11 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 // active set: only external validators leave it, and the remaining live power keeps the quorum.
 func Displacing(c *census.Census, joining int64) chain.Displace {
 	return func(addresses []string) error {
+		if err := DisplacingExternal(c)(addresses); err != nil {
+			return err
+		}
 		var out quorum.Power
 		for _, address := range addresses {
-			ours := func(v census.Validator) bool { return v.Identity.Address == address }
-			if i := slices.IndexFunc(c.Validators, ours); i >= 0 {
-				return fault.New(fault.Refused, "that is %s of this network", c.Title(c.Validators[i].Ordinal)).
-					Hint("raise the stake of that validator, remove a validator, or %s", remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
-			}
 			m, _ := c.Set.Find(address)
 			if out.Total += m.Power; c.Alive(address) {
 				out.Live += m.Power
@@ -86,6 +84,20 @@ func Displacing(c *census.Census, joining int64) chain.Displace {
 		if rest := c.Power.Less(out); !rest.MayStake(joining) {
 			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain", rest.Live, rest.Total+joining).
 				Hint("%s", remedy.Wait.As("wait until more validators sign"))
+		}
+		return nil
+	}
+}
+
+// DisplacingExternal is the part of Displacing that does not depend on who signs at the time of the transaction.
+func DisplacingExternal(c *census.Census) chain.Displace {
+	return func(addresses []string) error {
+		for _, v := range c.Validators {
+			if slices.Contains(addresses, v.Identity.Address) {
+				return fault.New(fault.Refused, "%s would lose its place, and Rollcall never displaces a validator of this network", c.Title(v.Ordinal)).
+					Hint("%s, remove a validator first, or delegate to %s until an external validator has the lowest power",
+						remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"), c.Title(v.Ordinal))
+			}
 		}
 		return nil
 	}

@@ -16,7 +16,7 @@ func TestOnlyAnExternalValidatorIsDisplaced(t *testing.T) {
 	f := running(4).stranger("STRANGER", power)
 	require.NoError(t, plan.Displacing(f.Census, power)([]string{"STRANGER"}))
 	err := plan.Displacing(f.Census, power)([]string{"STRANGER", address(2)})
-	require.ErrorContains(t, err, "of this network")
+	require.ErrorContains(t, err, "validator-2 would lose its place, and Rollcall never displaces a validator of this network")
 	require.Equal(t, fault.Refused, fault.CodeOf(err))
 }
 

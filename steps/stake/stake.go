@@ -251,8 +251,7 @@ func send(ctx context.Context, s *step.Session, x *staking.Sender, v census.Vali
 	if v.Record.Status == chain.Jailed {
 		return x.Unjail(ctx, k, displace)
 	}
-	r := chain.StakeRequest{Keys: k, Amount: s.Network.Spec.Stake.Amount, Displace: displace}
-	r.Moniker, r.Profile = staking.Profile(s, v.Ordinal)
+	r := staking.Request(s, v.Ordinal, k, displace)
 	return x.Transact(ctx, k, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
 		r.Origin = origin
 		if err := s.Adapter.Preflight(ctx, r); err != nil {

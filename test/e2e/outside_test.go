@@ -96,26 +96,19 @@ func (d *demo) killAPIServer(t *testing.T) {
 	})
 }
 
-// partialFailure lets one of three validators fail to stake.
+// partialFailure leaves one of three new validators without funds.
 func (d *demo) partialFailure(t *testing.T) {
-	d.scene(t, "three to stake and one without funds: the others are finished, the next run does the rest", func(t *testing.T) string {
+	d.scene(t, "three to stake and one without funds: the plan refuses, the next run stakes all three", func(t *testing.T) string {
 		d.at(t, 4)
 		height := d.chain().heightNow(t)
 		poor := d.strangersKey(t, 5)
 		o := d.run(t, "scale-up", 7, "lockWait=0s", "network="+networkName)
 		require.Equal(t, "Failed", o.phase)
 		f := o.failure(t)
-		require.Equal(t, "stake", f.Step, f.Message)
+		require.Equal(t, "plan", f.Step, f.Message)
 		require.Equal(t, 7, f.ExitCode, f.Message)
-		require.Contains(t, f.Message, "validator-5: ")
-		states := map[int32]string{}
-		for _, e := range d.network(t, networkName).Status.Roster {
-			states[e.Ordinal] = string(e.State)
-		}
-		require.Equal(t, "Bonded", states[4])
-		require.Equal(t, "Bonded", states[6])
-		require.NotEqual(t, "Bonded", states[5])
-		first := d.sent(t, height, 2)
+		require.Contains(t, f.Message, "validator-5: insufficient funds")
+		first := d.sent(t, height, 0)
 		poor()
 		d.run(t, "scale-up", 7, "lockWait=0s", "network="+networkName).succeeded(t)
 		return fmt.Sprintf("%s, then: %s; %s; %s in all", first, clip(f.Message), d.requireSigning(t, 7), d.sent(t, height, 3))

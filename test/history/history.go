@@ -52,6 +52,7 @@ type Setup struct {
 	LateTx      bool // a transaction waits 15 blocks in the mempool
 	LostTx      bool // the first broadcast is lost
 	FullSet     bool // max_validators is the number with which the chain starts
+	BlindPlans  bool // no node answers a plan's check of a stake, so a refusal comes only at the transaction
 	Survive     bool // spec.safety.survive: a cluster or a zone if there are any, and otherwise a Kubernetes node
 	Arriving    bool // the last validator runs in another network, and can move into this one
 	SilentCuts  bool // a request across a partition of member clusters times out; otherwise it is refused
@@ -71,7 +72,7 @@ func (s *Setup) Options() []Option {
 		{"node-status", &s.NodeStatus}, {"node-reader", &s.NodeReader}, {"slow-stop", &s.SlowStop},
 		{"keyless", &s.Keyless}, {"offline", &s.Offline}, {"protected", &s.Protected}, {"resyncs", &s.Resyncs}, {"large", &s.Large},
 		{"internal-wal", &s.InternalWAL}, {"ordered-ready", &s.Ordered}, {"block-probe", &s.BlockProbe}, {"late-halt", &s.LateHalt}, {"late-tx", &s.LateTx}, {"lost-tx", &s.LostTx},
-		{"full-set", &s.FullSet}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
+		{"full-set", &s.FullSet}, {"blind-plans", &s.BlindPlans}, {"survive", &s.Survive}, {"arriving", &s.Arriving}, {"silent-cuts", &s.SilentCuts}, {"drift-report", &s.DriftReport},
 		{"drift-restore", &s.Restores}, {"no-fault-budget", &s.NoBudget}, {"job-policy", &s.JobPolicy}, {"pruned-env", &s.PrunedEnv},
 		{"deployments", &s.Deployments}, {"listed", &s.Listed},
 	}

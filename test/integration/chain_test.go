@@ -142,6 +142,16 @@ func TestStepsOnARealChain(t *testing.T) {
 		require.Zero(t, g.sent.Load())
 	})
 
+	t.Run("a stake without funds is refused before its pod starts", func(t *testing.T) {
+		w.setEntry(t, 4, "operator.mnemonic", newKeys(t)["operator.mnemonic"])
+		defer w.setEntry(t, 4, "operator.mnemonic", []byte(n.Keys(4).Mnemonic))
+		w.run(t, "plan", "", map[string]string{"VALIDATORS": "5", "DRY_RUN": "true"}).is(t, int(fault.Chain), "validator-4: insufficient funds")
+		w.run(t, "run", "unfunded", map[string]string{"VALIDATORS": "5"}).is(t, int(fault.Chain), "plan: validator-4: insufficient funds")
+		require.Equal(t, 4, w.replicas(t))
+		require.EqualValues(t, 4, w.network(t).Spec.Validators)
+		w.requireFreeLock(t)
+	})
+
 	t.Run("a plan of the wrong direction is refused", func(t *testing.T) {
 		e := w.run(t, "run", "direction", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "5"})
 		e.is(t, 2, "plan: scale-down to 5: only 4 validators are running; use scale-up")

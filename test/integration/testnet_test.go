@@ -38,7 +38,7 @@ type testnet struct {
 func TestATestnetGrowsAndVotes(t *testing.T) {
 	binary := plugin(t)
 	kubetest.Start(t)
-	w, n, g := worldOn(t, localnet.Options{MinGasPrices: "0.001stake"}, setup{network: func(spec map[string]any) {
+	w, n, g := worldOn(t, localnet.Options{MinGasPrices: "0.001stake", MaxValidators: 8}, setup{network: func(spec map[string]any) {
 		spec["safety"] = map[string]any{"maxValidators": int64(5)}
 		spec["keys"] = map[string]any{"operatorSecret": "{pod}-operator"}
 	}})
@@ -181,6 +181,7 @@ func (x *testnet) badCandidatesChangeNothing(t *testing.T) {
 		{"validator-1 --yes --from validator-0", 2, "validator-1 already"},
 		{"validator-4 --yes --from validator-0", 2, "validator-4 already has keys"},
 		{"validator-6 --yes --from validator-0", 2, "validator-5 joins earlier, and has no keys"},
+		{"validator-5 validator-6 validator-7 validator-8 --yes --from validator-0", 5, "the set is full (max_validators 8)"},
 		{"validator-5000 --yes --from validator-0", 2, "at most 1000 validators"},
 		{"erin --yes --from validator-0", 2, "such as validator-5"},
 	} {

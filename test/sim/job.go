@@ -340,7 +340,9 @@ func (p *process) adapter(n *v1alpha1.ValidatorNetwork, endpoints []chain.Endpoi
 		}
 		return p.query(ctx, e, q)
 	}
-	return &chainmodel.Adapter{ID: n.Spec.Chain.ChainID, Nodes: endpoints, Followers: census.FollowerEndpoints(n), Transport: transport, Poll: 510 * time.Millisecond}, nil
+	return &chainmodel.Adapter{
+		ID: n.Spec.Chain.ChainID, Nodes: endpoints, Followers: census.FollowerEndpoints(n), Transport: transport, Poll: 510 * time.Millisecond, BlindPlans: p.w.BlindPlans,
+	}, nil
 }
 
 // query sends a query to a node.

@@ -132,7 +132,8 @@ func (a *Adapter) account(ctx context.Context, e chain.Endpoint, address string)
 // if that is the one which the chain's own wallets show for the same key: whoever reads it
 // will send money there.
 func (a *Adapter) poor(ctx context.Context, e chain.Endpoint, op operator, denom string, has, needs *big.Int, what string) error {
-	advice := fmt.Sprintf("send at least %s%s to the account", new(big.Int).Sub(needs, has), denom)
+	missing := new(big.Int).Sub(needs, has)
+	advice := fmt.Sprintf("send at least %s%s to the account", missing, denom)
 	if a.keyIsSet { // nobody but the wallet can tell whether that is right
 		advice = "verify that your wallet shows the same address, then " + advice
 	}
@@ -145,7 +146,11 @@ func (a *Adapter) poor(ctx context.Context, e chain.Endpoint, op operator, denom
 	if err := a.known(ctx, e, op.account); err != nil {
 		return err
 	}
-	return fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.wallet(), has, denom, what).Hint("%s", advice)
+	refusal := fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.wallet(), has, denom, what).Hint("%s", advice)
+	if denom != a.denom {
+		return refusal
+	}
+	return a.explainUnbonding(ctx, e, op, missing, refusal)
 }
 
 // known returns an error unless an account's address is what the chain's wallets make of

@@ -15,6 +15,8 @@ type Adapter struct {
 	*comet.Nodes
 	settings
 	jail time.Duration // the longest time that is waited for a jail to open
+	// previewing is true for the copy that Preview makes, which must not wait for a jail period.
+	previewing bool
 
 	mu        sync.Mutex
 	places    map[string]int64    // voting power of the operators with a reserved place in the set

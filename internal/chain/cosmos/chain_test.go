@@ -22,6 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 )
 
@@ -208,8 +209,18 @@ func TestLifeOfAValidator(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, unjailed.Sent)
 
+	public := l.stakeRequest(joiner)
+	public.Keys.Operator, public.Keys.OperatorAddress = nil, l.identity(joiner).Operator
+	require.NoError(t, l.Preview(ctx, chain.PlannedTx{Effect: chain.Unstake, StakeRequest: public}), "a preview needs no operator key")
 	unstaked, err := l.Unstake(ctx, l.unstakeRequest(joiner))
 	require.NoError(t, err)
+	funds, err := l.balance(ctx, l.Endpoints()[0], l.identity(joiner).Account, "stake", 0)
+	require.NoError(t, err)
+	public.Amount = funds.Add(funds, big.NewInt(25000000)).String()
+	err = l.Preview(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: public})
+	require.ErrorContains(t, err, "50000000stake is still unbonding, and returns to the account by itself at 20")
+	require.ErrorAs(t, err, new(*chain.Temporary))
+	t.Log(fault.Describe(err).Text(remedy.Caller{}))
 	l.requireLeaves(joiner, unstaked)
 	require.Equal(t, chain.Unstaking, l.record(joiner).Status, "the chain says jailed, but it left by its own wish")
 	again, err = l.Unstake(ctx, l.unstakeRequest(joiner))
@@ -385,6 +396,7 @@ func TestRefusalsBeforeSending(t *testing.T) {
 		receipt, err := l.Stake(ctx, r)
 		require.False(t, receipt.Sent)
 		require.Equal(t, fault.CodeOf(preflight), fault.CodeOf(err), "preflight says the same: %v", preflight)
+		require.EqualError(t, l.Preview(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: r}), err.Error())
 		return err
 	}
 
@@ -495,6 +507,11 @@ func TestSettingsAreComparedWithARealChain(t *testing.T) {
 func TestTwoForTheLastPlace(t *testing.T) {
 	t.Parallel()
 	l := start(t, localnet.Options{Genesis: 2, Accounts: 4, MaxValidators: 3}, nil)
+	tx := chain.PlannedTx{Effect: chain.Stake, StakeRequest: l.stakeRequest(3)}
+	require.NoError(t, l.Preview(t.Context(), tx))
+	tx.After = map[string]int64{l.identity(2).Operator: 50}
+	require.ErrorContains(t, l.Preview(t.Context(), tx), "the set is full (max_validators 3)")
+
 	var wg sync.WaitGroup
 	errs := make([]error, 2)
 	for i := range errs {

@@ -49,7 +49,7 @@ func (a *Adapter) rehearsing(op operator, origin chain.Origin) func(context.Cont
 			switch {
 			case err != nil:
 				return err
-			case denom == a.denom:
+			case denom == a.denom && spends.Sign() > 0:
 				return a.enough(ctx, e, op, has, spends, draft.fee)
 			case has.Cmp(draft.fee) < 0:
 				return a.poor(ctx, e, op, denom, has, draft.fee, fmt.Sprintf("the fee is %s%s", draft.fee, denom))
@@ -87,9 +87,7 @@ func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Re
 		return chain.Receipt{}, err
 	}
 	a.giveUpPlace(op)
-	return a.effect(ctx, op, func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		return a.planUnstake(ctx, e, op)
-	}, a.sending(op, r.Origin))
+	return a.effect(ctx, op, a.unstaking(op), a.sending(op, r.Origin))
 }
 
 // Unjail implements chain.Adapter. It waits up to two minutes for the jail to
@@ -99,9 +97,7 @@ func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Rec
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, op, func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		return a.planUnjail(ctx, e, op, r.Displace)
-	}, a.sending(op, r.Origin))
+	return a.effect(ctx, op, a.unjailing(op, r.Displace), a.sending(op, r.Origin))
 }
 
 // decision reads the state and makes a plan for it.
@@ -110,6 +106,18 @@ type decision func(context.Context, chain.Endpoint) (plan, error)
 func (a *Adapter) staking(op operator, r chain.StakeRequest, amount *big.Int) decision {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
 		return a.planStake(ctx, e, op, r, amount)
+	}
+}
+
+func (a *Adapter) unstaking(op operator) decision {
+	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
+		return a.planUnstake(ctx, e, op)
+	}
+}
+
+func (a *Adapter) unjailing(op operator, displace chain.Displace) decision {
+	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
+		return a.planUnjail(ctx, e, op, displace)
 	}
 }
 

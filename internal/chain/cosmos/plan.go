@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/big"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -163,26 +164,14 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 			f.own, a.denom, op.valoper).
 			Hint("raise the minimum first (tx staking edit-validator --min-self-delegation 1), and rerun")
 	case f.params.maxEntries > 0 && len(f.unbonding) >= f.params.maxEntries:
-		return plan{}, fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows", op.valoper, len(f.unbonding)).
-			Hint("wait until %s, when the first entry completes", f.unbonding[0].end.Format(time.RFC3339))
+		return plan{}, refuseAnotherEntry(f, op)
 	}
 	if err := a.sameDenom(f.params); err != nil {
 		return plan{}, err
 	}
-	if f.record.status == bondBonded && !f.record.jailed {
-		all, err := a.validators(ctx, e, f.height)
-		if err != nil {
+	if f.record.bonded() {
+		if err := a.refuseLast(ctx, e, f, op); err != nil {
 			return plan{}, err
-		}
-		others := 0
-		for _, v := range all {
-			if v.operator != op.valoper && v.status == bondBonded && !v.jailed {
-				others++
-			}
-		}
-		if others == 0 {
-			return plan{}, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently",
-				op.valoper, a.ChainID())
 		}
 		if err := a.outlivesItsVotes(ctx, e, f, op); err != nil {
 			return plan{}, err
@@ -192,6 +181,19 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 		action: "MsgUndelegate", msgs: []message{a.msgUndelegate(op, f.own)}, spends: new(big.Int),
 		detail: fmt.Sprintf("undelegated %s%s from validator %s; unbonding takes %s", f.own, a.denom, op.valoper, f.params.unbondingTime),
 	}, nil
+}
+
+// refuseLast refuses the withdrawal of the only validator in the set.
+func (a *Adapter) refuseLast(ctx context.Context, e chain.Endpoint, f facts, op operator) error {
+	if a.previewing && len(a.places) > 0 { // the run stakes a successor first
+		return nil
+	}
+	all, err := a.validators(ctx, e, f.height)
+	other := func(v validator) bool { return v.operator != op.valoper && v.bonded() }
+	if err != nil || slices.ContainsFunc(all, other) {
+		return err
+	}
+	return fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently", op.valoper, a.ChainID())
 }
 
 // clockSkew is how far this machine's clock may be from the chain's.
@@ -237,10 +239,14 @@ func (a *Adapter) awaitRelease(ctx context.Context, f facts, op operator) error 
 	if left <= 0 {
 		return nil
 	}
+	if a.previewing && left <= a.jail {
+		return errWouldWait
+	}
 	deadline, ok := ctx.Deadline()
 	if left > a.jail || ok && time.Until(deadline) < left {
-		return fault.New(fault.Chain, "validator %s is jailed until %s, for another %s", op.valoper, until.Format(time.RFC3339), left.Round(time.Second)).
+		refusal := fault.New(fault.Chain, "validator %s is jailed until %s, for another %s", op.valoper, until.Format(time.RFC3339), left.Round(time.Second)).
 			Hint("rerun after that time")
+		return &chain.Temporary{Err: refusal, Left: left - a.jail}
 	}
 	return a.AwaitBlock(ctx, chain.NoLimit, func(ctx context.Context, e chain.Endpoint) (bool, error) {
 		n, err := a.Status(ctx, e)

@@ -252,13 +252,15 @@ func parseUnbonding(raw []byte) (all []withdrawal, err error) {
 		if !f.is(3, protowire.BytesType) {
 			return nil
 		}
-		var w withdrawal
+		w := withdrawal{tokens: new(big.Int)}
 		err := fields(f.bytes, func(f field) (err error) {
 			switch {
 			case f.is(1, protowire.VarintType):
 				w.height = int64(f.varint)
 			case f.is(2, protowire.BytesType):
 				w.end, err = timestamp(f.bytes)
+			case f.is(4, protowire.BytesType):
+				w.tokens, err = number(f.bytes)
 			}
 			return err
 		})

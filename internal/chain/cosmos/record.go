@@ -29,6 +29,7 @@ type facts struct {
 type withdrawal struct {
 	height int64 // of the block with the transaction
 	end    time.Time
+	tokens *big.Int
 }
 
 // read collects the facts from one node.

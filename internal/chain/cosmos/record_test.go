@@ -80,7 +80,7 @@ func TestEachWithdrawalHasItsHeightAndItsEnd(t *testing.T) {
 	}
 	all, err := parseUnbonding(message(nil).sub(1, message(nil).str(1, "delegator").sub(3, entry(5, 1000)).sub(3, entry(77, 2000))))
 	require.NoError(t, err)
-	require.Equal(t, []withdrawal{{height: 5, end: time.Unix(1000, 0).UTC()}, {height: 77, end: time.Unix(2000, 0).UTC()}}, all)
+	require.Equal(t, []withdrawal{{height: 5, end: time.Unix(1000, 0).UTC(), tokens: big.NewInt(1)}, {height: 77, end: time.Unix(2000, 0).UTC(), tokens: big.NewInt(1)}}, all)
 }
 
 func TestWithdrawalsAreLimitedByTheChain(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/big"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
@@ -28,6 +29,45 @@ func (a *Adapter) outlivesItsVotes(ctx context.Context, e chain.Endpoint, f fact
 		op.valoper, a.ChainID(), f.params.unbondingTime, pace.Round(time.Millisecond)).
 		Hint("first raise the staking parameter unbonding_time to more than two block times, with a governance proposal")
 }
+
+// explainUnbonding adds the operator's unbonding tokens to the refusal of an account that lacks tokens. The
+// refusal is complete without them, so a failed query leaves it as it is.
+func (a *Adapter) explainUnbonding(ctx context.Context, e chain.Endpoint, op operator, missing *big.Int, refusal *fault.Error) error {
+	entries, _, err := ask(ctx, a, e, pathUnbonding, message(nil).str(1, op.account).str(2, op.valoper), 0, parseUnbonding)
+	if err != nil || len(entries) == 0 {
+		return refusal
+	}
+	node, err := a.Status(ctx, e)
+	if err != nil {
+		return refusal
+	}
+	// A change of unbonding_time can make a later entry end first.
+	slices.SortFunc(entries, byEnd)
+	returning := new(big.Int)
+	for _, entry := range entries {
+		returning.Add(returning, entry.tokens)
+		if returning.Cmp(missing) >= 0 {
+			at := formatEnd(entry.end)
+			refusal = refusal.Because("%s%s is still unbonding, and returns to the account by itself at %s", returning, a.denom, at)
+			return &chain.Temporary{Err: refusal.Hint("rerun after %s, or %s", at, refusal.Advice), Left: entry.end.Sub(node.BlockTime)}
+		}
+	}
+	return refusal.Because("%s%s is still unbonding, and returns to the account by itself at %s, but that is not enough",
+		returning, a.denom, formatEnd(entries[len(entries)-1].end))
+}
+
+// refuseAnotherEntry is the refusal of an operator that has reached max_entries.
+func refuseAnotherEntry(f facts, op operator) error {
+	first := slices.MinFunc(f.unbonding, byEnd)
+	refusal := fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows (max_entries)", op.valoper, len(f.unbonding)).
+		Hint("wait until %s, when the first entry completes", formatEnd(first.end))
+	return &chain.Temporary{Err: refusal, Left: first.end.Sub(f.now)}
+}
+
+func byEnd(x, y withdrawal) int { return x.end.Compare(y.end) }
+
+// formatEnd rounds up, so that an entry has ended at the printed time.
+func formatEnd(end time.Time) string { return end.Add(time.Second - 1).Format(time.RFC3339) }
 
 // pace is the shortest of the last few times between two blocks: a longer one may have been
 // a pause. A chain's first block doesn't count, since it has the time of the genesis; a chain

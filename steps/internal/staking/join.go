@@ -22,6 +22,13 @@ func Profile(s *step.Session, ordinal int) (moniker string, profile chain.Profil
 	}
 }
 
+// Request returns the request that stakes a validator, without its origin.
+func Request(s *step.Session, ordinal int, k keys.Validator, displace chain.Displace) chain.StakeRequest {
+	r := chain.StakeRequest{Keys: k, Amount: s.Network.Spec.Stake.Amount, Displace: displace}
+	r.Moniker, r.Profile = Profile(s, ordinal)
+	return r
+}
+
 // Unjail sends a validator's unjail transaction. The caller has checked its node and the quorum.
 func (x *Sender) Unjail(ctx context.Context, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
 	return x.Transact(ctx, k, v1alpha1.TxUnjail, func(origin chain.Origin) (chain.Receipt, error) {

@@ -174,10 +174,7 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").
 			Hint("%s when the cluster responds", remedy.CommandAgain)
 	}
-	if k.OperatorAddress == "" && len(k.Operator) == 0 && v.Record.Operator != "" {
-		k.OperatorAddress = v.Record.Operator
-	}
-	k, err := Signer(ctx, s, k)
+	k, err := Signer(ctx, s, withRecordedOperator(k, v))
 	// A tombstoned validator looks the same with and without a stake; the adapter decides.
 	if err != nil && (v.Record.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
 		return chain.Receipt{}, err
@@ -192,6 +189,14 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 			Hint("%s", remedy.CommandAgain)
 	}
 	return m.Send(ctx, x, v, k)
+}
+
+// withRecordedOperator adds the operator of the stake record to keys that have none.
+func withRecordedOperator(k keys.Validator, v census.Validator) keys.Validator {
+	if k.OperatorAddress == "" && len(k.Operator) == 0 {
+		k.OperatorAddress = v.Record.Operator
+	}
+	return k
 }
 
 var haltedHint = remedy.New("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: %s", remedy.Doctor())

@@ -32,6 +32,8 @@ type Adapter struct {
 	Transport Transport
 	// Poll is the pause between two queries while a transaction is pending.
 	Poll time.Duration
+	// BlindPlans fails the preflight of a plan, which has no origin.
+	BlindPlans bool
 
 	steering
 }
@@ -183,6 +185,9 @@ func newTx(m Message, k keys.Validator) Tx {
 
 // Preflight implements chain.Adapter.
 func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
+	if a.BlindPlans && r.Origin.Run == "" {
+		return fault.New(fault.Transient, "no node answers the simulation")
+	}
 	tx := newTx(Stake, r.Keys)
 	tx.Power, _ = a.Power(r.Amount) // Stake reports an invalid amount
 	answer, err := a.simulate(ctx, tx)

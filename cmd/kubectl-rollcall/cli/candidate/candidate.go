@@ -84,7 +84,7 @@ func makeAbove(ctx context.Context, s *step.Session, r Request, minHeight int64)
 	}
 	p := &Plan{s: s, request: r, adapter: adapter, network: s.Network.DeepCopy(), minHeight: minHeight}
 	// The effects run in this order. The edits come after the payment, so that no run finds an unfunded candidate.
-	for _, part := range []func(context.Context) error{p.planNames, p.planKeys, p.planPayment, p.planRole, p.planPods, p.planSpec} {
+	for _, part := range []func(context.Context) error{p.planNames, p.planKeys, p.refuseFullSet, p.planPayment, p.planRole, p.planPods, p.planSpec} {
 		if err := part(ctx); err != nil {
 			return nil, err
 		}

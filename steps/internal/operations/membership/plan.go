@@ -36,7 +36,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := decide(ctx, s, c, power, abandonDelegations)
+	res, err := decide(ctx, s, c, opts, power, abandonDelegations)
 	if err != nil && s.Held != nil {
 		// load-keys has enrolled the validators that will not join now.
 		forget := func(n *v1alpha1.ValidatorNetwork) bool { return network.Forget(n, c) }
@@ -47,7 +47,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	return res, err
 }
 
-func decide(ctx context.Context, s *step.Session, c *census.Census, power int64, abandonDelegations bool) (step.Result, error) {
+func decide(ctx context.Context, s *step.Session, c *census.Census, opts planning.Options, power int64, abandonDelegations bool) (step.Result, error) {
 	if err := plan.CheckFirstPlan(c, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
 		return step.Result{}, err
 	}
@@ -68,6 +68,9 @@ func decide(ctx context.Context, s *step.Session, c *census.Census, power int64,
 	p, err := plan.Make(s.Network, c, string(s.Common.Operation), s.Wanted, power)
 	if err == nil {
 		err = admit(ctx, s, c, p, power)
+	}
+	if err == nil {
+		err = preview(ctx, s, c, p, opts.Patience)
 	}
 	if err != nil {
 		return step.Result{}, err

@@ -35,6 +35,9 @@ func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 		if err := cmp.Or(err, plan.RefuseUnfixed(s.Network, c, v), staking.RefuseHalted(s, c, p)); err != nil {
 			return step.Result{}, err
 		}
+		if err := fault.ByOrdinal(staking.Preview(ctx, s, c, p, 0)); err != nil {
+			return step.Result{}, err
+		}
 	}
 	res, err := planning.Show(s, p)
 	if err == nil && s.Held != nil {

@@ -1,0 +1,44 @@
+package chain
+
+import (
+	"context"
+	"time"
+)
+
+// Previewer is an Adapter that can check a run's transactions while the run is planned.
+type Previewer interface {
+	// Preview returns the error that the chain's present state would give a transaction. It sends
+	// nothing, reserves nothing, and needs no operator key if the keys have the operator address.
+	// The error contains a *Temporary if it ends at a known time.
+	Preview(ctx context.Context, tx PlannedTx) error
+}
+
+// Effect is one of the three effects of an Adapter.
+type Effect string
+
+// The effects.
+const (
+	Stake   Effect = "stake"
+	Unstake Effect = "unstake"
+	Unjail  Effect = "unjail"
+)
+
+// PlannedTx is a transaction that a run will send. Only a stake uses the moniker, the profile and the amount.
+type PlannedTx struct {
+	Effect Effect
+	StakeRequest
+	// After has the voting power, by operator address, of the validators that the run brings into the set first.
+	After map[string]int64
+}
+
+// Temporary is a refusal that ends by itself, such as that of an account whose tokens are still unbonding.
+type Temporary struct {
+	Err error
+	// Left is the time until then, by the chain's clock.
+	Left time.Duration
+}
+
+func (t *Temporary) Error() string { return t.Err.Error() }
+
+// Unwrap returns the refusal.
+func (t *Temporary) Unwrap() error { return t.Err }
