@@ -14,6 +14,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/test/sim/single"
 )
@@ -21,20 +22,33 @@ import (
 func TestNoOperationStopsAPodThatACheckRefuses(t *testing.T) {
 	checks := admission.Checks
 	t.Cleanup(func() { admission.Checks = checks })
-	var refused atomic.Bool
-	admission.Checks = append(slices.Clone(checks), admission.Check{Of: admission.Stop, Refuse: func(context.Context, admission.Subject) error {
-		refused.Store(true)
-		return fault.New(fault.Refused, "a maintenance freeze is in effect").Hint("%s", remedy.Status())
+	freeze := fault.New(fault.Refused, "a maintenance freeze is in effect").Hint("%s", remedy.Status())
+	var refused, late atomic.Bool
+	admission.Checks = append(slices.Clone(checks), admission.Check{Of: admission.Stop, Refuse: func(_ context.Context, x admission.Subject) error {
+		if first := !refused.Swap(true); first {
+			planning := x.Session.Step == "plan" || x.Session.Step == "await-height"
+			late.Store(!planning || network.Transition(x.Session.Network, x.Ordinal) != nil)
+		}
+		return freeze
 	}})
-	stopsNoPod := regexp.MustCompile(`/(scale-up|handover-in|unjail)$`)
+	stopsNoPod := regexp.MustCompile(`/(scale-up|unjail)$`)
+	followsARefusedCommand := regexp.MustCompile(`/(reinstate|restore|handover-floor)$`)
 	for _, part := range single.Parts() {
 		name := part.String()
 		if !strings.HasPrefix(name, "each/") && !slices.Contains([]string{"shared/scale-down", "clusters/handover-to", "deployments/resync"}, name) {
 			continue
 		}
 		refused.Store(false)
-		trace := strings.Join(play(t, single.Case{Part: part}.History(), false).Trace, "\n")
+		late.Store(false)
+		h := single.Case{Part: part}.History()
+		trace := strings.Join(play(t, h, false).Trace, "\n")
 		assert.NotRegexp(t, `delete pods/validator|controller deletes|replicas:0`, trace, name)
 		assert.Equal(t, !stopsNoPod.MatchString(name), refused.Load(), "whether %s has reached the check", name)
+		assert.False(t, late.Load(), "%s has reached the check only after its plan", name)
+
+		if !stopsNoPod.MatchString(name) && !followsARefusedCommand.MatchString(name) {
+			h.Actions[len(h.Actions)-1].DryRun = true
+			assert.ErrorContains(t, playWith(t, h, Options{Unsettled: true}).LastErr, "maintenance freeze", "the dry run of %s", name)
+		}
 	}
 }

@@ -1,7 +1,8 @@
 // Package admission decides whether a run may stop or start a node.
 //
-// Package gate makes every stop and start, and passes each through Checks. A check applies to every purpose unless
-// it has a waiver with a reason, so a new check reaches all operations, and a new purpose gets all checks.
+// Package gate makes every stop and start, and passes each through Checks. Every plan and dry run does the same for
+// the stops and starts that it foresees. A check applies to every purpose unless it has a waiver with a reason, so a
+// new check reaches all operations, and a new purpose gets all checks.
 package admission
 
 import (
@@ -9,6 +10,9 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -56,6 +60,20 @@ type Subject struct {
 	Revision string
 	// Intended is the transition that a run would record; nil for the recorded one.
 	Intended *v1alpha1.Transition
+	// Plan is nil right before the action, and set while the action is planned.
+	Plan *Plan
+}
+
+// Plan is what the plan of an action knows. The checks note the key that they accept in Subject.Intended.
+type Plan struct {
+	// Census is needed for a restart and a resync. Other operations may be planned where no census is possible.
+	Census *census.Census
+	// Restart describes a replacement for the restart checks, with the exceptions of its operation.
+	Restart restartcheck.Restart
+	// NextUpgrade is the chain's next upgrade; zero if there is none.
+	NextUpgrade chain.Upgrade
+	// OwnRevision is true if the operation has checked the revision by rules of its own, as for a resync past an upgrade.
+	OwnRevision bool
 }
 
 func (x Subject) transition() *v1alpha1.Transition {
@@ -75,17 +93,27 @@ type Check struct {
 	// Refuse returns a fault.Refused with the remedy, or a fault.Transient if the answer is unknown.
 	Refuse  func(context.Context, Subject) error
 	Waivers Waivers
+	// OnlyInPlan is true for a check that needs Subject.Plan.
+	OnlyInPlan bool
+}
+
+func (c Check) appliesTo(x Subject) bool {
+	switch {
+	case x.Action&c.Of != c.Of:
+		return false
+	case x.Plan != nil:
+		return c.Waivers.Requires(x.Purpose) || c.Waivers[x.Purpose] == planned
+	}
+	return c.Waivers.Requires(x.Purpose) && !c.OnlyInPlan
 }
 
 // Refuse returns the error of the first check that a stop or a start fails.
 func Refuse(ctx context.Context, x Subject) error {
+	var checks []func() error
 	for _, check := range Checks {
-		if x.Action&check.Of != check.Of || !check.Waivers.Requires(x.Purpose) {
-			continue
-		}
-		if err := check.Refuse(ctx, x); err != nil {
-			return err
+		if check.appliesTo(x) {
+			checks = append(checks, func() error { return check.Refuse(ctx, x) })
 		}
 	}
-	return nil
+	return x.Session.Overlap(checks...)
 }

@@ -16,9 +16,13 @@ import (
 
 // Reasons that several waivers share.
 const (
-	planned    = "the plan has made this check, with the exceptions of its operation"
-	bestChance = "the previous revision is the node's best chance in any case"
-	noStake    = "the validator has left the consensus set, and the chain records that"
+	// planned waives only the repetition of a check right before the action.
+	planned     = "the plan has made this check, with the exceptions of its operation"
+	bestChance  = "the previous revision is the node's best chance in any case"
+	noStake     = "the validator has left the consensus set, and the chain records that"
+	accepted    = "the plan has accepted the key, and the transition records it"
+	ownRevision = "the operation selects the revision for the height of the halt"
+	noCensus    = "a halted chain may allow no census"
 )
 
 // Checks are the preconditions for one node.
@@ -28,18 +32,26 @@ var Checks = []Check{
 		Move:    "the source is fenced after its transition has ended",
 		Surplus: noStake, Scaling: noStake,
 	}},
-	{Of: Start, Refuse: refuseForeignKey},
-	{Of: Start, Refuse: refuseUnmountedKey, Waivers: Waivers{Rollback: bestChance, Surplus: "no new pod is needed"}},
-	{Of: Replace, Refuse: refuseUnusableKey, Waivers: Waivers{
-		Restart: planned, Resync: planned, Rollback: bestChance,
-		KeyChange: "the key changes on purpose",
-		Upgrade:   "a halted node does not sign with its current pod either",
+	{Of: Replace, Refuse: refuseMisfit, OnlyInPlan: true, Waivers: Waivers{
+		Upgrade: noCensus, Recovery: noCensus, KeyChange: "a follower has no key to change",
 	}},
-	{Of: Replace, Refuse: refuseDataLoss, Waivers: dataWaivers},
 	{Of: Replace, Refuse: refuseUnstartable, Waivers: Waivers{
 		Restart: planned, KeyChange: planned, Resync: planned, Upgrade: planned, Recovery: planned, Rollback: bestChance,
 		Surplus: "no new pod is needed",
 	}},
+	{Of: Replace, Refuse: refuseRevision, OnlyInPlan: true, Waivers: Waivers{Upgrade: ownRevision, Recovery: ownRevision}},
+	{Of: Start, Refuse: refuseIntendedKey, OnlyInPlan: true, Waivers: Waivers{
+		Recovery: "the transition has the key of the roster",
+		Scaling:  "load-keys has compared the keys with the chain",
+	}},
+	{Of: Start, Refuse: refuseForeignKey},
+	{Of: Start, Refuse: refuseUnmountedKey, Waivers: Waivers{Rollback: bestChance, Surplus: "no new pod is needed"}},
+	{Of: Replace, Refuse: refuseUnusableKey, Waivers: Waivers{
+		Restart: accepted, Resync: accepted, Rollback: bestChance,
+		KeyChange: "the key changes on purpose",
+		Upgrade:   "a halted node does not sign with its current pod either",
+	}},
+	{Of: Replace, Refuse: refuseDataLoss, Waivers: dataWaivers},
 }
 
 // Quorum has the waivers of the check that the chain can spare a node. The gate makes that check for a batch as a whole.
@@ -65,8 +77,36 @@ func refuseUnrecorded(_ context.Context, x Subject) error {
 	return fault.New(fault.Unexpected, "pod %s is not deleted, because no transition records its replacement", x.Session.Order.Pod(x.Ordinal))
 }
 
+// refuseMisfit refuses a follower that has a stake, or follows another chain.
+func refuseMisfit(_ context.Context, x Subject) error {
+	return plan.RefuseMisfit(x.Session.Network, x.Plan.Census, *x.Plan.Census.Get(x.Ordinal))
+}
+
+// refuseIntendedKey refuses a Secret whose key is not the one that the operation intends for the next pod.
+func refuseIntendedKey(ctx context.Context, x Subject) error {
+	s := x.Session
+	switch x.Purpose {
+	case Upgrade: // a node whose key is foreign in another way only keeps its pod, which must not delay the others
+		if s.Order.SharesSigner(x.Ordinal) {
+			if err := RefuseSecondSigner(ctx, s, x.Ordinal); err != nil {
+				return err
+			}
+		}
+		return RefuseUpgradeKey(ctx, s, x.Ordinal)
+	case KeyChange: // the operation compares the new key with the chain
+		if err := s.RefuseStaleKey(ctx, x.Ordinal); err != nil {
+			return err
+		}
+		return refuseOwnKey(ctx, s, x.Ordinal)
+	}
+	return IntendKey(ctx, s, x.Plan.Census, *x.Plan.Census.Get(x.Ordinal), x.Intended)
+}
+
 // refuseForeignKey refuses a private key with which another process may sign.
 func refuseForeignKey(ctx context.Context, x Subject) error {
+	if x.Plan != nil && x.Purpose != Scaling { // refuseIntendedKey decides which key the operation accepts
+		return nil
+	}
 	s, e := x.Session, network.Entry(x.Session.Network, x.Ordinal)
 	if e == nil || e.Address == "" || control.Disabled("restart-key") {
 		return nil
@@ -104,13 +144,20 @@ func refuseUnmountedKey(ctx context.Context, x Subject) error {
 	if x.Action == Start {
 		return checks.RefuseFirstPod(ctx, x.Ordinal)
 	}
+	if x.Plan != nil { // refuseUnstartable includes this check, with the exceptions of the operation
+		return nil
+	}
 	result, err := checks.Check(ctx, restartcheck.KeyMount, restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision})
 	return cmp.Or(err, result.Err())
 }
 
 // refuseUnstartable runs the checks that adopt and doctor also report.
 func refuseUnstartable(ctx context.Context, x Subject) error {
-	return x.Session.Checks(x.Units).Refuse(ctx, restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision})
+	restart := restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision}
+	if x.Plan != nil {
+		restart = x.Plan.Restart
+	}
+	return x.Session.Checks(x.Units).Refuse(ctx, restart)
 }
 
 // refuseDataLoss repeats the one restart check whose failure no later step could undo.

@@ -1,16 +1,15 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -46,6 +45,8 @@ type Intent struct {
 	Fresh, NoRollback bool
 	// Planned is the chain's next upgrade.
 	Planned chain.Upgrade
+	// Purpose is admission.Restart if it is empty.
+	Purpose admission.Purpose
 }
 
 // RestartOf describes a transition for the restart checks.
@@ -78,28 +79,49 @@ func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v censu
 		return nil, fault.New(fault.Refused, "%s has no pod to restart, because it has not been started", c.Title(v.Ordinal)).
 			Hint("finish the scale-up first: %s", remedy.Scale(len(s.Wanted)))
 	}
-	return t, s.Overlap(
-		func() error { return plan.RefuseMisfit(s.Network, c, v) },
-		func() error { return s.Checks(c.Units).Refuse(ctx, RestartOf(v.Ordinal, t)) },
-		func() error { return plan.RefuseRevision(s.Network, c.Units, v.Ordinal, t.ToRevision, intent.Planned) },
-		func() error { return refuseOlderRevision(ctx, s, c.Units, v.Ordinal, t.ToRevision) },
-		func() error { return admission.IntendKey(ctx, s, c, v, t) },
-	)
+	return t, admission.Refuse(ctx, admission.Subject{
+		Session: s, Ordinal: v.Ordinal, Purpose: cmp.Or(intent.Purpose, admission.Restart), Action: admission.Replace,
+		Units: c.Units, Revision: t.ToRevision, Intended: t,
+		Plan: &admission.Plan{Census: c, Restart: RestartOf(v.Ordinal, t), NextUpgrade: intent.Planned},
+	})
 }
 
 // RefuseKeyRestart checks that a validator's pod can be restarted with the key in its Secret and
 // nothing else changed. planned is the chain's next upgrade.
 func RefuseKeyRestart(ctx context.Context, s *step.Session, c *census.Census, ordinal int, planned chain.Upgrade) error {
-	if unit := c.Units.Each[ordinal]; unit.Pod != nil {
-		if err := plan.RefuseRevision(s.Network, c.Units, ordinal, unit.Revision, planned); err != nil {
-			return err
+	unit, action := c.Units.Each[ordinal], admission.Replace
+	if unit.Pod == nil {
+		action = admission.Start
+	}
+	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
+	return admission.Refuse(ctx, admission.Subject{
+		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: action, Units: c.Units, Revision: unit.Revision, Intended: t,
+		Plan: &admission.Plan{Restart: restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}, NextUpgrade: planned},
+	})
+}
+
+// AdmitRestarts checks the restarts that an upgrade or a recovery plans. intended has their transitions, if they are known.
+func AdmitRestarts(
+	ctx context.Context, s *step.Session, u *workload.Units, purpose admission.Purpose, restarts []restartcheck.Restart, intended map[int]*v1alpha1.Transition,
+) error {
+	for _, r := range restarts {
+		x := admission.Subject{
+			Session: s, Ordinal: r.Ordinal, Purpose: purpose, Action: admission.Replace,
+			Units: u, Revision: r.Revision, Intended: intended[r.Ordinal], Plan: &admission.Plan{Restart: r},
 		}
-		if err := s.Checks(c.Units).Refuse(ctx, restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}); err != nil {
+		if err := admission.Refuse(ctx, x); err != nil {
 			return err
 		}
 	}
-	if control.Disabled("stale-key") {
-		return nil
+	return nil
+}
+
+// AdmitPlanned checks a planned stop or start that changes the replicas of a workload.
+func AdmitPlanned(ctx context.Context, s *step.Session, u *workload.Units, purpose admission.Purpose, action admission.Action, nodes roster.Ordinals) error {
+	var checks []func() error
+	for _, o := range nodes {
+		x := admission.Subject{Session: s, Ordinal: o, Purpose: purpose, Action: action, Units: u, Plan: &admission.Plan{}}
+		checks = append(checks, func() error { return admission.Refuse(ctx, x) })
 	}
-	return s.RefuseStaleKey(ctx, ordinal)
+	return s.Overlap(checks...)
 }

@@ -41,9 +41,7 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 	}
 	m := plan.Moving{Ordinal: k.Ordinal, Side: plan.In, Floor: floor}
 	if floor > 0 {
-		if m, err = admitStakedKey(ctx, s, k, id, m); err == nil && m.Pod != "" {
-			err = s.RefuseStaleKey(ctx, k.Ordinal)
-		}
+		m, err = admitStakedKey(ctx, s, k, id, m)
 	} else {
 		err = admitTemporaryKey(ctx, s, k, id)
 	}
@@ -55,7 +53,7 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 		err = plan.RefuseUntriedArrival(s.Network, u, k.Ordinal)
 	}
 	if err == nil { // also before the key arrives, while the source can still keep it
-		err = s.Checks(u).Refuse(ctx, restartcheck.Restart{Ordinal: k.Ordinal, Revision: u.Each[k.Ordinal].Revision, Skip: []restartcheck.Name{restartcheck.Scheduling}})
+		err = admitArrivalRestart(ctx, s, u, k.Ordinal)
 	}
 	if err != nil {
 		return step.Result{}, err
@@ -73,6 +71,15 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 	}
 	s.Event(ctx, network.Normal, "Planned", res.Message)
 	return res, nil
+}
+
+// admitArrivalRestart checks the restart that gives the node its key.
+func admitArrivalRestart(ctx context.Context, s *step.Session, u *workload.Units, ordinal int) error {
+	t := gate.Start(v1alpha1.TransitionHandover, 0, u.Each[ordinal])
+	return admission.Refuse(ctx, admission.Subject{
+		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: admission.Replace, Units: u, Revision: t.ToRevision, Intended: t,
+		Plan: &admission.Plan{Restart: gate.RestartOf(ordinal, t, restartcheck.Scheduling), OwnRevision: true},
+	})
 }
 
 // recordArrival enrolls an arriving validator with its temporary key, or with the transition to its staked key.

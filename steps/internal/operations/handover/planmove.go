@@ -14,8 +14,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
@@ -152,6 +154,9 @@ func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal
 		return fault.New(fault.Refused, "%w", err)
 	}
 	if err := c.RefuseUnobserved(ordinal, c.Title(ordinal)+" has stopped in cluster "+t.FromCluster); err != nil {
+		return err
+	}
+	if err := gate.AdmitPlanned(ctx, s, c.Units, admission.Move, admission.Stop, roster.Ordinals{ordinal}); err != nil {
 		return err
 	}
 	if gate.Untouched(unit, t) {

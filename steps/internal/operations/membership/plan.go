@@ -136,9 +136,6 @@ func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan,
 			return err
 		}
 	}
-	if err := refuseUnmountedKeys(ctx, s, c); err != nil {
-		return err
-	}
 	if err := refuseWithoutSync(ctx, s, c); err != nil {
 		return err
 	}

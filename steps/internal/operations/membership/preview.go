@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
@@ -23,12 +26,21 @@ func preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Pla
 		sync = patience.ReadyTimeout
 	}
 	refused := staking.Preview(ctx, s, c, p, sync)
-	err := fault.ByOrdinal(refused)
+	err := cmp.Or(admitPods(ctx, s, c, p), fault.ByOrdinal(refused))
 	if err == nil || s.Held == nil || !isUrgent(s, c, p, refused) {
 		return err
 	}
 	p.Warnings = append(p.Warnings, remedy.New("the run will fail after its other changes: %s", step.Advice(err)))
 	return nil
+}
+
+// admitPods makes the checks of the step scale for the pods that a plan starts and stops.
+func admitPods(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan) error {
+	asked, after := c.Units.Asked(), c.Units.After(s.Wanted)
+	if err := gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Start, after.Without(asked)); err != nil || len(p.Removed) == 0 {
+		return err
+	}
+	return gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Stop, asked.Without(after))
 }
 
 // awaitsSync reports whether a node must sync before its validator joins.

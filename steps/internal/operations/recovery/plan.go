@@ -20,6 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
@@ -66,7 +68,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 		return step.Result{}, err
 	}
 	r, ordinals := plan.Recovering{Image: image, Run: s.Common.RunUID}, slices.Sorted(maps.Keys(batch))
-	if r.Warnings, err = admit(ctx, s, u, ordinals, image); err != nil {
+	if r.Warnings, err = admit(ctx, s, u, batch, image); err != nil {
 		return step.Result{}, err
 	}
 	if s.Held != nil { // the nodes keep serving queries if the image is wrong
@@ -78,7 +80,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 }
 
 // admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
-func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string) (warnings []remedy.Advice, err error) {
+func admit(ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition, image string) (warnings []remedy.Advice, err error) {
+	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.HasRunAccount() && len(missing) > 0 {
 		if err := s.Workload.MayRun(ctx, missing.And(u.Asked())); err != nil {
 			return nil, err
@@ -103,7 +106,7 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		return nil, fault.New(fault.Refused, "%s", f.Message).Hint("%s", fix)
 	}
 	restarts := upgrade.Restarts(s, u, ordinals, image, bases)
-	if err := s.Checks(u).Refuse(ctx, restarts...); err != nil {
+	if err := gate.AdmitRestarts(ctx, s, u, admission.Recovery, restarts, batch); err != nil {
 		return nil, err
 	}
 	_, warnings = recoveredFollowers(ctx, s, u, image)

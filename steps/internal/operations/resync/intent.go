@@ -107,7 +107,7 @@ func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census
 	if rollout.PodPredates(rs.s.Network, unit) == nil {
 		// No roll could deploy the template first: it would fail on the damaged data, and be rolled back.
 		fresh := unit.Next == unit.Template && !unit.CanCreate(unit.Revision) && unit.Pod != nil && workload.CrashLooping(unit.Pod)
-		return gate.PlanRestart(ctx, rs.s, c, v, gate.Intent{Fresh: fresh, NoRollback: fresh})
+		return gate.PlanRestart(ctx, rs.s, c, v, gate.Intent{Fresh: fresh, NoRollback: fresh, Purpose: admission.Resync})
 	}
 	untried := plan.RefuseWithoutTrial(rs.Facts(c.Units), roster.Ordinals{v.Ordinal}, "a resync past an upgrade could not roll it back")
 	if err := cmp.Or(plan.RefuseTemplate(rs.s.Network, c.Units, v.Ordinal, chain.Upgrade{}), untried); err != nil {
@@ -115,10 +115,10 @@ func (rs *resyncer) planRevision(ctx context.Context, c *census.Census, v census
 	}
 	t := gate.Start(v1alpha1.TransitionResync, c.Height, unit)
 	t.ToRevision, t.NoRollback = unit.Template, true
-	if err := rs.s.Checks(c.Units).Refuse(ctx, gate.RestartOf(v.Ordinal, t, restartcheck.Scheduling)); err != nil {
-		return nil, err
-	}
-	return t, admission.IntendKey(ctx, rs.s, c, v, t)
+	return t, admission.Refuse(ctx, admission.Subject{
+		Session: rs.s, Ordinal: v.Ordinal, Purpose: admission.Resync, Action: admission.Replace, Units: c.Units, Revision: t.ToRevision, Intended: t,
+		Plan: &admission.Plan{Census: c, Restart: gate.RestartOf(v.Ordinal, t, restartcheck.Scheduling), OwnRevision: true},
+	})
 }
 
 // siblings returns the pods of the other synced nodes.

@@ -73,10 +73,7 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 	if err != nil && !fault.Is(err, fault.Config) { // the upgrade deploys the template if a revision is unreadable
 		return err
 	}
-	if err := preflight(ctx, s, u); err != nil {
-		return err
-	}
-	return s.Checks(u).Refuse(ctx, Restarts(s, u, nodes, image, bases)...)
+	return preflight(ctx, s, u, Restarts(s, u, nodes, image, bases))
 }
 
 // Warnings returns the hazards of a network for the plan of an upgrade or a recovery.

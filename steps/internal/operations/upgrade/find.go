@@ -247,6 +247,7 @@ func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgr
 		}
 		nodes := f.included(u.AskedNodes(), up.Requested)
 		all = append(all, f.leftBehindWarnings(ctx, c, up)...)
+		all = append(all, refusedStartWarnings(ctx, s, nodes, up)...)
 		bases, err := Bases(ctx, s, u, nodes, up.Requested, phase)
 		if err != nil {
 			all = append(all, remedy.New("a pending change of the pod template may be deployed: %s", step.Advice(err)))

@@ -5,83 +5,62 @@ import (
 	"context"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
-	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// preflight checks what would make an upgrade fail at its height: the permission to delete every
-// pod, and Secrets with which a restarted validator would not sign.
-func preflight(ctx context.Context, s *step.Session, u *workload.Units) error {
+// preflight checks what would make an upgrade fail at its height: the permission to replace every pod, and
+// the admission of every node. restarts are those of the nodes whose pods are asked for.
+func preflight(ctx context.Context, s *step.Session, u *workload.Units, restarts []restartcheck.Restart) error {
 	for _, o := range roster.WithoutFollowers(Scope(ctx, s, u)) {
-		if pod := u.Each[o].Pod; pod != nil && s.HasRunAccount() {
-			if err := s.Workload.MayRestart(ctx, pod); err != nil {
+		unit := u.Each[o]
+		if unit.Pod != nil && s.HasRunAccount() {
+			if err := s.Workload.MayRestart(ctx, unit.Pod); err != nil {
 				return err
 			}
 		}
-		if s.Order.SharesSigner(o) {
-			if err := admission.RefuseSecondSigner(ctx, s, o); err != nil {
-				return err
-			}
+		if unit.Asked {
+			continue
 		}
-		if err := checkSecret(ctx, s, o); err != nil {
+		// The upgrade changes only its pod template, from which it may start later.
+		x := admission.Subject{Session: s, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Start, Plan: &admission.Plan{}}
+		if err := admission.Refuse(ctx, x); err != nil {
 			return err
 		}
 	}
-	if !s.HasRunAccount() {
-		return nil
+	if err := gate.AdmitRestarts(ctx, s, u, admission.Upgrade, restarts, nil); err != nil || !s.HasRunAccount() {
+		return err
 	}
 	return workload.MayStartHeldBack(ctx, s.Clients, u)
-}
-
-// checkSecret refuses a bonded validator's Secret that is missing, damaged, or prepared for a handover
-// or a rotation.
-func checkSecret(ctx context.Context, s *step.Session, ordinal int) error {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || e.Transition != nil || chain.Status(e.State) != chain.Bonded {
-		return nil
-	}
-	return compareSecret(ctx, s, ordinal)
-}
-
-// compareSecret is checkSecret for any validator with a stake, regardless of a pending transition.
-func compareSecret(ctx context.Context, s *step.Session, ordinal int) error {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || !chain.Status(e.State).Eligible() {
-		return nil
-	}
-	ks, err := s.Keys(ctx, []int{ordinal})
-	switch {
-	case apierrors.IsForbidden(err):
-		return nil // an upgrade needs no Secret, and the kubelet may be able to read it
-	case fault.Is(err, fault.Config):
-		return fault.New(fault.Refused, "%s would not sign after the upgrade's restart", s.Order.Title(ordinal)).Wrap(err)
-	case err != nil:
-		return err
-	}
-	id, err := s.Adapter.Identity(ks[ordinal])
-	if err != nil || id.Address == e.Address && ks[ordinal].Remote == e.RemoteSigner {
-		return err
-	}
-	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
-		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"), remedy.Handover(s.Order.Name(ordinal)),
-			remedy.Rotate(s.Order.Name(ordinal)))
 }
 
 // refuseStart returns why the gate would give a node no new pod. Such a node must keep its pod template too, because a
 // lost pod would otherwise pass the height with the refused key.
 func refuseStart(ctx context.Context, s *step.Session, ordinal int) error {
 	return admission.Refuse(ctx, admission.Subject{Session: s, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start})
+}
+
+// refusedStartWarnings names the nodes that would keep their pods at the height. Without the upgrade of the others, the chain would halt.
+func refusedStartWarnings(ctx context.Context, s *step.Session, nodes roster.Ordinals, up *plan.Upgrading) (all []remedy.Advice) {
+	if up.Itself {
+		return nil
+	}
+	for _, o := range nodes {
+		if err := refuseStart(ctx, s, o); fault.Is(err, fault.Refused) {
+			all = append(all, remedy.New("%s would not be upgraded: %s", s.Order.Title(o), step.Advice(err)))
+		}
+	}
+	return all
 }
 
 // warnEvery is how often a run that holds the lock checks the Secrets and the Kubernetes nodes again.
@@ -101,7 +80,7 @@ func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 		if !d.needs(o, f.Units.Each[o]) {
 			continue
 		}
-		if err := cmp.Or(checkSecret(ctx, d.s, o), checkScheduling(ctx, d.s, f.Units, o)); fault.Is(err, fault.Refused) {
+		if err := cmp.Or(admission.RefuseUpgradeKey(ctx, d.s, o), checkScheduling(ctx, d.s, f.Units, o)); fault.Is(err, fault.Refused) {
 			d.warning = remedy.New("%s: %s", Describe(d.record.Name, d.record.Height), step.Advice(err))
 			break
 		}
@@ -126,7 +105,7 @@ func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, or
 func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
 	for _, o := range ordinals.Without(d.unknown) {
 		otherWork := network.Transition(d.s.Network, o) != nil && !d.pending(o)
-		if !otherWork && fault.Is(compareSecret(ctx, d.s, o), fault.Refused) {
+		if !otherWork && fault.Is(admission.CompareUpgradeKey(ctx, d.s, o), fault.Refused) {
 			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"), d.s.Order.Name(o), remedy.Upgrade())
 		}
 	}

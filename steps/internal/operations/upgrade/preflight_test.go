@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
@@ -21,5 +23,19 @@ func TestTheRemedyForAnUpgradedValidatorWithoutItsKey(t *testing.T) {
 		d := &deployment{s: f.Session(t)}
 		require.Empty(t, d.keyHint(t.Context(), roster.Ordinals{0}).String())
 		require.Contains(t, d.keyHint(t.Context(), roster.Ordinals{0, 1}).String(), "restore the staked key in the Secret of validator-1")
+	})
+}
+
+func TestAnUpgradeOnlyWarnsOfANodeThatWouldKeepItsPod(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "another key", func(t *testing.T, f *steptest.Fake) {
+		f.Validators[1].Key, f.Network.Status.Roster[1].State = steptest.SpareKey, v1alpha1.BondState(chain.Tombstoned)
+		s := f.Session(t)
+		u, err := s.Workload.List(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, preflight(t.Context(), s, u, Restarts(s, u, s.Wanted, "", nil)))
+		warnings := refusedStartWarnings(t.Context(), s, s.Wanted, &plan.Upgrading{})
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0].String(), "validator-1 would not be upgraded")
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
 // Restarts describes the restarts of an upgrade or a recovery for the checks. bases is the result of
@@ -60,7 +61,13 @@ func refuseAllHalted(ctx context.Context, s *step.Session, u *workload.Units, p 
 		return nil
 	}
 	for _, change := range p.Changes {
-		err := cmp.Or(refuseHalted(ctx, s, u, change.Ordinal, p.Rolling.Upgrade.Requested), refuseStart(ctx, s, change.Ordinal))
+		o, image := change.Ordinal, p.Rolling.Upgrade.Requested
+		// Without a Plan, these are the checks that the gate still makes on a halted chain.
+		x := admission.Subject{
+			Session: s, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
+			Units: u, Revision: cmp.Or(rollout.Of(s.Network, u).Withheld(o, image), u.Each[o].Template),
+		}
+		err := cmp.Or(refuseHalted(ctx, s, u, o, image), admission.Refuse(ctx, x))
 		if !fault.Is(err, fault.Refused) {
 			return nil
 		}

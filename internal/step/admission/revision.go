@@ -1,4 +1,4 @@
-package gate
+package admission
 
 import (
 	"cmp"
@@ -10,9 +10,21 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
+
+// refuseRevision refuses a revision that the workload cannot create, or that cannot run at the chain's height.
+func refuseRevision(ctx context.Context, x Subject) error {
+	if x.Plan.OwnRevision {
+		return nil
+	}
+	if err := plan.RefuseRevision(x.Session.Network, x.Units, x.Ordinal, x.Revision, x.Plan.NextUpgrade); err != nil {
+		return err
+	}
+	return refuseOlderRevision(ctx, x.Session, x.Units, x.Ordinal, x.Revision)
+}
 
 // refuseOlderRevision refuses another image in a pod template that is even older than the revisions which
 // the last upgrade has replaced. Its record lists only the images that were in use at its height.
