@@ -51,8 +51,8 @@ func (c Config) prefersFastestSync(log *slog.Logger) bool {
 	return mode == nodeapi.SyncFastest
 }
 
-// attemptFile exists from the start of an optional state sync until its success. It outlives the container but not
-// the pod, so a pod tries only once, even if the import kills its container.
+// attemptFile marks the start of an optional state sync. It outlives the container but not the pod, so a pod tries
+// only once, even if the import kills its container.
 func (c Config) attemptFile() string { return filepath.Join(c.Memory, "state_sync_attempted") }
 
 // syncEstimate compares the two ways to reach the height of a snapshot.

@@ -56,6 +56,25 @@ func TestTheSyncModeIsReadAsPeopleSaveIt(t *testing.T) {
 	}
 }
 
+func TestAStateSyncFromSiblingsPostponesTheFastNodeIndex(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		restoring *stateSync
+		joined    string
+		disabled  bool
+	}{
+		"from siblings":       {restoring: &stateSync{}, disabled: true},
+		"an ordinary start":   {},
+		"from a live network": {restoring: &stateSync{}, joined: "live-1"},
+	} {
+		pod := site(t)
+		pod.Join.ChainID = c.joined
+		require.NoError(t, pod.makeDefaults(t.Context(), pod.Program, "test-1", c.restoring), name)
+		_, disabled := settings(t, pod.defaultsDir(), "config", "app.toml")["iavl-disable-fastnode"]
+		require.Equal(t, c.disabled, disabled, name)
+	}
+}
+
 func TestAPodTriesAnOptionalStateSyncOnceAndForALimitedTime(t *testing.T) {
 	t.Parallel()
 	c := Config{Settings: t.TempDir(), Memory: t.TempDir()}

@@ -116,6 +116,12 @@ func (c Config) makeDefaults(ctx context.Context, program, chainID string, resto
 	if restoring != nil {
 		more["config.toml"] = restoring.settings
 	}
+	if restoring != nil && c.Join.ChainID == "" {
+		// IAVL before 1.2.6 can build its fast node index before the import has reached the disk. Keys are then
+		// missing, and the node panics or computes a wrong app hash. The next start builds the index instead, which
+		// would take too long on a live network.
+		more["app.toml"] = map[string]any{"iavl-disable-fastnode": true}
+	}
 	if err := makeFiles(ctx, program, c.Init, c.Name, initID, c.defaultsDir()); err != nil {
 		return err
 	}

@@ -103,6 +103,9 @@ func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error 
 	}
 	if m.restoring != nil {
 		done, err := m.restoring.observe(s, seen, c.Name)
+		if done && m.restoring.optional != nil {
+			m.verifying.afterOptionalSync(s.own.Earliest)
+		}
 		if done {
 			m.restoring = nil
 		}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"os"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
@@ -27,9 +26,6 @@ type stateSync struct {
 // binary must be stopped: CometBFT only logs that its state sync has failed.
 func (y *stateSync) observe(s sample, seen symptoms, name string) (done bool, err error) {
 	if s.own != nil && s.own.Height > 0 {
-		if y.optional != nil {
-			_ = os.Remove(y.optional.attemptFile) // at worst, a later container of this pod replays
-		}
 		return true, y.volume.Synced()
 	}
 	if y.optional != nil {

@@ -33,6 +33,13 @@ type verification struct {
 	first, height      int64
 	advanced, reported time.Time
 	confirmed          bool
+	// hasNextBlocks is true if the peers are known to have every block after the new data.
+	hasNextBlocks bool
+}
+
+// afterOptionalSync lets the blocks after a sibling's snapshot prove it, so that the proof delays no scale-up.
+func (y *verification) afterOptionalSync(firstBlock int64) {
+	y.first, y.hasNextBlocks = firstBlock, true
 }
 
 // observe returns an error if the volume has unproven data that does not work.
@@ -47,7 +54,7 @@ func (y *verification) observe(s sample, seen symptoms) error {
 	switch {
 	case y.volume.Verifying() && seen.consensusFailed && blamesData(seen):
 		return fault.New(fault.Refused, "consensus has failed on the new data: %s", seen.cause).Hint("use another snapshot")
-	case level && y.height >= y.first+confirmBlocks:
+	case (level || y.hasNextBlocks) && y.height >= y.first+confirmBlocks:
 		y.confirmed = true
 		return y.volume.Accept()
 	case !y.volume.Verifying() || s.own == nil:

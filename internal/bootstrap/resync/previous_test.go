@@ -199,6 +199,21 @@ func TestAnOptionalStateSyncKeepsThePreviousDataUntilTheNewDataWorks(t *testing.
 	}
 }
 
+func TestAnEmptyVolumeIsEmptyAgainIfItsOptionalStateSyncDoesNotWork(t *testing.T) {
+	t.Parallel()
+	home := t.TempDir()
+	v := open(t, home)
+	_, err := v.BeginOptionalStateSync(0)
+	require.NoError(t, err)
+	write(t, home, "data/application.db/mark", "incomplete")
+	write(t, home, statePath, signedLater)
+	require.NoError(t, v.Synced())
+
+	require.NoError(t, v.Refuse("", errors.New("wrong app hash")))
+	require.True(t, open(t, home).Empty())
+	require.Equal(t, map[string]string{statePath: signedLater}, files(t, home))
+}
+
 func TestAnOptionalStateSyncNeedsRoomForBothCopies(t *testing.T) {
 	t.Parallel()
 	home := fakeHome(t, "a-1", 60, "old")

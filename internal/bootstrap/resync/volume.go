@@ -335,11 +335,8 @@ func (v *Volume) BeginStateSync(r nodeapi.Resync, keepAs string) (chunks string,
 }
 
 // BeginOptionalStateSync is BeginStateSync for a node that could also continue from its data, which ends at a
-// height; 0 if there is none. That data is deleted once the new data works, and otherwise Withdraw restores it.
+// height; 0 if there is none. That data is deleted once the new data works. Until then, Refuse returns to it.
 func (v *Volume) BeginOptionalStateSync(height int64) (chunks string, err error) {
-	if height == 0 {
-		return v.BeginStateSync(nodeapi.Resync{}, "")
-	}
 	free, err := v.free(v.root())
 	if err != nil {
 		return "", err
