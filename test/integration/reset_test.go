@@ -89,6 +89,18 @@ func claimNamed(name string) corev1.PersistentVolumeClaim {
 	}}
 }
 
+// worldAfterReset has pods with claims, and records a previous history of the chain.
+func worldAfterReset(t *testing.T, s setup) *world {
+	t.Helper()
+	s.claims = []corev1.PersistentVolumeClaim{claimNamed("data")}
+	w := newWorld(t, s)
+	for o := range int(s.replicas) {
+		w.declareReady(t, o)
+	}
+	w.patchAsRun(t, `{"status":{"height":100000,"block":{"height":99990,"time":"2026-01-01T00:00:00Z"}}}`, "status")
+	return w
+}
+
 // awaitForgettable waits until forget-chain has no objection, as after the deletion of a claim.
 func (u user) awaitForgettable(t *testing.T) {
 	t.Helper()
@@ -132,6 +144,31 @@ func TestAResetChain(t *testing.T) {
 		reconcile(nil).is(t, 0)
 		require.EqualValues(t, 4, w.network(t).Status.Signing)
 		require.Zero(t, g.sent.Load(), "no stake was moved")
+	})
+	t.Run("no pod starts on a claim that the reset has left", func(t *testing.T) {
+		other := worldAfterReset(t, setup{chainID: n.ChainID, rpc: g.URL + "/{ordinal}", keys: w.held, replicas: 4})
+		admin, claims := other.administrator(t, g.URL), other.Admin().CoreV1().PersistentVolumeClaims(other.NS)
+		for _, name := range []string{"data-validator-4", "data-validator-7", "data-unrelated-0"} {
+			_, err := claims.Create(t.Context(), new(claimNamed(name)), metav1.CreateOptions{})
+			require.NoError(t, err)
+		}
+		admin.run(t, "forget-chain --yes", fault.Refused, "delete pvc/data-validator-4 pvc/data-validator-7")
+		other.run(t, "plan", "", map[string]string{"VALIDATORS": "5", "DRY_RUN": "true"}).is(t, 5, advice)
+		other.run(t, "run", "refused", map[string]string{"VALIDATORS": "5"}).is(t, 5, advice)
+		require.EqualValues(t, 4, *other.StatefulSet(t, "validator").Spec.Replicas)
+
+		for _, name := range []string{"data-validator-4", "data-validator-7"} {
+			require.NoError(t, claims.Delete(t.Context(), name, metav1.DeleteOptions{}))
+		}
+		admin.awaitForgettable(t)
+		admin.run(t, "forget-chain --yes", fault.OK, "is forgotten")
+		status, _ := admin.try(t, "status")
+		require.Regexp(t, `forget-chain by \S+ \(token \d+\)`, status)
+		other.must(t, "plan", "", map[string]string{"VALIDATORS": "5", "DRY_RUN": "true"})
+	})
+	t.Run("the claim of a node that does not respond is not proven", func(t *testing.T) {
+		other := worldAfterReset(t, setup{chainID: n.ChainID, rpc: g.URL + "/{ordinal}", keys: w.held, replicas: 5})
+		other.administrator(t, g.URL).run(t, "forget-chain --yes", fault.Transient, "delete pvc/data-validator-4 pod/validator-4")
 	})
 	t.Run("a network of another chain ID is recreated", func(t *testing.T) {
 		other := newWorld(t, setup{chainID: "previous-1", rpc: g.URL + "/{ordinal}", keys: w.held})

@@ -82,9 +82,10 @@ type world struct {
 type setup struct {
 	chainID, rpc string
 	replicas     int32
-	keys         []map[string][]byte // by ordinal; made up when nil
-	pod          *corev1.PodSpec     // of the validators; a small one when nil
-	names        []string            // of the validators; each has a StatefulSet NAME-node of its own then
+	keys         []map[string][]byte            // by ordinal; made up when nil
+	pod          *corev1.PodSpec                // of the validators; a small one when nil
+	claims       []corev1.PersistentVolumeClaim // the volume claim templates of the validators
+	names        []string                       // of the validators; each has a StatefulSet NAME-node of its own then
 	network      func(spec map[string]any)
 }
 
@@ -127,6 +128,7 @@ func newWorld(t *testing.T, s setup) *world {
 		if s.pod != nil {
 			set.Template.Spec = *s.pod
 		}
+		set.VolumeClaimTemplates = s.claims
 		set.PodManagementPolicy, set.Template.Spec.SchedulerName = appsv1.ParallelPodManagement, "nobody" // and no kubelet
 	}, withHome)
 	return w
