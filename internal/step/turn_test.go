@@ -3,6 +3,7 @@ package step
 import (
 	"context"
 	"errors"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,25 @@ func awaiting(ctx context.Context, s *turn) <-chan string {
 	return said
 }
 
+// requireWaitsIn returns once the waiting step is inside a function, and fails if that step continues instead.
+// It reads the goroutines' stacks, because synctest cannot wait for a goroutine that is blocked by a file lock.
+func requireWaitsIn(t *testing.T, function string, said <-chan string) {
+	t.Helper()
+	stacks := make([]byte, 1<<20)
+	for {
+		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+			if strings.Contains(stack, "step.ending(") && strings.Contains(stack, function+"(") {
+				return
+			}
+		}
+		select {
+		case s := <-said:
+			require.FailNow(t, "the second step continued before the first had ended", s)
+		case <-time.After(time.Millisecond):
+		}
+	}
+}
+
 func TestStepsTakeTurns(t *testing.T) {
 	for name, c := range map[string]struct {
 		end  func(t *testing.T, first *turn)
@@ -58,18 +78,14 @@ func TestStepsTakeTurns(t *testing.T) {
 				}
 				said := awaiting(t.Context(), second)
 				if !firstComes {
-					time.Sleep(3 * turnStarts) // it has looked for the first one by now, or not: both must do
+					requireWaitsIn(t, "time.Sleep", said) // it has found that the first step has not started
 					first = join(t, "plan")
 				}
 				left, err := first.await(t.Context())
 				require.NoError(t, err)
 				require.Empty(t, left)
 				c.end(t, first)
-				select {
-				case s := <-said:
-					require.Fail(t, "the second went on while the first still ran", s)
-				case <-time.After(3 * turnStarts):
-				}
+				requireWaitsIn(t, "filelock.Lock", said)
 				exit(t, first)
 				require.Equal(t, c.left, <-said)
 				exit(t, second)

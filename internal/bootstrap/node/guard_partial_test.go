@@ -9,19 +9,28 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// fakeProvider is a public RPC node at height 9 with all blocks, of which only block 8 is recorded.
-// It answers with the HTTP status that reject returns, unless that is 0.
+// fakeProvider serves a fakeProviderHandler, and returns its URL.
 func fakeProvider(t *testing.T, reject func(method, height string) int, status ...string) string {
 	t.Helper()
+	s := httptest.NewServer(fakeProviderHandler(reject, status...))
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+// fakeProviderHandler is a public RPC node at height 9 with all blocks, of which only block 8 is recorded.
+// It answers with the HTTP status that reject returns, unless that is 0.
+func fakeProviderHandler(reject func(method, height string) int, status ...string) http.Handler {
 	answers := atNine(append(status, `"earliest_block_height":"1"`, `"earliest_block_height":"1"`)...)
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request struct {
 			Method string
 			Params struct{ Height string }
@@ -37,23 +46,23 @@ func fakeProvider(t *testing.T, reject func(method, height string) int, status .
 		default:
 			_, _ = io.WriteString(w, text)
 		}
-	}))
-	t.Cleanup(s.Close)
-	return s.URL
+	})
+}
+
+func complete(string, string) int { return 0 }
+
+func noCommits(method, _ string) int {
+	if method == "commit" {
+		return http.StatusBadGateway
+	}
+	return 0
 }
 
 func TestAPartialAnswerIsNeitherSilenceNorNoPeer(t *testing.T) {
 	t.Parallel()
-	complete := func(string, string) int { return 0 }
 	onlyBlock8 := func(method, height string) int {
 		if method == "commit" && height != "8" {
 			return http.StatusTooManyRequests
-		}
-		return 0
-	}
-	noCommits := func(method, _ string) int {
-		if method == "commit" {
-			return http.StatusBadGateway
 		}
 		return 0
 	}
@@ -66,13 +75,6 @@ func TestAPartialAnswerIsNeitherSilenceNorNoPeer(t *testing.T) {
 			return 0
 		}
 	}
-	// It answers later than the guard waits for further nodes once one has answered.
-	slow := func(method, _ string) int {
-		if method == "status" {
-			time.Sleep(1500 * time.Millisecond)
-		}
-		return 0
-	}
 	for name, c := range map[string]struct {
 		s     subject
 		hosts []string
@@ -84,15 +86,6 @@ func TestAPartialAnswerIsNeitherSilenceNorNoPeer(t *testing.T) {
 		"nor are they a first start":         {subject{address: signer, inGenesis: true}, []string{fakeProvider(t, noCommits)}, fault.Transient, "--double-sign-guard=false"},
 		"a limited status is repeated":       {subject{address: signer, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("status"))}, fault.Refused, "signed block 8"},
 		"a limit that passes lets it start":  {subject{address: silent, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("validators"))}, fault.OK, ""},
-		"a slow node completes the answer":   {subject{address: signer, lastSigned: 7}, []string{fakeProvider(t, noCommits), fakeProvider(t, slow)}, fault.Refused, "signed block 8"},
-		"a pruned node does not end the search": {
-			subject{address: signer, lastSigned: 7},
-			[]string{
-				fakeProvider(t, complete, `"latest_block_height":"5"`, `"latest_block_height":"10"`, `"earliest_block_height":"1"`, `"earliest_block_height":"10"`),
-				fakeProvider(t, slow),
-			},
-			fault.Refused, "signed block 8",
-		},
 		"nodes that all start together do not wait for each other": {
 			subject{address: signer, lastSigned: 7}, []string{fakeProvider(t, noCommits, `"catching_up":false`, `"catching_up":true`)}, fault.OK, "",
 		},
@@ -105,6 +98,45 @@ func TestAPartialAnswerIsNeitherSilenceNorNoPeer(t *testing.T) {
 			if c.want != "" {
 				require.ErrorContains(t, err, c.want)
 			}
+		})
+	}
+}
+
+// fakeInternet connects to two providers in memory. The host "slow" responds later than the guard waits
+// for further nodes once one has responded.
+type fakeInternet struct{ fast, slow http.Handler }
+
+func (f fakeInternet) RoundTrip(r *http.Request) (*http.Response, error) {
+	provider := f.fast
+	if r.URL.Hostname() == "slow" {
+		provider = f.slow
+		select {
+		case <-r.Context().Done():
+			return nil, r.Context().Err()
+		case <-time.After(publicStraggle + time.Millisecond):
+		}
+	}
+	response := httptest.NewRecorder()
+	provider.ServeHTTP(response, r)
+	return response.Result(), nil
+}
+
+func TestASlowNodeCompletesTheAnswer(t *testing.T) {
+	t.Parallel()
+	for name, fast := range map[string]http.Handler{
+		"of a node without commits": fakeProviderHandler(noCommits),
+		"of a pruned node": fakeProviderHandler(complete,
+			`"latest_block_height":"5"`, `"latest_block_height":"10"`, `"earliest_block_height":"1"`, `"earliest_block_height":"10"`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := subject{address: signer, lastSigned: 7, chainID: "recorded-1", hosts: []string{"http://fast", "http://slow"}}
+				client := s.client()
+				comet.Through(fakeInternet{fast: fast, slow: fakeProviderHandler(complete)})(client)
+				err := s.search(t.Context(), client)
+				require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
+				require.ErrorContains(t, err, "signed block 8")
+			})
 		})
 	}
 }
