@@ -51,6 +51,8 @@ type testCase struct {
 type job struct {
 	testCase
 	functions []function
+	// wholePackages is true for all unit tests of some packages, which go test selects by itself.
+	wholePackages bool
 }
 
 // selectCases returns the cases that the names select, in the order of the table.
@@ -87,6 +89,7 @@ func planJobs(repository fs.FS, selected []testCase, only string) ([]job, error)
 	var jobs []job
 	for _, c := range selected {
 		j := job{testCase: c}
+		j.wholePackages = c.tests.tags == "" && c.tests.run == "" && c.tests.skip == "" && only == ""
 		j.tests.subtests = cmp.Or(subtests, c.tests.subtests)
 		for _, f := range functions {
 			if c.tests.includes(f) && matcher.MatchString(f.name) {
@@ -121,21 +124,20 @@ func (j job) goTest(remaining []function) string {
 	if module == "." {
 		words = append(words, "-vet=off") // the case lint vets this module
 	}
-	if j.tests.tags == "" {
+	if j.wholePackages {
 		return strings.Join(append(words, j.tests.packages...), " ")
 	}
 	var packages []string
 	for _, f := range remaining {
-		packages = append(packages, "./"+strings.TrimPrefix(f.dir(), module+"/"))
+		packages = append(packages, importPrefix+f.dir())
 	}
 	slices.Sort(packages)
-	return strings.Join(slices.Concat(words, []string{"-count=1 -tags", j.tests.tags}, slices.Compact(packages)), " ")
+	return strings.Join(slices.Concat(words, []string{"-count=1 -tags=" + j.tests.tags}, slices.Compact(packages)), " ")
 }
 
 // runPattern returns the argument of go test -run for these functions.
-func (j job) runPattern(remaining []function, narrowed bool) string {
-	wholePackages := j.tests.tags == "" && j.tests.run == "" && j.tests.skip == "" && !narrowed
-	if wholePackages {
+func (j job) runPattern(remaining []function) string {
+	if j.wholePackages {
 		return ""
 	}
 	var names []string

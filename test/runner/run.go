@@ -102,7 +102,7 @@ func (r *run) start(ctx context.Context, a *attempt, dir string) result {
 	j := a.job
 	log := filepath.Join(dir, time.Now().Format("20060102-150405.000")+".log")
 	var notes []string
-	if j.tier == search {
+	if strings.Contains(j.script, "SAMPLE") {
 		notes = append(notes, "SEED="+r.sample)
 	}
 	if len(a.earlier) > 0 {
@@ -156,7 +156,7 @@ func (r *run) execute(ctx context.Context, a *attempt, dir, logName string) erro
 		packageDir = j.functions[0].dir()
 	}
 	p := process{command: j.shellCommand(a.remaining), idle: j.beside, lock: lock, env: []string{
-		"RUN=" + j.runPattern(a.remaining, os.Getenv("ONLY") != ""),
+		"RUN=" + j.runPattern(a.remaining),
 		"SKIP=" + skipPattern(a.earlier, a.remaining),
 		"SAMPLE=" + r.sample,
 	}}

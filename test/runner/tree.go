@@ -94,7 +94,7 @@ func describeCommit(ctx context.Context) string {
 
 // settingNames are the variables that narrow or change what the tests do. A result counts only for
 // the same values.
-var settingNames = strings.Fields(`ARGO CHAIN CHAINS CLUSTERS DAEMONS EVERY FAILED FAMILY FIRST GO GOARCH GOFLAGS GUARD GUARDS IMAGES
+var settingNames = strings.Fields(`ARGO CHAIN CHAINS CLUSTERS DAEMONS EVERY EXTRA_WRITES FAILED FAMILY FIRST GO GOARCH GOFLAGS GUARD GUARDS IMAGES
 	INTEGRATION_PROGRAM KEEP KUBERNETES KUBE_CONTEXT LABELS LEVEL LOCK_OPS NODES ONLY PACE RECONCILE RECORD SEED SEEDS TAGS TIER WORKLOADS ZONES`)
 
 func readSettings() string {
