@@ -5,6 +5,7 @@ package integration
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/test/localnet"
 	"github.com/rollcall-dev/rollcall/test/observe"
 )
@@ -39,11 +41,11 @@ func (w *world) condition(t *testing.T, kind string) metav1.Condition {
 	return *c
 }
 
-// repeatUntilReady repeats a step until Ready has a reason.
-func (w *world) repeatUntilReady(t *testing.T, reason string, run func() ending) {
+// reconcileUntil reconciles until Ready has a reason.
+func (w *world) reconcileUntil(t *testing.T, reason string) {
 	t.Helper()
 	observe.Until(t, 3*time.Minute, time.Second, "Ready with reason "+reason, func(context.Context) error {
-		e := run()
+		e := w.run(t, "reconcile", "reconcile", nil)
 		if ready := w.condition(t, v1alpha1.ConditionReady); ready.Reason != reason {
 			return fmt.Errorf("the reason is %s: %s\n%s", ready.Reason, ready.Message, e.log)
 		}
@@ -51,9 +53,18 @@ func (w *world) repeatUntilReady(t *testing.T, reason string, run func() ending)
 	})
 }
 
-func (w *world) reconcileUntil(t *testing.T, reason string) {
+// missingVote describes the first commit since a height that lacks a vote. It is empty if there is none.
+func missingVote(t *testing.T, n *localnet.Network, since int64) string {
 	t.Helper()
-	w.repeatUntilReady(t, reason, func() ending { return w.run(t, "reconcile", "reconcile", nil) })
+	for height, latest := since, n.Height(0); height <= latest; height++ {
+		n.WaitHeight(0, height+1) // the next block has the final commit
+		commit, err := n.View(0).Commit(t.Context(), height)
+		require.NoError(t, err)
+		if len(commit.Signers) < commit.Members {
+			return fmt.Sprintf("commit %d has %d of %d votes", height, len(commit.Signers), commit.Members)
+		}
+	}
+	return ""
 }
 
 func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
@@ -83,11 +94,19 @@ func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 
 	t.Run("a refused run leaves a healthy network ready", func(t *testing.T) {
 		w.must(t, "run", "first", map[string]string{"VALIDATORS": "4"})
-		// On a busy host, votes come late and the census after the failure may time out.
-		w.repeatUntilReady(t, "AllSigning", func() ending {
+		// On a busy host, votes come late. Only a vote that the chain really lacks excuses a network that is not ready.
+		observe.Until(t, 3*time.Minute, time.Second, "a refused run on a healthy network", func(context.Context) error {
+			since := n.Height(0) - census.Window
 			e := w.run(t, "run", "refused", map[string]string{"OPERATION": "scale-down", "VALIDATORS": "5"})
 			e.is(t, 2, "use scale-up")
-			return e
+			ready := w.condition(t, v1alpha1.ConditionReady)
+			if ready.Reason == v1alpha1.ReasonAllSigning {
+				return nil
+			}
+			require.Equal(t, v1alpha1.ReasonNotAllSigning, ready.Reason, "%s\n%s", ready.Message, e.log)
+			missing := missingVote(t, n, since)
+			require.NotEmpty(t, missing, "every validator has signed, but Ready reports: %s\n%s", ready.Message, e.log)
+			return errors.New(missing)
 		})
 		out, _ := rollcall(t, "doctor") // it also finds that Rollcall is not installed
 		require.Regexp(t, `consensus +ok`, out)
