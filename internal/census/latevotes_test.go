@@ -122,3 +122,16 @@ func TestOlderCommitsAreReadOnceAndOnlyForLateVotes(t *testing.T) {
 		require.Equal(t, c.read, late.read, "height %d", c.height)
 	}
 }
+
+// On a real chain, the share of a delayed validator depends on the host. This is where the verdict changes.
+func TestTheLowestShareThatCountsAsSigning(t *testing.T) {
+	t.Parallel()
+	const readings = 100
+	for oneIn, signing := range map[int]bool{2: true, 4: true, 5: true, 6: false, 8: false, MaxSilence: false} {
+		m := newModelVotes(4, HistoryWindow+readings, func(member, block int) bool { return member > 0 || block%oneIn == 0 })
+		for height := HistoryWindow; height < HistoryWindow+readings; height++ {
+			c := m.censusAt(t.Context(), m.taker(), height)
+			require.Equal(t, signing, c.Alive("0"), "in one of %d commits, at height %d", oneIn, height)
+		}
+	}
+}

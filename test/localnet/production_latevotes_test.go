@@ -117,6 +117,7 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 		return signed, alive
 	}
 	// The block time depends on the host, and so does the delay that makes only some of the votes late.
+	// The census's TestTheLowestShareThatCountsAsSigning judges the lower shares.
 	const fewest, most, attempts = readings / 4, readings * 3 / 4, 8
 	signed, alive := measure()
 	for attempt := 1; signed < fewest || signed >= most; attempt++ {
