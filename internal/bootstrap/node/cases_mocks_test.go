@@ -58,12 +58,12 @@ func mockChain(method, height, member string, voted int64) string {
 }
 
 // serveMockOffer answers as the rollcall-node of a sibling that has a snapshot.
-func serveMockOffer(t *testing.T, host string) {
+func serveMockOffer(t *testing.T, host string, height int64) {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", net.JoinHostPort(host, strconv.Itoa(ReadyPort)))
 	require.NoError(t, err)
 	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(offer{Interval: 10, Heights: []int64{nodecases.Height - 10}})
+		_ = json.NewEncoder(w).Encode(offer{Interval: 10, Heights: []int64{height}})
 	})}}
 	s.Start()
 	t.Cleanup(s.Close)

@@ -75,7 +75,7 @@ func newCasePod(t *testing.T, c nodecases.Case, host int) *casePod {
 	write(t, p.Genesis+"/persistent_peers", peers)
 	p.current.Store(&nodecases.Start{})
 	recorded(t, peer, p.answerAsPeer)
-	serveMockOffer(t, peer)
+	serveMockOffer(t, peer, nodecases.Height-10)
 	var blocks atomic.Int64
 	recorded(t, p.Listen, func(_, _, _ string) string { return p.answerAsNode(nodecases.Height + blocks.Add(confirmBlocks)) })
 	if !c.NewVolume {

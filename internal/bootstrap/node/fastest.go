@@ -120,6 +120,10 @@ func (d supplier) stateSyncIfFaster(ctx context.Context, h history, height int64
 	if !estimate.stateSyncIsFaster() || haltsEarlier {
 		return nil
 	}
+	// Data of a previous history must stay, so that the start refuses it, and a user decides which history is right.
+	if d.c.refusePreviousHistory(ctx, d.peers) != nil {
+		return nil
+	}
 	from, found := trust(ctx, h)
 	if !found {
 		return nil

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -12,7 +14,9 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 // fakeHistory is the time of block 0 of a chain with a block every second.
@@ -157,4 +161,30 @@ func TestAnOldVolumeOutsideTheGenesisStartsWhenNoSiblingDoes(t *testing.T) {
 	_, err := run(t, c)
 	require.NoError(t, err)
 	require.FileExists(t, c.Home+"/saw-config.toml")
+}
+
+func TestAStateSyncDoesNotReplaceAVolumeOfAPreviousHistory(t *testing.T) {
+	t.Parallel()
+	const offered = 5000
+	for history, refused := range map[fakeHistory]bool{beforeReset: true, afterReset: false} {
+		c := site(t)
+		c.Unguarded = true
+		write(t, filepath.Join(c.Settings, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
+		host := addSibling(t, c)
+		recorded(t, host, fakeBlocks{afterReset, 1, offered + 10}.answer)
+		serveMockOffer(t, host, offered)
+		fakeBlocks{history, 1, 12}.store(t, c.Home)
+
+		var log bytes.Buffer
+		_, err := Run(t.Context(), c, slog.New(slog.NewJSONHandler(&log, nil)))
+		require.Equal(t, !refused, strings.Contains(log.String(), "joining by state sync"), log.String())
+		if refused {
+			require.ErrorContains(t, err, "belongs to a previous history")
+		} else {
+			require.NoError(t, err)
+		}
+		head, err := resync.ReadHead(c.Home)
+		require.NoError(t, err)
+		require.EqualValues(t, 12, head.Height, "the fake chain binary fails, so the node has returned to its data")
+	}
 }
