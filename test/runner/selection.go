@@ -92,7 +92,7 @@ var systemSuffix = regexp.MustCompile(`_(linux|darwin|windows)_test\.go$`)
 
 func isForAnotherSystem(name string) bool {
 	match := systemSuffix.FindStringSubmatch(name)
-	return match != nil && match[1] != runtime.GOOS
+	return len(match) > 0 && match[1] != runtime.GOOS
 }
 
 var testName = regexp.MustCompile(`^(Test|Fuzz)($|[^a-z])`)
