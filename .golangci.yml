@@ -5,7 +5,7 @@
 version: "2"
 run:
   # Files behind tags are code too.
-  build-tags: [adopt, bench, browser, chain, clusters, daemons, e2e, foreign, gitops, integration, laptop, layouts, live, long, matrix, mutants, nodes, record, recovery, shared, sim, soak]
+  build-tags: [adopt, bench, browser, chain, daemons, e2e, integration, long, mutants, record, sim]
   modules-download-mode: readonly
   # Wait for another instance, such as an editor's, instead of failing.
   allow-serial-runners: true

@@ -58,6 +58,15 @@ test-sim: ## the simulator: random histories and all pairs of operations; SEED=N
 test-mutants: ### mutation tests, which resume after an interruption; ONLY=ID,ID reruns single mutants
 	@$(GO) run ./tools/mutants
 
+test-gitops: ### the cluster scenarios with Flux and Argo CD
+	@export LABELS=gitops; $(runner) e2e
+
+test-laptop: ### the cluster scenario for make demo, make dist and Tilt without root
+	@export LABELS=laptop; $(runner) e2e
+
+test-live: ### the cluster scenarios on a public chain, and the alert rules
+	@export LABELS=public-chain,alerts; $(runner) e2e
+
 test-%: ## a case or a group of cases, such as test-api, test-steps or test-search; ONLY=REGEXP selects tests; AGAIN=1 repeats those that have passed
 	@$(runner) $*
 
@@ -80,7 +89,7 @@ bench-cold: ### a first `make demo` with empty caches, against version 0.3.0 or 
 	@test/bench-cold.sh
 
 session: ### run the demo's tutorial on the embedded cluster and record it in test/e2e/testdata/session.txt
-	@test/e2e/run.sh -run TestDemo/main_story -record
+	@$(GO) -C test/e2e test -tags e2e -count=1 -timeout 0 -v -run //demo-tutorial -record
 
 dist: ## make what a release consists of, in dist/; NATIVE=1 builds only for this platform; IMAGE names the image
 	@tools/dist/dist.sh
@@ -112,7 +121,7 @@ lint-vulnerabilities: ### govulncheck on the released binaries; needs the Go vul
 	@$(GO) run ./tools/vulncheck "$$(test/tool.sh govulncheck)" ./cmd/...
 
 # Every build tag of a test suite in this module. test/sim is a module of its own.
-LINT_TAGS = adopt,bench,browser,chain,clusters,daemons,e2e,foreign,gitops,integration,laptop,layouts,live,long,matrix,nodes,record,recovery,shared,soak
+LINT_TAGS = adopt,bench,browser,chain,daemons,e2e,integration,long,record
 lint-static: ### gofmt, go vet, golangci-lint, shellcheck, yamllint, argo lint
 	$(call say,lint)
 	@test -z "$$(gofmt -l api cmd internal steps test images tools workflows)" || { gofmt -l api cmd internal steps test images tools workflows; exit 1; }

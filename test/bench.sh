@@ -9,9 +9,9 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 speed=reconcile,image,batches,scale,height,upgrade
-on_api_server=(program lock reconcile proof board)                                  # subtests in test/integration
-on_cluster=(image growth batches scale answers costs argo watcher roll upgrade)     # subtests in test/e2e
-all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}" names height clusters)
+on_api_server=(program lock reconcile proof board) # subtests in test/integration
+on_cluster=(image growth batches scale answers costs argo watcher roll upgrade names height clusters) # scenarios in test/e2e
+all=(packages snapshot "${on_api_server[@]}" page simulator "${on_cluster[@]}")
 
 IFS=', ' read -ra parts <<<"${ONLY:-${all[*]}}"
 IFS=', ' read -ra parts <<<"${parts[*]/#speed/$speed}"
@@ -68,22 +68,9 @@ if selected simulator; then
 	echo "==> the simulator"
 	test/sim/run.sh bench
 fi
-subtests=$(among "${on_cluster[@]}")
-pattern=${subtests:+"^TestBench\$/^($subtests)\$"}
-! selected names || pattern+="${pattern:+|}^TestBenchNames\$"
-if [ -n "$pattern" ]; then
-	echo "==> on the embedded cluster"
-	TAGS=bench,long test/e2e/run.sh -run "$pattern" "$@"
-fi
-if selected height; then
-	echo "==> a scale-up on an old chain"
-	TAGS=bench,long test/e2e/run.sh -run '^TestBenchHeight$' -height "${HEIGHT:-5000}"
-fi
-if selected upgrade; then
-	echo "==> an upgrade behind sentries"
-	TAGS=bench test/interactions/run.sh layouts '^TestBenchSentries$'
-fi
-if selected clusters; then
-	echo "==> on four embedded clusters"
-	TAGS=bench test/interactions/run.sh clusters '^TestBenchClusters$'
+scenarios=$(among "${on_cluster[@]}")
+! selected upgrade || scenarios+='|sentries'
+if [ -n "$scenarios" ]; then
+	echo "==> on embedded clusters: $scenarios"
+	LEVEL=bench LABELS='' go -C test/e2e test -tags e2e -count=1 -timeout 0 -v -run "^TestScenarios\$//^bench-($scenarios)\$" -height "${HEIGHT:-5000}" "$@"
 fi

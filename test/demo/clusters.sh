@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Connected embedded clusters with one chain, for CLUSTERS=4 make demo and make test-clusters.
+# Connected embedded clusters with one chain, for CLUSTERS=4 make demo and test/e2e.
 # It needs the binaries and images of make build.
 #
 #   up ARCHIVE...     start CLUSTERS members named a, b and so on, with these images and the CRDs

@@ -1,4 +1,4 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
@@ -13,9 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// TestArgoLogs reads the runs of every template with Argo's own commands.
-func TestArgoLogs(t *testing.T) {
-	d := connect(t)
+// argoLogs reads the runs of every template with Argo's own commands.
+func argoLogs(t *testing.T, d *demo) {
 	d.at(t, 5)
 
 	for _, c := range []struct{ template, parameters, log, proof string }{

@@ -1,4 +1,4 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
@@ -8,9 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestArgoParameters runs the templates with parameters and settings that are not Rollcall's.
-func TestArgoParameters(t *testing.T) {
-	d := connect(t)
+// argoParameters runs the templates with parameters and settings that are not Rollcall's.
+func argoParameters(t *testing.T, d *demo) {
 	d.at(t, base)
 
 	for template, c := range map[string]struct{ parameter, nearest string }{

@@ -38,18 +38,14 @@ type asked struct {
 	says       []string // regular expressions that the one line matches
 }
 
+const notDigits = `ROLLCALL_VALIDATORS: must be a whole number from 1 to 1000 in plain digits, such as 5, not `
+
 // badInput asks for what can't be, and checks that nothing comes of it.
 func badInput(t *testing.T, d *demo) {
-	digits := `ROLLCALL_VALIDATORS: must be a whole number from 1 to 1000 in plain digits, such as 5, not `
 	all := []asked{
-		{name: "shell text", validators: "5; rm -rf /", code: 2, says: []string{digits + `"5; rm -rf /"`}},
+		{name: "shell text", validators: "5; rm -rf /", code: 2, says: []string{notDigits + `"5; rm -rf /"`}},
 		{name: "17, above the limit", validators: "17", code: 2, says: []string{`17 validators are above the limit of 16`, `maxValidators`}},
 		{name: "3, below the minimum", operation: "scale-down", validators: "3", code: 2, says: []string{`3 validators are below the safety minimum of 4`, `minValidators`}},
-	}
-	if *whole {
-		for _, v := range []string{"it's", "5.0", "-1", " 5", "1e9", "", "0"} {
-			all = append(all, asked{name: fmt.Sprintf("%q", v), validators: v, code: 2, says: []string{digits + regexp.QuoteMeta(strconv.Quote(v))}})
-		}
 	}
 	for i := range all {
 		all[i].parameters = []string{"network=" + networkName}
@@ -57,14 +53,36 @@ func badInput(t *testing.T, d *demo) {
 	d.otherNetworks(t, all)
 	d.scene(t, "a refused run without the parameter user is recorded with its creator", d.refusedWithoutUser)
 	d.scene(t, "a misspelled dry run", d.misspelledDryRun)
-	d.badKeys(t)
-	if *whole {
-		// These take the network's one lock, so one after another.
-		d.refused(t, "scale-up to fewer", []asked{{name: "scale-up to fewer", validators: fmt.Sprint(base - 1), code: 2, says: []string{`scale-down`}}})
-		d.refused(t, "scale-down to more", []asked{{name: "scale-down to more", operation: "scale-down", validators: fmt.Sprint(base + 1), code: 2, says: []string{`scale-up`}}})
-		d.missingImage(t)
-	}
-	d.missingRights(t)
+	d.malformedKey(t)
+	d.missingRights(t, right{"patch", "apps", "statefulsets", statefulSet})
+}
+
+// rareBadInput has the cases for which the landing has no time.
+func rareBadInput(t *testing.T, d *demo) {
+	t.Run("input", func(t *testing.T) {
+		d.describe(t, "no-pods", func(s *v1alpha1.ValidatorNetworkSpec) { s.Workload.StatefulSet = "nope" })
+		spec := d.network(t, "no-pods").Spec
+		all := []asked{
+			{name: "a network that isn't there", validators: "7", parameters: []string{"network=nope"}, network: "nope", code: 2,
+				says: []string{`ValidatorNetwork rollcall-demo/nope does not exist`, `kubectl get vnet`}},
+			{name: "a StatefulSet that isn't there", validators: "7", parameters: []string{"network=no-pods"}, network: "no-pods", code: 2, says: []string{`StatefulSet rollcall-demo/nope does not exist`, `spec.workload.statefulSet`}},
+		}
+		for _, v := range []string{"it's", "5.0", "-1", " 5", "1e9", "", "0"} {
+			all = append(all, asked{
+				name: fmt.Sprintf("%q", v), validators: v, parameters: []string{"network=" + networkName},
+				code: 2, says: []string{notDigits + regexp.QuoteMeta(strconv.Quote(v))},
+			})
+		}
+		d.refused(t, "the wrong input", all)
+		require.Equal(t, spec, d.network(t, "no-pods").Spec)
+	})
+	d.missingSecret(t)
+
+	// These take the network's one lock, so one after another.
+	d.refused(t, "scale-up to fewer", []asked{{name: "scale-up to fewer", validators: fmt.Sprint(base - 1), code: 2, says: []string{`scale-down`}}})
+	d.refused(t, "scale-down to more", []asked{{name: "scale-down to more", operation: "scale-down", validators: fmt.Sprint(base + 1), code: 2, says: []string{`scale-up`}}})
+	d.missingImage(t)
+	d.missingRights(t, right{"list", "rollcall.dev", "validatornetworks", ""}, right{"get", "", "secrets", nextSecret})
 }
 
 // refused submits all the runs at once, each as a row of the table, and one
@@ -125,50 +143,22 @@ func clip(s string) string { return fault.Clip(s, 300) }
 // otherNetworks describes networks that can't be worked on, over the same pods,
 // and submits runs for them: none of them gets to the demo's lock.
 func (d *demo) otherNetworks(t *testing.T, all []asked) {
-	describe := func(t *testing.T, name string, change func(*v1alpha1.ValidatorNetworkSpec)) {
-		n := &v1alpha1.ValidatorNetwork{
-			TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.NetworkKind.Kind},
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace},
-			Spec:       d.network(t, networkName).Spec,
-		}
-		n.Spec.Token = 0
-		change(&n.Spec)
-		u := object(t, n)
-		delete(u.Object, "status")
-		_, err := d.dynamic.Resource(v1alpha1.NetworkResource).Namespace(namespace).Create(request(t), u, metav1.CreateOptions{})
-		require.NoError(t, err)
-		t.Cleanup(func() {
-			err := d.dynamic.Resource(v1alpha1.NetworkResource).Namespace(namespace).Delete(request(t), name, metav1.DeleteOptions{})
-			require.NoError(t, err)
-			if err = d.dynamic.Resource(v1alpha1.LockResource).Namespace(namespace).Delete(request(t), name, metav1.DeleteOptions{}); statusOf(err).Code != 404 {
-				require.NoError(t, err)
-			}
-		})
-	}
 	t.Run("input", func(t *testing.T) {
-		describe(t, "other-chain", func(s *v1alpha1.ValidatorNetworkSpec) { s.Chain.ChainID = "other-1" })
-		describe(t, "rpc-down", func(s *v1alpha1.ValidatorNetworkSpec) {
+		d.describe(t, "other-chain", func(s *v1alpha1.ValidatorNetworkSpec) { s.Chain.ChainID = "other-1" })
+		d.describe(t, "rpc-down", func(s *v1alpha1.ValidatorNetworkSpec) {
 			s.Chain.RPC = "http://{pod}.validator.{namespace}:26699"
 		})
 		// The metrics port answers everything with a page of text.
-		describe(t, "rpc-garbage", func(s *v1alpha1.ValidatorNetworkSpec) {
+		d.describe(t, "rpc-garbage", func(s *v1alpha1.ValidatorNetworkSpec) {
 			s.Chain.RPC = "http://{pod}.validator.{namespace}:26660"
 		})
-		describe(t, "no-pods", func(s *v1alpha1.ValidatorNetworkSpec) { s.Workload.StatefulSet = "nope" })
 		specs := map[string]v1alpha1.ValidatorNetworkSpec{}
 		all = append(all, []asked{
 			{name: "several networks and none named", validators: "7", code: 2, says: []string{`has several ValidatorNetworks: .*demo.*other-chain`, `-p network=NAME`}},
 			{name: "a second network over the same pods", validators: "7", network: "other-chain", code: 5, says: []string{`StatefulSet rollcall-demo/validator belongs to ValidatorNetwork demo`}},
 		}...)
-		if *whole {
-			all = append(all, []asked{
-				{name: "a network that isn't there", validators: "7", parameters: []string{"network=nope"}, network: "nope", code: 2,
-					says: []string{`ValidatorNetwork rollcall-demo/nope does not exist`, `kubectl get vnet`}},
-				{name: "a StatefulSet that isn't there", validators: "7", network: "no-pods", code: 2, says: []string{`StatefulSet rollcall-demo/nope does not exist`, `spec.workload.statefulSet`}},
-			}...)
-		}
 		for i := range all {
-			if n := all[i].network; n != "" && n != "nope" {
+			if n := all[i].network; n != "" {
 				all[i].parameters = []string{"network=" + n}
 				specs[n] = d.network(t, n).Spec
 			}
@@ -196,44 +186,72 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 	})
 }
 
-// badKeys takes the next validator's Secret away, then puts a malformed one there.
-func (d *demo) badKeys(t *testing.T) {
-	t.Run("keys", func(t *testing.T) {
-		name := fmt.Sprintf("%s-%d-keys", statefulSet, base)
-		secrets := d.kube.CoreV1().Secrets(namespace)
-		good, err := secrets.Get(request(t), name, metav1.GetOptions{})
+// describe creates a changed copy of the demo's ValidatorNetwork until the test ends.
+func (d *demo) describe(t *testing.T, name string, change func(*v1alpha1.ValidatorNetworkSpec)) {
+	n := &v1alpha1.ValidatorNetwork{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.NetworkKind.Kind},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace},
+		Spec:       d.network(t, networkName).Spec,
+	}
+	n.Spec.Token = 0
+	change(&n.Spec)
+	u := object(t, n)
+	delete(u.Object, "status")
+	_, err := d.dynamic.Resource(v1alpha1.NetworkResource).Namespace(namespace).Create(request(t), u, metav1.CreateOptions{})
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		err := d.dynamic.Resource(v1alpha1.NetworkResource).Namespace(namespace).Delete(request(t), name, metav1.DeleteOptions{})
 		require.NoError(t, err)
-		put := func(t *testing.T, data map[string][]byte) {
-			if err := secrets.Delete(request(t), name, metav1.DeleteOptions{}); statusOf(err).Code != 404 {
-				require.NoError(t, err)
-			}
-			if data == nil {
-				return
-			}
-			_, err := secrets.Create(request(t), &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: name, Labels: good.Labels, Annotations: good.Annotations},
-				Type:       good.Type, Immutable: good.Immutable, Data: data,
-			}, metav1.CreateOptions{})
+		if err = d.dynamic.Resource(v1alpha1.LockResource).Namespace(namespace).Delete(request(t), name, metav1.DeleteOptions{}); statusOf(err).Code != 404 {
 			require.NoError(t, err)
 		}
-		t.Cleanup(func() { put(t, good.Data) })
-		next := fmt.Sprint(base + 1)
-
-		if *whole {
-			put(t, nil)
-			d.refused(t, "a missing Secret", []asked{{name: "a Secret that isn't there", validators: next, code: 2,
-				says: []string{fmt.Sprintf(`validator-%d: Secret rollcall-demo/%s does not exist`, base, name), `create the Secret with the entries`}}})
-		}
-
-		bad := map[string][]byte{"node_key.json": good.Data["node_key.json"], "priv_validator_key.json": []byte(`{"priv_key": "` + planted + `"}`)}
-		put(t, bad)
-		d.refused(t, "a malformed key", []asked{{name: "a malformed key", validators: next, code: 2,
-			says: []string{`Secret rollcall-demo/` + name, `priv_validator_key.json`}}})
 	})
 }
 
+// nextSecret has the keys of the first validator beyond base.
+var nextSecret = fmt.Sprintf("%s-%d-keys", statefulSet, base)
+
+// removeNextSecret deletes that Secret until the test ends, and returns it.
+func (d *demo) removeNextSecret(t *testing.T) *corev1.Secret {
+	t.Helper()
+	secrets := d.kube.CoreV1().Secrets(namespace)
+	good, err := secrets.Get(request(t), nextSecret, metav1.GetOptions{})
+	require.NoError(t, err)
+	good.ObjectMeta = metav1.ObjectMeta{Name: nextSecret, Labels: good.Labels, Annotations: good.Annotations}
+	t.Cleanup(func() {
+		d.kubectl(t, "delete", "secret", nextSecret, "--ignore-not-found")
+		_, err := secrets.Create(request(t), good, metav1.CreateOptions{})
+		require.NoError(t, err)
+	})
+	require.NoError(t, secrets.Delete(request(t), nextSecret, metav1.DeleteOptions{}))
+	return good.DeepCopy()
+}
+
+func (d *demo) missingSecret(t *testing.T) {
+	t.Run("keys", func(t *testing.T) {
+		d.at(t, base)
+		d.removeNextSecret(t)
+		d.refused(t, "a missing Secret", []asked{{name: "a Secret that isn't there", validators: fmt.Sprint(base + 1), code: 2,
+			says: []string{fmt.Sprintf(`validator-%d: Secret rollcall-demo/%s does not exist`, base, nextSecret), `create the Secret with the entries`}}})
+	})
+}
+
+func (d *demo) malformedKey(t *testing.T) {
+	t.Run("keys", func(t *testing.T) {
+		bad := d.removeNextSecret(t)
+		bad.Data = map[string][]byte{"node_key.json": bad.Data["node_key.json"], "priv_validator_key.json": []byte(`{"priv_key": "` + planted + `"}`)}
+		_, err := d.kube.CoreV1().Secrets(namespace).Create(request(t), bad, metav1.CreateOptions{})
+		require.NoError(t, err)
+		d.refused(t, "a malformed key", []asked{{name: "a malformed key", validators: fmt.Sprint(base + 1), code: 2,
+			says: []string{`Secret rollcall-demo/` + nextSecret, `priv_validator_key.json`}}})
+	})
+}
+
+// right is a permission of the steps' Role.
+type right struct{ verb, group, resource, name string }
+
 // missingRights takes one right after another from the steps' role.
-func (d *demo) missingRights(t *testing.T) {
+func (d *demo) missingRights(t *testing.T, rights ...right) {
 	roles := d.kube.RbacV1().Roles(namespace)
 	good, err := roles.Get(request(t), "rollcall", metav1.GetOptions{})
 	require.NoError(t, err)
@@ -244,14 +262,7 @@ func (d *demo) missingRights(t *testing.T) {
 		_, err = roles.Update(request(t), r, metav1.UpdateOptions{})
 		require.NoError(t, err)
 	}
-	for _, c := range []struct{ verb, group, resource, name string }{
-		{"list", "rollcall.dev", "validatornetworks", ""},
-		{"get", "", "secrets", fmt.Sprintf("%s-%d-keys", statefulSet, base)},
-		{"patch", "apps", "statefulsets", statefulSet},
-	} {
-		if c.verb != "patch" && !*whole {
-			continue
-		}
+	for _, c := range rights {
 		t.Run("rights", func(t *testing.T) {
 			t.Cleanup(func() {
 				put(t, good.Rules)

@@ -1,4 +1,4 @@
-//go:build e2e && bench
+//go:build e2e
 
 package e2e
 
@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/chainview"
 )
 
-var oldHeight = flag.Int64("height", 5000, "the height of the old chain in TestBenchHeight")
+var oldHeight = flag.Int64("height", 5000, "the height of the old chain in bench-height")
 
 // agedNamespace has a devnet of two validators. Each block needs both, so neither is jailed at any pace.
 const agedNamespace = "aged"
@@ -29,9 +29,8 @@ consensus.peer_gossip_sleep_duration = "1ms"
 p2p.flush_throttle_timeout = "1ms"
 `
 
-// TestBenchHeight adds validators to a devnet while it is new, and again when it is old.
-func TestBenchHeight(t *testing.T) {
-	d := connect(t)
+// benchHeight adds validators to a devnet while it is new, and again when it is old.
+func benchHeight(t *testing.T, d *demo) {
 	d.ok(t, "kubectl", "delete", "namespace", namespace) // the demo's nodes would share the CPUs
 	manifest := filepath.Join(t.TempDir(), "devnet.yaml")
 	d.ok(t, "sh", "-c", `kubectl rollcall new devnet --chain demo-chain --name "$0" --validators 2 --accounts 6 --without-reconcile \

@@ -1,4 +1,4 @@
-//go:build e2e && bench
+//go:build e2e
 
 package e2e
 
@@ -30,29 +30,11 @@ import (
 )
 
 // rounds is how often what is compared is repeated; medians are reported.
-var rounds = flag.Int("rounds", 1, "how often TestBench repeats a comparison")
+var rounds = flag.Int("rounds", 1, "how often a benchmark repeats a comparison")
 
 // silence is how many blocks a key must have been silent before Rollcall starts its
 // pod again. A hand doesn't wait for that; both are given it before their time runs.
 const silence = 22
-
-// TestBench compares Rollcall with scripted baselines that call the APIs directly, and counts what
-// a run costs. Each part can run alone; test/bench.sh selects them by name.
-func TestBench(t *testing.T) {
-	d := connect(t)
-	t.Run("image", d.benchImage)
-	// These come first, because new nodes replay a young chain on the CPUs that all nodes share.
-	t.Run("growth", d.benchGrowth)
-	t.Run("batches", d.benchBatches)
-
-	t.Run("scale", d.benchScale)
-	t.Run("answers", d.benchAnswers)
-	t.Run("costs", d.benchCosts)
-	t.Run("argo", d.benchArgo)
-	t.Run("watcher", d.benchEvents)
-	t.Run("roll", d.benchRolls)
-	t.Run("upgrade", d.benchUpgrades) // last, because an upgrade cannot be undone
-}
 
 // benchImage reads what building the image printed.
 func (d *demo) benchImage(t *testing.T) {
@@ -91,10 +73,9 @@ func (d *demo) timed(t *testing.T, operation string, to int) time.Duration {
 	return w.submitted.Sub(start) + o.took
 }
 
-// TestBenchNames compares a scale-up of the one StatefulSet with one where each validator
+// benchNames compares a scale-up of the one StatefulSet with one where each validator
 // has its own: the demo is started anew for each, on the same cluster.
-func TestBenchNames(t *testing.T) {
-	d := connect(t)
+func benchNames(t *testing.T, d *demo) {
 	upAndDown := func() (took []time.Duration) {
 		for range *rounds {
 			d.settledChain(t, 4)

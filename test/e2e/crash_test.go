@@ -1,4 +1,4 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/run"
+	"github.com/rollcall-dev/rollcall/test/scenario"
 )
 
 // crash ends one step in one way, and lets the next run finish the work.
@@ -57,28 +58,25 @@ func cells(operation step.Operation) (all []crash) {
 	return all
 }
 
-// TestCrash ends every step in every way. Without -whole it kills only the step that has just
-// sent a transaction, in the operation that leads to or stays near base.
-func TestCrash(t *testing.T) {
-	d := connect(t)
+// crashMatrix ends every step in every way.
+func crashScenarios() []scenario.Scenario[*demo] {
+	return []scenario.Scenario[*demo]{
+		row("crash-matrix", extended, "demo crash", crashMatrix),
+		row("crashed-rolls", extended, "demo crash roll", rollCrashes),
+	}
+}
+
+func crashMatrix(t *testing.T, d *demo) {
 	up, down := cells(operation.ScaleUp), cells(operation.ScaleDown)
 	require.Len(t, up, len(down))
 	from := d.chain().heightNow(t)
-	if !*whole {
-		if n := int(*d.set(t).Spec.Replicas); n > base {
-			d.crashScene(t, crash{operation.ScaleDown, "unstake", true, killed}, n, n-1)
-		} else {
-			d.crashScene(t, crash{operation.ScaleUp, "stake", true, killed}, n, n+1)
-		}
-	} else {
-		d.outsideParts(t)
-		d.partialFailure(t)
-		d.neverStarts(t)
-		d.claims(t)
-		for i := range up {
-			d.crashScene(t, down[i], 5, 4)
-			d.crashScene(t, up[i], 4, 5)
-		}
+	d.outsideParts(t)
+	d.partialFailure(t)
+	d.neverStarts(t)
+	d.claims(t)
+	for i := range up {
+		d.crashScene(t, down[i], 5, 4)
+		d.crashScene(t, up[i], 4, 5)
 	}
 	d.wentOn(t, from)
 }

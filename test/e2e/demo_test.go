@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,34 +51,56 @@ type demo struct {
 	config  *rest.Config
 	root    string // of the checkout
 	first   string // pod of the validator that is asked for blocks
-	results *table
+	// scenario is the name of the current scenario, and results has its scenes.
+	scenario string
+	results  *table
 	// proposals is how many the chain was asked to vote on.
 	proposals int
 	logs      *logKeeper
 }
 
-func connect(t *testing.T) *demo {
+func newDemo(t *testing.T) *demo {
 	t.Helper()
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil).ClientConfig()
-	require.NoError(t, err, `no cluster: run test/demo/demo.sh up and eval "$(make -s env)"`)
+	require.NoError(t, err)
 	config.QPS, config.Burst = 100, 200
 	config.UserAgent = "rollcall/e2e"
-	d := &demo{config: config, first: statefulSet + "-0"}
-	d.kube, err = kubernetes.NewForConfig(config)
+	root, err := filepath.Abs(checkout)
 	require.NoError(t, err)
-	d.dynamic, err = dynamic.NewForConfig(config)
-	require.NoError(t, err)
-	d.root, err = filepath.Abs("../..")
-	require.NoError(t, err)
-	for _, command := range []string{"argo", "kubectl"} {
-		_, err := exec.LookPath(command)
-		require.NoError(t, err, `eval "$(make -s env)" sets the PATH`)
+	return &demo{
+		config: config, root: root, first: statefulSet + "-0",
+		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
 	}
-	d.network(t, networkName) // the demo is up
-	d.unwatched(t)            // most scenes cause drift that must stay; the others call watched
-	d.logs = keepLogs(t, d)
+}
+
+// demoIsUnused is true from the start of a demo's cluster until its first scenario.
+var demoIsUnused bool
+
+// start takes over the demo that the cluster has started with, or replaces a used one.
+func (d *demo) start(t *testing.T) {
+	t.Helper()
+	if !demoIsUnused {
+		d.ok(t, "kubectl", "delete", "namespace", namespace, "--ignore-not-found")
+		shell(t, "test/demo/demo.sh demo")
+	}
+	demoIsUnused = false
+	d.unwatched(t) // most scenes cause drift that must stay; the others call watched
+	d.logs = keepLogs(d)
+}
+
+// audit returns the check that no key has signed twice during a scenario.
+func (d *demo) audit(t *testing.T) func() {
+	t.Helper()
+	d.scenario = path.Base(t.Name())
 	d.results = newTable(t, "RESULT", "CASE", "SEEN", "TIME")
-	return d
+	from := d.chain().heightNow(t)
+	return func() { d.requireNoDoubleSignature(t, from) }
+}
+
+func (d *demo) close(*testing.T) {
+	if d.logs != nil {
+		d.logs.close()
+	}
 }
 
 // command runs a command in the top folder of the checkout and returns its

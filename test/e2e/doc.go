@@ -1,20 +1,15 @@
-// Package e2e runs the whole of Rollcall as its users do, on the demo that
-// test/demo/demo.sh brings up: argo and kubectl as commands, a real API server,
-// real pods, and a real chain that is asked what it did.
+// Package e2e tests Rollcall on embedded clusters, through the commands that its users type. The
+// kubelet, the StatefulSet controller, Argo Workflows and the chains are real.
 //
-//	ROLLCALL_CLUSTER=e2e test/demo/demo.sh up
-//	eval "$(ROLLCALL_CLUSTER=e2e make -s env)"
-//	go test -tags e2e -count=1 -timeout 30m -v ./test/e2e [-whole]
+// table_test.go lists every scenario with its level, its labels, its network and its cluster.
+// networks_test.go has the networks, and topologies_test.go the clusters. The test starts and removes
+// the clusters itself, which needs root:
 //
-// The build tag long adds the tests of crashes, drift, restarts, upgrades and recovery.
+//	make test-e2e                      # the level landing
+//	make test-e2e LEVEL=gate
+//	make test-e2e LABELS=roll,upgrade
+//	make test-e2e ONLY=//bad-settings
 //
-// It shows that the set of validators goes from the demo's 5 to 7 to 4 to 7 while the chain
-// goes on, that a wrong request changes nothing and says what is wrong, that two
-// runs are never at work at once, and that no key is seen anywhere. The
-// scenarios run in order and share the state of the network; each brings the
-// network to where it begins, so one can be run alone with -run. A table of what
-// was seen is printed at the end.
-//
-// It doesn't bring the cluster up or down, and it leaves the network as the last
-// scenario left it. It must be the only user of the network while it runs.
+// The tests read the chain independently of Rollcall. A scenario fails if the chain shows a double
+// signature. Except on the demo, it also fails on a jailing or a halt that it did not cause on purpose.
 package e2e

@@ -1,4 +1,4 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
@@ -32,9 +32,8 @@ type driftKind struct {
 	reported bool
 }
 
-// TestDrift causes every kind of drift while the watcher and the CronJob run.
-func TestDrift(t *testing.T) {
-	d := connect(t)
+// repairDrift causes every kind of drift while the watcher and the CronJob run.
+func repairDrift(t *testing.T, d *demo) {
 	d.at(t, 4)
 	d.watched(t)
 	// A pod that was stuck for long has its validator jailed, too.

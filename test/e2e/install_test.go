@@ -1,11 +1,9 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
 import (
-	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -14,11 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestInstallation installs Rollcall by the files of a release, into a namespace of its
+// installRelease installs Rollcall by the files of a release, into a namespace of its
 // own beside the demo's: nodes find the image by the digest that the files name, and
 // nothing crashes before there is a network.
-func TestInstallation(t *testing.T) {
-	d := connect(t)
+func installRelease(t *testing.T, d *demo) {
 	const ns, image = "rollcall-install", "registry.invalid/rollcall"
 	dir := folder(t)
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -30,7 +27,7 @@ func TestInstallation(t *testing.T) {
 		out := d.ok(t, "go", "-C", "images/build", "run", "./cmd/image", "index", "--tag", image+":v1", "--oci", at("image.tar"), at("native"))
 		digest := regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindString(out)
 		d.ok(t, "go", "run", "./tools/dist", "-image", image, "-digest", digest, "-namespace", ns, "-output", dir)
-		d.ok(t, "bin/cluster", "--name", cmp.Or(os.Getenv("ROLLCALL_CLUSTER"), "rollcall"), "load", at("image.tar"))
+		d.ok(t, "bin/cluster", "--name", clusterName(), "load", at("image.tar"))
 		for range 2 {
 			d.ok(t, "kubectl", "apply", "-f", at("install.yaml"), "-f", at("install-argo.yaml"))
 		}

@@ -15,9 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// withoutArgo works with plain Jobs made from the CronJobs, which only serve as
+// runsAsJobs works with plain Jobs made from the CronJobs, which only serve as
 // templates.
-func withoutArgo(t *testing.T, d *demo) {
+func runsAsJobs(t *testing.T, d *demo) {
 	d.scene(t, "kubectl create job runs one step", func(t *testing.T) string {
 		d.at(t, 7)
 		before, height := d.facts(t), d.chain().heightNow(t)
@@ -63,9 +63,9 @@ func withoutArgo(t *testing.T, d *demo) {
 		return d.requireSigning(t, 5) + "; " + d.sent(t, height, 1)
 	})
 
-	if !*whole {
-		return
-	}
+}
+
+func concurrentJobs(t *testing.T, d *demo) {
 	d.scene(t, "two Jobs at once take 5 to 6 with one transaction", func(t *testing.T) string {
 		d.at(t, 5)
 		height := d.chain().heightNow(t)

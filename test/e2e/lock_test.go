@@ -49,7 +49,7 @@ func locks(t *testing.T, d *demo) {
 			"Since": `^\d{4}-\d\d-\d\dT`, "Renewed": `^\d{4}-\d\d-\d\dT`, "Expires in": `^(\d+m)?[\d.]+s unless renewed \(TTL 3m0s`,
 			"To inspect": "kubectl -n rollcall-demo get deploymentlock " + networkName, "To wait": "lockWait=10m", "To unlock": "force-unlock .*--reason",
 		} {
-			require.Regexp(t, want, row(t, text, name), name)
+			require.Regexp(t, want, lockRow(t, text, name), name)
 		}
 		return fmt.Sprintf("exit 3 %s after its submit, %d rows about the holder", o.took.Round(time.Second), strings.Count(text, "; "))
 	})
@@ -66,32 +66,36 @@ func locks(t *testing.T, d *demo) {
 		return d.requireSigning(t, 6) + "; " + d.sent(t, before, 1) + "; " + three.step(t, "plan").Message
 	})
 
-	for _, c := range []struct {
-		steps     []string
-		operation string
-		from, to  int
-	}{
-		{[]string{"stake"}, "scale-up", 6, 7},
-		{[]string{"unstake", "verify-consensus"}, "scale-down", 7, 6},
-	} {
-		if c.operation == "scale-down" && !*whole {
-			continue
-		}
-		d.scene(t, "argo terminate in the middle of "+c.steps[0]+": the next run goes on at once", func(t *testing.T) string {
-			d.at(t, c.from)
-			height := d.chain().heightNow(t)
-			dead := d.submit(t, c.operation, c.to, "lockWait=0s")
-			held := d.untilHeld(t, dead, c.steps)
-			d.ok(t, "argo", "terminate", "-n", namespace, dead.name)
-			next := d.submit(t, c.operation, c.to, "lockWait=2m")
-			next.wait(t).succeeded(t)
-			require.Equal(t, "Failed", dead.wait(t).phase)
-			ending := d.endingOf(t, dead)
-			require.Contains(t, []string{"RunGone", "Released"}, ending, "the next run did not wait for the lock to expire")
-			return fmt.Sprintf("terminated in %s with token %d; its lock ended as %s; %s; %s",
-				held.Spec.Holder.Step, held.Spec.Token, ending, d.requireSigning(t, c.to), d.sent(t, height, 1))
-		})
-	}
+	d.terminateIn(t, termination{[]string{"stake"}, "scale-up", 6, 7})
+}
+
+func terminatedScaleDown(t *testing.T, d *demo) {
+	d.terminateIn(t, termination{[]string{"unstake", "verify-consensus"}, "scale-down", 7, 6})
+}
+
+// termination is a run that argo terminate ends in one of some steps.
+type termination struct {
+	steps     []string
+	operation string
+	from, to  int
+}
+
+func (d *demo) terminateIn(t *testing.T, c termination) {
+	t.Helper()
+	d.scene(t, "argo terminate in the middle of "+c.steps[0]+": the next run goes on at once", func(t *testing.T) string {
+		d.at(t, c.from)
+		height := d.chain().heightNow(t)
+		dead := d.submit(t, c.operation, c.to, "lockWait=0s")
+		held := d.untilHeld(t, dead, c.steps)
+		d.ok(t, "argo", "terminate", "-n", namespace, dead.name)
+		next := d.submit(t, c.operation, c.to, "lockWait=2m")
+		next.wait(t).succeeded(t)
+		require.Equal(t, "Failed", dead.wait(t).phase)
+		ending := d.endingOf(t, dead)
+		require.Contains(t, []string{"RunGone", "Released"}, ending, "the next run did not wait for the lock to expire")
+		return fmt.Sprintf("terminated in %s with token %d; its lock ended as %s; %s; %s",
+			held.Spec.Holder.Step, held.Spec.Token, ending, d.requireSigning(t, c.to), d.sent(t, height, 1))
+	})
 }
 
 // untilHeld waits until a workflow holds the network's lock, in one of the steps
@@ -140,8 +144,8 @@ func (d *demo) requireApart(t *testing.T, a, b string) {
 	require.Greater(t, held[0].Token, held[1].Token)
 }
 
-// row finds a row such as "Holder: ada" of a refusal that was made one line.
-func row(t *testing.T, line, name string) string {
+// lockRow finds a row such as "Holder: ada" of a refusal that was made one line.
+func lockRow(t *testing.T, line, name string) string {
 	t.Helper()
 	m := regexp.MustCompile(`(?:^|; )` + regexp.QuoteMeta(name) + `:\s*([^;]*)`).FindStringSubmatch(line)
 	require.NotNil(t, m, "no %q in: %s", name, line)

@@ -11,17 +11,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestManifests applies the demo's own manifests again while five validators run. The manifests
+// reapplyManifests applies the demo's own manifests again while five validators run. The manifests
 // specify 4 validators, and add the watcher to a network that has none.
-func TestManifests(t *testing.T) {
-	d := connect(t)
+func reapplyManifests(stands time.Duration) func(*testing.T, *demo) {
+	return func(t *testing.T, d *demo) { d.reapplyManifests(t, stands) }
+}
+
+func (d *demo) reapplyManifests(t *testing.T, stands time.Duration) {
 	d.at(t, 5)
 	t.Cleanup(func() { d.unwatched(t) })
 	d.settled(t)
-	stands := time.Minute
-	if *whole {
-		stands = 10 * time.Minute
-	}
 	const again = "kubectl kustomize manifests/overlays/demo | kubectl apply --server-side --force-conflicts -f -"
 
 	d.scene(t, "an old manifest that is applied again stops and unstakes nobody", func(t *testing.T) string {

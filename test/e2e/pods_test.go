@@ -3,150 +3,157 @@
 package e2e
 
 import (
-	"cmp"
-	"context"
-	"io"
-	"slices"
-	"strings"
-	"sync"
+	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/rollcall-dev/rollcall/test/observe"
 )
 
-// pods are those with a label, by creation: a run that was tried again has several, and an exit
-// handler's comes last.
-func (d *demo) pods(t *testing.T, selector string) []corev1.Pod {
-	t.Helper()
-	l, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: selector})
-	require.NoError(t, err)
-	slices.SortFunc(l.Items, func(a, b corev1.Pod) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
-	})
-	return l.Items
-}
+const validatorSelector = "app.kubernetes.io/component=validator"
 
-// restarted reports whether a validator has a pod that wasn't there before.
-func (d *demo) restarted(t *testing.T, before map[types.UID]bool) (bool, string) {
-	t.Helper()
-	return slices.ContainsFunc(d.pods(t, "app.kubernetes.io/component=validator"), func(p corev1.Pod) bool { return !before[p.UID] }), "nobody is restarted"
-}
+func validator(ordinal int) string { return fmt.Sprint("validator-", ordinal) }
 
-// logKeeper follows the logs of the validators' pods: a pod that scale-down
-// takes away takes its log with it. Other pods' logs can still be read at the
-// end. It also notes when each pod was asked to go.
-type logKeeper struct {
-	mu    sync.Mutex
-	logs  map[string]*observe.Output // by pod, its UID and container
-	stops []stop                     // in the order in which they were seen
-}
-
-// stop is the request to delete a validator's pod.
-type stop struct {
-	pod string
-	uid types.UID
-	at  time.Time // rounded down to a second
-}
-
-func keepLogs(t *testing.T, d *demo) *logKeeper {
-	t.Helper()
-	k := &logKeeper{logs: map[string]*observe.Output{}}
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for tick := time.Tick(pulseEvery); ctx.Err() == nil; <-tick {
-			l, err := d.kube.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
-			if err == nil {
-				for _, p := range l.Items {
-					k.see(ctx, d, &wg, p)
-				}
-			}
-		}
-	})
-	t.Cleanup(func() {
-		cancel()
-		wg.Wait()
-	})
-	return k
-}
-
-func (k *logKeeper) see(ctx context.Context, d *demo, wg *sync.WaitGroup, p corev1.Pod) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if at := p.DeletionTimestamp; at != nil && !slices.ContainsFunc(k.stops, func(s stop) bool { return s.uid == p.UID }) {
-		// The API adds the grace period to the moment of the request.
-		var grace int64
-		if p.DeletionGracePeriodSeconds != nil {
-			grace = *p.DeletionGracePeriodSeconds
-		}
-		k.stops = append(k.stops, stop{p.Name, p.UID, at.Add(-time.Duration(grace) * time.Second)})
+func (n *network) podName(ordinal int) string {
+	if n.each {
+		return validator(ordinal) + "-node-0"
 	}
-	for _, c := range append(slices.Clone(p.Status.InitContainerStatuses), p.Status.ContainerStatuses...) {
-		id := p.Name + " " + string(p.UID) + " " + c.Name
-		if k.logs[id] != nil || c.State.Waiting != nil {
+	return validator(ordinal)
+}
+
+func (n *network) listPods(t *testing.T, selector string) []corev1.Pod {
+	t.Helper()
+	if n.spread != nil {
+		return n.spread.podsOfMembers(t, selector)
+	}
+	list, err := n.kube.CoreV1().Pods(n.namespace).List(t.Context(), metav1.ListOptions{LabelSelector: selector})
+	require.NoError(t, err)
+	return list.Items
+}
+
+// awaitPod waits until a validator has a pod that is not terminating and meets a condition.
+func (n *network) awaitPod(t *testing.T, ordinal int, what string, condition func(*corev1.Pod) bool) (pod *corev1.Pod) {
+	t.Helper()
+	n.until(t, n.podName(ordinal)+" "+what, func() bool {
+		pod = n.findPod(t, ordinal)
+		return pod != nil && condition(pod)
+	})
+	return pod
+}
+
+// findPod returns the pod of a validator; nil if it is absent or terminating.
+func (n *network) findPod(t *testing.T, ordinal int) *corev1.Pod {
+	t.Helper()
+	for _, p := range n.listPods(t, validatorSelector) {
+		if p.Name == n.podName(ordinal) && p.DeletionTimestamp == nil {
+			return &p
+		}
+	}
+	return nil
+}
+
+func (n *network) pod(t *testing.T, ordinal int) *corev1.Pod {
+	t.Helper()
+	return n.awaitPod(t, ordinal, "to exist", func(*corev1.Pod) bool { return true })
+}
+
+// deletePod deletes the pod of a validator, as an eviction does, and returns its successor.
+func (n *network) deletePod(t *testing.T, ordinal int) *corev1.Pod {
+	t.Helper()
+	old := n.pod(t, ordinal)
+	require.NoError(t, n.kube.CoreV1().Pods(n.namespace).Delete(t.Context(), old.Name, metav1.DeleteOptions{}))
+	return n.awaitPod(t, ordinal, "to be replaced", func(p *corev1.Pod) bool { return p.UID != old.UID })
+}
+
+// podUIDs returns the UIDs of the validators' pods that are not terminating, by name.
+func (n *network) podUIDs(t *testing.T) map[string]types.UID {
+	t.Helper()
+	uids := map[string]types.UID{}
+	for _, p := range n.listPods(t, validatorSelector) {
+		if p.DeletionTimestamp == nil {
+			uids[p.Name] = p.UID
+		}
+	}
+	return uids
+}
+
+// requireOnlyRestarted checks that every pod of before still runs, except that of one validator.
+func (n *network) requireOnlyRestarted(t *testing.T, before map[string]types.UID, ordinal int) {
+	t.Helper()
+	for name, uid := range n.podUIDs(t) {
+		require.Equal(t, name == n.podName(ordinal), uid != before[name], "whether pod %s was replaced", name)
+	}
+}
+
+func (n *network) requireImage(t *testing.T, image string) {
+	t.Helper()
+	for _, p := range n.listPods(t, validatorSelector) {
+		require.Equal(t, image, imageOf(&p), "image of pod %s", p.Name)
+	}
+}
+
+func imageOf(p *corev1.Pod) string { return p.Spec.Containers[0].Image }
+
+func revisionOf(p *corev1.Pod) string { return p.Labels[appsv1.ControllerRevisionHashLabelKey] }
+
+func isReady(p *corev1.Pod) bool {
+	return p.DeletionTimestamp == nil && len(p.Status.ContainerStatuses) > 0 && p.Status.ContainerStatuses[0].Ready
+}
+
+// lastExit returns the latest termination of a pod's container; nil if there is none.
+func lastExit(p *corev1.Pod, container string) *corev1.ContainerStateTerminated {
+	for _, c := range p.Status.ContainerStatuses {
+		if c.Name != container {
 			continue
 		}
-		buffer := &observe.Output{}
-		k.logs[id] = buffer
-		wg.Go(func() {
-			r, err := d.kube.CoreV1().Pods(namespace).GetLogs(p.Name, &corev1.PodLogOptions{Container: c.Name, Follow: true}).Stream(ctx)
-			if err != nil {
-				return // gone already; the self-check of the search counts what was kept
-			}
-			defer r.Close()
-			_, _ = io.Copy(buffer, r)
-		})
-	}
-}
-
-// all returns what was kept so far.
-func (k *logKeeper) all() map[string]string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	out := map[string]string{}
-	for id, b := range k.logs {
-		out[id] = b.String()
-	}
-	return out
-}
-
-// stopsSince returns the deletions from a moment on, oldest first.
-func (k *logKeeper) stopsSince(since time.Time) []stop {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	stops := slices.DeleteFunc(slices.Clone(k.stops), func(s stop) bool { return s.at.Before(since) })
-	slices.SortStableFunc(stops, func(a, b stop) int { return a.at.Compare(b.at) })
-	return stops
-}
-
-// stoppedAt is when a pod was last asked to go.
-func (k *logKeeper) stoppedAt(t *testing.T, pod string) time.Time {
-	t.Helper()
-	for _, s := range slices.Backward(k.stopsSince(time.Time{})) {
-		if s.pod == pod {
-			return s.at
+		if c.State.Terminated != nil {
+			return c.State.Terminated
 		}
+		return c.LastTerminationState.Terminated
 	}
-	require.FailNow(t, "pod "+pod+" was never seen to be stopped")
-	return time.Time{}
+	return nil
 }
 
-// log reads what a container has written so far.
-func (d *demo) log(t *testing.T, ns, pod, container string) string {
+// statefulSet returns the shared StatefulSet once its controller has seen the latest spec.
+func (n *network) statefulSet(t *testing.T) (set *appsv1.StatefulSet) {
 	t.Helper()
-	b, err := d.kube.CoreV1().Pods(ns).GetLogs(pod, &corev1.PodLogOptions{Container: container}).DoRaw(request(t))
-	require.NoError(t, err, "log of %s, container %s", pod, container)
-	return string(b)
+	n.until(t, "the StatefulSet controller", func() bool {
+		var err error
+		set, err = n.kube.AppsV1().StatefulSets(n.namespace).Get(t.Context(), "validator", metav1.GetOptions{})
+		require.NoError(t, err)
+		return set.Status.ObservedGeneration == set.Generation
+	})
+	return set
 }
 
-// evict asks the budgets, and has a pod go if they agree.
-func (d *demo) evict(ctx context.Context, pod string) error {
-	return d.kube.PolicyV1().Evictions(namespace).Evict(ctx, &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: pod, Namespace: namespace}})
+// changeTemplate makes a harmless change to the pod template, and returns the new revision.
+func (n *network) changeTemplate(t *testing.T) string {
+	t.Helper()
+	n.kubectl(t, "set", "env", "statefulset/validator", "--containers=node", "SCENARIO="+t.Name())
+	return n.statefulSet(t).Status.UpdateRevision
+}
+
+// setImage changes the node's image in the pod template, and returns the new revision.
+func (n *network) setImage(t *testing.T, image string) string {
+	t.Helper()
+	n.kubectl(t, "set", "image", "statefulset/validator", "node="+image)
+	return n.statefulSet(t).Status.UpdateRevision
+}
+
+// exposePod gives a pod an address for its peers and its signer that outlives the pod. The node becomes
+// ready only after its signer has connected.
+func (n *network) exposePod(t *testing.T, pod string) (host string) {
+	t.Helper()
+	service, err := n.kube.CoreV1().Services(n.namespace).Create(t.Context(), &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: pod + "-"},
+		Spec: corev1.ServiceSpec{
+			Selector: map[string]string{appsv1.StatefulSetPodNameLabel: pod}, PublishNotReadyAddresses: true,
+			Ports: []corev1.ServicePort{{Name: "p2p", Port: 26656}, {Name: "signer", Port: 26659}},
+		},
+	}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	return service.Spec.ClusterIP
 }

@@ -1,13 +1,13 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
 import "testing"
 
-// TestRefusal is the shortest proof that Argo Workflows reports a failed step as a failed run.
+// refusedWorkflow is the shortest proof that Argo Workflows reports a failed step as a failed run.
 // make test-versions runs it on every release.
-func TestRefusal(t *testing.T) {
-	connect(t).refused(t, "a scale-down to 3", []asked{{
+func refusedWorkflow(t *testing.T, d *demo) {
+	d.refused(t, "a scale-down to 3", []asked{{
 		name: "the run fails", operation: "scale-down", validators: "3", parameters: []string{"network=" + networkName},
 		code: 2, says: []string{`below the safety minimum`},
 	}})

@@ -1,4 +1,4 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
@@ -15,9 +15,8 @@ import (
 
 const scheduleExample = "examples/schedule"
 
-// TestSchedule follows the example's README, and changes only the times.
-func TestSchedule(t *testing.T) {
-	d := connect(t)
+// scheduledScaling follows the example's README, and changes only the times.
+func scheduledScaling(t *testing.T, d *demo) {
 	for _, c := range []struct {
 		kind, section, everyMinute string
 		wait                       func(t *testing.T, name string)

@@ -29,6 +29,9 @@ var kinds = []string{
 
 // secrets looks for every key in everything that the run has left behind.
 func secrets(t *testing.T, d *demo) {
+	if !strings.Contains(d.kubectl(t, "get", "deploymentlocks", "-o", "json"), "e2e") { // no earlier scenario has left anything to search
+		d.at(t, 6)
+	}
 	var stack map[string]string
 	d.scene(t, "the search sees what is there", func(t *testing.T) string {
 		stack = d.haystack(t)

@@ -1,162 +1,171 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
 import (
-	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// TestUpgrade has the demo's chain vote for an upgrade, and brings it to the validators.
-func TestUpgrade(t *testing.T) {
-	d := connect(t)
-	d.at(t, 5)
-	d.scene(t, "a new image at the height that was voted for", func(t *testing.T) string {
-		image := d.release(t, "v2")
-		from := d.chain().heightNow(t)
-		height := from + voteBlocks
-		d.vote(t, "v2", height)
+// leadBlocks is how far ahead an upgrade is planned. On a busy machine it leaves time for a Job
+// to start and for a second vote. A workflow starts three pods, which can take longer.
+const leadBlocks = 70
 
-		plan := d.ok(t, "kubectl", "rollcall", "-n", namespace, "upgrade", image, "--dry-run")
-		require.Contains(t, plan, fmt.Sprintf(`Plan: upgrade "v2" at height %d, in `, height))
-		require.Contains(t, plan, "5 pods are replaced concurrently")
-		// Somebody slips first: no machine has that image, and the validators never hear of it.
-		before := d.facts(t)
-		d.untilItSays(t, `waiting: pod upgrade-.*, container main: (ErrImagePull|ImagePullBackOff)`, "upgrade", "local.test/nowhere:1")
-		d.ok(t, "argo", "terminate", "-n", namespace, "@latest")
-		d.requireUnchanged(t, before)
+// nextUpgrade returns the name of the chain's next upgrade, and the image that has its handler.
+func (n *network) nextUpgrade(t *testing.T) (name, image string) {
+	t.Helper()
+	name = fmt.Sprint("v", len(n.upgrades)+2)
+	return name, n.imageWith(t, append(slices.Clone(n.upgrades), name)...)
+}
 
-		out := d.upgradeDuringDrains(t, image)
-		t.Log(out)
-		require.Regexp(t, `try-image +`+image+` runs on Kubernetes node `, out)
-		w := d.named(t, d.network(t, networkName).Status.LastOperation.Run.Name)
-		w.requireLog(t, d.ok(t, "argo", "logs", "-n", namespace, "--follow", w.name), `find-machines .*try-image.*done at height`)
-		w.requireOutputs(t, "succeeded", "upgrade.* done at height")
-		require.Contains(t, out, "5 validators sign with the new binary")
+// submitUpgrade starts "upgrade IMAGE", and waits until the run has accepted its plan.
+func (n *network) submitUpgrade(t *testing.T, image string, flags ...string) *invocation {
+	t.Helper()
+	token := n.resource(t).Status.LastOperation.Token
+	p := n.submit(t, append([]string{"upgrade", image}, flags...)...)
+	n.during(t, p, "the plan of the upgrade", func() bool {
+		o := n.resource(t).Status.LastOperation
+		return o.Token > token && o.Plan != ""
+	})
+	return p
+}
 
-		pods, err := d.kube.CoreV1().Pods(namespace).List(request(t), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=validator"})
-		require.NoError(t, err)
-		require.Len(t, pods.Items, 5)
-		blocks := d.chain().blocks(t, from, d.chain().heightNow(t))
-		stopped := blocks[height-blocks[0].Height].Time
-		for _, p := range pods.Items {
-			require.Equal(t, image, p.Spec.Containers[0].Image)
-			t.Logf("%s: made %.0f s after the last block, its node started after %.0f s", p.Name,
-				p.CreationTimestamp.Sub(stopped).Seconds(), p.Status.ContainerStatuses[0].State.Running.StartedAt.Sub(stopped).Seconds())
-		}
-		pause := longestPause(blocks)
-		return fmt.Sprintf("%.1f s without a block; %s", pause.Seconds(), d.requireSigning(t, 5))
+// passHeight waits until the chain has passed a height without a halt and without a pod restart.
+func (n *network) passHeight(t *testing.T, height int64) {
+	t.Helper()
+	require.Less(t, n.height(t), height, "the scenario is too late for the height")
+	before := n.podUIDs(t)
+	n.until(t, fmt.Sprint("the blocks after height ", height), func() bool {
+		require.Equal(t, before, n.podUIDs(t), "pods were replaced at height %d, where no upgrade is planned", n.audit.height)
+		return n.audit.height > height+5
 	})
 }
 
-// voteBlocks is how far ahead an upgrade is proposed, in blocks of a second: 10 seconds are the
-// vote, and on a busy machine nine commands and three evictions take their time before.
-const voteBlocks = 180
-
-// upgradeDuringDrains runs an upgrade that must succeed, and returns the plugin's output. The node
-// is cordoned for the image's trial, and the pod that waits for the height is deleted three times.
-func (d *demo) upgradeDuringDrains(t *testing.T, image string) string {
+// requireUpgraded checks that an upgrade is complete. It then updates the manifest, as its owner
+// would, which must not conflict with the fields that Rollcall wrote.
+func (n *network) requireUpgraded(t *testing.T, name, image string, height int64) {
 	t.Helper()
-	const upgrades = "rollcall.dev/operation=upgrade"
-	old := map[types.UID]bool{}
-	for _, p := range d.pods(t, upgrades) {
-		old[p.UID] = true
-	}
-	// next waits for a new pod of the workflow that has the container and is in the state.
-	next := func(container string, state func(corev1.Pod) bool) (found corev1.Pod) {
-		eventually(t, runLimit, "a pod with container "+container, func(context.Context) (bool, string) {
-			for _, p := range d.pods(t, upgrades) {
-				if !old[p.UID] && state(p) && slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return c.Name == container }) {
-					found, old[p.UID] = p, true
-					return true, ""
-				}
-			}
-			return false, "no such pod"
+	require.Greater(t, n.height(t), height, "success was reported before the upgrade height")
+	n.requireImage(t, image)
+	status := n.resource(t).Status.Upgrades
+	require.NotEmpty(t, status, "status.upgrades")
+	require.Equal(t, name, status[0].Name)
+	require.Equal(t, height, status[0].Height)
+	require.True(t, status[0].Applied)
+
+	n.image = missingImage
+	n.apply(t, n.desiredState(t), "--dry-run=server")
+	n.image, n.upgrades = image, append(n.upgrades, name)
+	n.apply(t, n.desiredState(t))
+}
+
+// A second vote cancels the upgrade while the run waits.
+func cancelledUpgrade(t *testing.T, n *network) {
+	name, image := n.nextUpgrade(t)
+	height := n.planUpgrade(t, name, leadBlocks)
+	before := n.podUIDs(t)
+	p := n.submitUpgrade(t, image, "--without-argo")
+	n.cancelUpgrade(t)
+
+	n.passHeight(t, height)
+	n.requireExit(t, p, fault.Config)
+	n.reconcile(t)
+	require.Equal(t, before, n.podUIDs(t))
+	require.Equal(t, n.image, n.statefulSet(t).Spec.Template.Spec.Containers[0].Image, "image in the pod template")
+}
+
+// A second vote postpones the upgrade while the run waits.
+func postponedUpgrade(t *testing.T, n *network) {
+	name, image := n.nextUpgrade(t)
+	first := n.planUpgrade(t, name, leadBlocks)
+	p := n.submitUpgrade(t, image, "--without-argo")
+	second := first + 20
+	n.planUpgradeAt(t, name, second)
+	n.audit.plannedHalts = append(n.audit.plannedHalts, second)
+
+	n.passHeight(t, first)
+	n.requireExit(t, p, fault.OK)
+	n.requireUpgraded(t, name, image, second)
+}
+
+// A GitOps tool applies the old manifest while the run waits, and again when the run has changed
+// the pod template.
+func revertedImage(t *testing.T, n *network) {
+	name, image := n.nextUpgrade(t)
+	old := n.desiredState(t)
+	height := n.planUpgrade(t, name, leadBlocks)
+	n.audit.plannedHalts = append(n.audit.plannedHalts, height)
+	p := n.submitUpgrade(t, image)
+	n.apply(t, old, "--force-conflicts")
+	n.until(t, "the new image in the pod template", func() bool {
+		return p.exited() || n.statefulSet(t).Spec.Template.Spec.Containers[0].Image == image
+	})
+	n.apply(t, old, "--force-conflicts")
+
+	n.requireExit(t, p, fault.OK)
+	require.Greater(t, n.height(t), height, "success was reported before the upgrade height")
+	require.Equal(t, image, imageOf(n.deletePod(t, 1)), "image of a pod that restarts after the upgrade")
+	n.requireUpgraded(t, name, image, height)
+}
+
+// The manifest declares the upgrade in spec.upgrades, and no user starts a run.
+func declaredUpgrade(t *testing.T, n *network) {
+	name, image := n.nextUpgrade(t)
+	n.patchResource(t, `{"spec": {"upgrades": null}}`)
+	height := n.planUpgrade(t, name, leadBlocks)
+	n.audit.plannedHalts = append(n.audit.plannedHalts, height)
+	n.reconcile(t)
+	require.Equal(t, metav1.ConditionTrue, n.condition(t, v1alpha1.ConditionUpgradeUnprepared), "UpgradeUnprepared without an entry")
+
+	n.patchResource(t, fmt.Sprintf(`{"spec": {"upgrades": [{"name": %q, "image": %q}]}}`, name, image))
+	n.reconcileUntil(t, "the upgrade", func() bool {
+		return slices.ContainsFunc(n.resource(t).Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Name == name && u.Applied })
+	})
+	n.requireUpgraded(t, name, image, height)
+	n.reconcile(t)
+	require.NotEqual(t, metav1.ConditionTrue, n.condition(t, v1alpha1.ConditionUpgradeUnprepared), "UpgradeUnprepared after the upgrade")
+}
+
+// A user deploys the new binary before the upgrade height, which halts the chain. The user then
+// restores the old image in the pod template and runs roll.
+func haltedChain(t *testing.T, n *network) {
+	name, early := n.nextUpgrade(t)
+	n.planUpgrade(t, name, 100_000)
+	n.awaitHealthy(t)
+	n.reconcile(t)
+	require.Equal(t, metav1.ConditionTrue, n.condition(t, v1alpha1.ConditionReady), "Ready before the halt")
+
+	n.audit.haltExpected = true
+	n.kubectl(t, "patch", "statefulset/validator", "--type=merge", "-p", `{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null}}}`)
+	n.setImage(t, early)
+	// Two nodes fail on a block. The other two start afterwards, and stay ready until the next block.
+	n.kubectl(t, "delete", "pod", n.podName(0), n.podName(1))
+	for i := range 2 {
+		n.until(t, "the failure of "+n.podName(i), func() bool {
+			log, _ := tryExecute(t, "", "kubectl", "-n", n.namespace, "logs", n.podName(i)) // empty until it starts
+			return strings.Contains(log, "BINARY UPDATED BEFORE TRIGGER")
 		})
-		return found
 	}
-	var out string
-	var code int
-	ended := make(chan error, 1)
-	go func() {
-		var err error
-		out, code, err = d.try(t.Context(), "kubectl", pluginArgs("upgrade", image)...)
-		ended <- err
-	}()
-
-	node := next("find-machines", func(p corev1.Pod) bool { return p.Spec.NodeName != "" }).Spec.NodeName
-	d.kubectl(t, "cordon", node)
-	t.Cleanup(func() { d.kubectl(t, "uncordon", node) })
-	next("try-image", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodSucceeded })
-	d.kubectl(t, "uncordon", node)
-	for range 3 {
-		waiting := next("run", func(p corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })
-		d.kubectl(t, "delete", "pod", waiting.Name, "--wait=false")
+	n.kubectl(t, "delete", "pod", n.podName(2), n.podName(3))
+	for i := range n.validators {
+		require.Equal(t, early, imageOf(n.pod(t, i)))
 	}
-	require.NoError(t, <-ended)
-	require.Zero(t, code, out)
-	return out
-}
+	n.apply(t, n.desiredState(t), "--force-conflicts")
+	n.reconcileUntil(t, "Ready to be False", func() bool { return n.condition(t, v1alpha1.ConditionReady) == metav1.ConditionFalse })
 
-// release brings the image of a program to the machine that is the one for these upgrades.
-func (d *demo) release(t *testing.T, upgrades string) (image string) {
-	t.Helper()
-	archive := filepath.Join(t.TempDir(), "image.tar")
-	image = "local.test/rollcall-demo-chain:" + strings.ReplaceAll(upgrades, " ", "-")
-	d.ok(t, "images/demo-chain/image.sh", "bin", "--env", "DEMO_CHAIN_UPGRADES="+upgrades, "--tag", image, "--output", archive)
-	d.ok(t, "bin/cluster", "--name", clusterName(), "load", archive)
-	return image
-}
-
-// untilItSays runs the plugin until it has said something, and ends it as Ctrl-C does.
-func (d *demo) untilItSays(t *testing.T, pattern string, args ...string) {
-	t.Helper()
-	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
-	require.NoError(t, err)
-	c := exec.CommandContext(t.Context(), "kubectl", pluginArgs(args...)...)
-	c.Dir, c.Stdout, c.Stderr = d.root, said, said
-	require.NoError(t, c.Start())
-	eventually(t, time.Minute, pattern, func(context.Context) (bool, string) {
-		text, err := os.ReadFile(said.Name())
-		return err == nil && regexp.MustCompile(pattern).Match(text), string(text)
-	})
-	require.NoError(t, c.Process.Signal(syscall.SIGINT))
-	require.Error(t, c.Wait(), "the run goes on without it")
-}
-
-// vote has four validators vote for an upgrade, by the chain's own command line.
-func (d *demo) vote(t *testing.T, name string, height int64) {
-	t.Helper()
-	voters := []int{0, 1, 2, 3}
-	w := d.wallet(t, voters...)
-	d.proposals++
-	proposal := strconv.Itoa(d.proposals)
-	require.NoError(t, w.send(t.Context(), 0, "tx", "upgrade", "software-upgrade", name, "--title", name, "--summary", name, "--deposit", "10000000stake",
-		"--upgrade-height", strconv.FormatInt(height, 10), "--no-validate"))
-	eventually(t, time.Minute, "the proposal", func(ctx context.Context) (bool, string) {
-		err := w.run(ctx, "", "query", "gov", "proposal", proposal, "--node", w.node)
-		return err == nil, fmt.Sprint(err)
-	})
-	for _, i := range voters {
-		require.NoError(t, w.send(t.Context(), i, "tx", "gov", "vote", proposal, "yes"))
-	}
-	eventually(t, time.Minute, "the vote's end", func(context.Context) (bool, string) {
-		out, _ := d.command(t, "kubectl", "rollcall", "-n", namespace, "upgrade", "--dry-run")
-		return strings.Contains(out, fmt.Sprintf("upgrade %q at height %d", name, height)), out
-	})
+	n.rollcall(t, "roll")
+	n.requireImage(t, n.image)
+	n.awaitHealthy(t)
+	n.audit.haltExpected = false
+	n.cancelUpgrade(t)
+	n.reconcile(t)
+	require.Equal(t, metav1.ConditionTrue, n.condition(t, v1alpha1.ConditionReady), "Ready after the recovery")
 }

@@ -1,5 +1,5 @@
 // Package history describes and generates sequences of commands, edits and faults. The simulator
-// (test/sim) plays them on models, and the soak test (test/interactions) on a real cluster.
+// (test/sim) plays them on models, and the soak test (test/e2e) on a real cluster.
 package history
 
 import (

@@ -1,4 +1,4 @@
-// Horcrux for "make test-layouts". Its dependencies have the versions of images/demo-chain, so that
+// Horcrux for the scenarios of test/e2e. Its dependencies have the versions of images/demo-chain, so that
 // both builds share the build cache.
 module github.com/rollcall-dev/rollcall/test/horcrux
 

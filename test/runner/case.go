@@ -39,8 +39,8 @@ type testCase struct {
 	// readsDocs is needed if a Markdown page can change the result. Other cases keep their results
 	// after a change to the documentation.
 	readsDocs bool
-	// independentSubtests lets a run resume within a test function, at its direct subtests.
-	independentSubtests bool
+	// resumeDepth lets a run resume within a test function: 1 at its direct subtests, and 2 at theirs.
+	resumeDepth int
 	// beside runs the case at idle priority while the later cases run. It must tolerate long pauses.
 	beside bool
 	// always runs the case even if it has passed.
@@ -110,7 +110,7 @@ func (j job) hasTests() bool { return len(j.tests.packages) > 0 }
 
 // stores reports whether a later run can resume after this test. For unit tests, the cache of go test does that.
 func (j job) stores(id testID) bool {
-	return j.tests.tags != "" && (id.depth() == 0 || id.depth() == 1 && j.independentSubtests)
+	return j.tests.tags != "" && id.depth() <= j.resumeDepth
 }
 
 // shellCommand returns the command that runs these functions.

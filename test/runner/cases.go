@@ -18,11 +18,6 @@ const (
 const (
 	landingSteps = "^Test(EveryViewOfANetworkHasTheSameVerdict|RemoteSigners|Roll|Upgrade)$"
 	gateSteps    = "^Test(AResetChain|ValidatorsByName|AKeyMovesToAnotherNetwork|ARetryOfARunThatHasSucceededDoesNotUndoTheNextRun|ADisturbedRoll)$"
-	sample       = "^(replaced-secret|copied-volume)$"
-	gateRecovery = "^TestRecovery(OfADivergedNode|OfAHaltAfterAKill|GrowthAfterAnUpgrade)$"
-	gateNodes    = "^TestNodesLostValidator$"
-	gateLive     = "^TestLiveSoleValidator$"
-	e2eApart     = "^Test(Crash|RollCrashes|Names)$"
 )
 
 // cases is the table of all tests, in the order in which they run. TestEveryTestIsReachedByACase
@@ -31,7 +26,6 @@ func cases() []testCase {
 	product := []string{"./api/...", "./cmd/...", "./internal/...", "./steps/...", "./workflows/..."}
 	everything := []string{"./..."}
 	steps := []string{"./test/integration"}
-	e2e := []string{"./test/e2e"}
 	servers := []string{controlPlane}
 	gcc := debian("gcc", "gcc libc6-dev")
 
@@ -64,9 +58,8 @@ func cases() []testCase {
 			tests: selection{packages: steps, tags: "integration", run: landingSteps}},
 		{name: "chain-adapters", tier: landing, setup: servers, flags: "-p 1 -parallel 3 -timeout 20m",
 			tests: selection{packages: product, tags: "chain"}},
-		{name: "e2e", tier: landing, readsDocs: true, script: `test/e2e/run.sh -run "$RUN"`, tests: selection{packages: e2e, tags: "e2e"}},
-		{name: "interactions-sample", tier: landing, script: "test/interactions/run.sh sample",
-			tests: selection{packages: interactions, tags: "e2e", run: "^TestRestarts$", subtests: sample}},
+		// LEVEL, LABELS and ONLY select other scenarios.
+		scenarios("e2e", landing, "", ""),
 
 		// The release gate: 150 minutes on two cores with warm caches, after the landing.
 		{name: "steps-disturbed", tier: gate, setup: servers, flags: "-parallel 1 -timeout 60m",
@@ -77,13 +70,7 @@ func cases() []testCase {
 			tests: selection{packages: []string{"./test/localnet/..."}, tags: "chain"}},
 		{name: "lock-sample", tier: gate, setup: servers, flags: "-timeout 20m",
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration"}},
-		{name: "interactions-all", tier: gate, script: "SKIP=\"${SKIP:+$SKIP|}\"'^TestRestarts$/" + sample + "' test/interactions/run.sh",
-			tests: selection{packages: interactions, tags: "e2e"}},
-		suite("recovery-core", gate, selection{tags: "recovery", run: gateRecovery}),
-		suite("live-core", gate, selection{tags: "live", run: gateLive}),
-		suite("gitops-flux", gate, selection{tags: "gitops", subtests: "^flux$"}),
-		suite("nodes-lost", gate, selection{tags: "nodes", run: gateNodes}),
-		suite("clusters", gate, selection{tags: "clusters"}),
+		scenarios("e2e-gate", gate, "LEVEL=gate", ""),
 
 		// The rest, for many hours.
 		{name: "race-unit", tier: extended, readsDocs: true, setup: []string{gcc, withCgo}, flags: "-race -timeout 30m",
@@ -113,49 +100,36 @@ func cases() []testCase {
 			tests: selection{packages: steps, tags: "integration,daemons", skip: "^TestDaemons$"}},
 		// A daemon that cannot be built fails its own subtest.
 		{name: "daemons-loopback", tier: extended, setup: []string{controlPlane, gcc, buildDaemons + "${DAEMONS:-} || true"},
-			flags: "-parallel 16 -timeout 90m", independentSubtests: true,
+			flags: "-parallel 16 -timeout 90m", resumeDepth: 1,
 			tests: selection{packages: steps, tags: "integration,daemons", run: "^TestDaemons$", subtests: anyOf(os.Getenv("DAEMONS"))}},
 		{name: "embedded-cluster", tier: extended, setup: []string{"test/demo/demo.sh prepare"}, flags: "-timeout 30m",
 			tests: selection{module: "test/cluster", packages: []string{"./e2e"}, tags: "e2e"}},
-		// These chains need no shared library, so they run in an otherwise empty image.
-		{name: "daemons-devnet", tier: extended, script: "ONLY=$RUN test/devnet/run.sh ${CHAINS:-pocketd celestia-appd atomoned}",
-			tests: selection{packages: []string{"./test/devnet"}, tags: "e2e"}},
-		{name: "e2e-whole", tier: extended, readsDocs: true, script: wholeE2E, tests: selection{packages: e2e, tags: "e2e"}},
-		{name: "e2e-long", tier: extended, readsDocs: true, script: wholeE2E, tests: selection{packages: e2e, tags: "e2e,long", skip: e2eApart}},
-		{name: "e2e-crash", tier: extended, script: wholeE2E, tests: selection{packages: e2e, tags: "e2e,long", run: "^Test(Crash|RollCrashes)$"}},
-		{name: "e2e-names", tier: extended, script: `WORKLOADS=each TAGS=long test/e2e/run.sh -run "$RUN"`,
-			tests: selection{packages: e2e, tags: "e2e,long", run: "^TestNames$"}},
-		suite("recovery-rest", extended, selection{tags: "recovery", skip: gateRecovery}),
-		suite("live-rest", extended, selection{tags: "live", skip: gateLive}),
-		suite("gitops-argocd", extended, selection{tags: "gitops", subtests: "^argocd$"}, debian("redis-server", "redis-server")),
-		suite("nodes-rest", extended, selection{tags: "nodes", skip: gateNodes}),
-		suite("adopt", extended, selection{tags: "adopt"}),
-		suite("foreign", extended, selection{tags: "foreign"}),
-		suite("layouts", extended, selection{tags: "layouts"}),
-		suite("shared", extended, selection{tags: "shared"}),
-		suite("laptop", extended, selection{tags: "laptop"}, debian("bsdtar", "libarchive-tools")),
-		suite("matrix", extended, selection{tags: "matrix"}, gcc),
+		scenarios("daemons-devnet", extended, "LEVEL=extended LABELS=daemon-devnets", anyOf(os.Getenv("CHAINS"))),
+		scenarios("matrix", extended, "LEVEL=extended LABELS=matrix", anyOf(os.Getenv("DAEMONS"))),
+		scenarios("e2e-long-demo", extended, "LEVEL=extended LABELS=demo", ""),
+		scenarios("e2e-long-rest", extended, "LEVEL=extended LABELS=-daemon-devnets,-matrix,-demo", ""),
 		{name: "versions", tier: extended, script: "go run ./test/versions"},
 
 		// Searches report findings, and gate nothing.
 		{name: "sim-search", tier: search, script: "SEED= FIRST=$SAMPLE SEEDS=${SEEDS:-2000} test/sim/run.sh"},
 		{name: "fuzz", tier: search, script: "test/fuzz.sh ${FUZZTIME:-20s}"},
 		{name: "mutants-sample", tier: search, script: "go run ./tools/mutants -seed $SAMPLE"},
-		{name: "soak", tier: search, script: "SEED=$SAMPLE test/interactions/run.sh soak", tests: selection{packages: interactions, tags: "e2e,soak"}},
-		{name: "soak-nodes", tier: search, script: "SEED=$SAMPLE NODES=4 test/interactions/run.sh soak",
-			tests: selection{packages: interactions, tags: "e2e,soak"}},
+		scenarios("soak", search, "LEVEL=search SEED=$SAMPLE", "^soak$"),
+		scenarios("soak-nodes", search, "LEVEL=search SEED=$SAMPLE", "^soak-nodes$"),
 	}
 }
 
-const wholeE2E = `TAGS=long test/e2e/run.sh -run "$RUN" -whole -test.timeout 5h`
-
-var interactions = []string{"./test/interactions"}
-
-// suite returns the case for the tests behind one build tag of test/interactions.
-func suite(name string, t tier, tests selection, setup ...string) testCase {
-	tag := tests.tags
-	tests.packages, tests.tags = interactions, "e2e,"+tag
-	return testCase{name: name, tier: t, setup: setup, tests: tests, readsDocs: tag == "shared", script: "test/interactions/run.sh " + tag + ` "$RUN"`}
+// scenarios returns a case for the rows of test/e2e/table_test.go that some variables and a pattern for their
+// names select. The test reads SKIP itself, because it must not start a cluster for scenarios that have passed.
+func scenarios(name string, t tier, variables, names string) testCase {
+	tests := selection{packages: []string{"./test/e2e"}, tags: "e2e"}
+	if names != "" {
+		tests.subtests = "/" + names // on any cluster
+	}
+	return testCase{
+		name: name, tier: t, readsDocs: true, tests: tests, resumeDepth: 2,
+		script: variables + ` "${GO:-go}" test -json -vet=off -count=1 -timeout 0 -tags e2e -run "$RUN" ./test/e2e`,
+	}
 }
 
 // debian returns a setup command that installs packages if a command is missing.

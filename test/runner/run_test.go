@@ -60,7 +60,7 @@ func fakeCases() []testCase {
 			`sleep 3600 & echo $! >out/child`,
 		}},
 		{name: "after", tier: gate, script: script("after")},
-		{name: "scenarios", tier: extended, tests: fakeSelection, independentSubtests: true},
+		{name: "scenarios", tier: extended, tests: fakeSelection, resumeDepth: 1},
 		{name: "verbose", tier: extended, tests: fakeSelection, script: `go test -v -count=1 -tags fake -skip "$SKIP" ./fake`},
 		{name: "teardown", tier: extended, tests: fakeSelection, script: `go test -v -count=1 -tags fake -run "$RUN" ./fake; [ ! -e out/fail-teardown ]`},
 		{name: "silent", tier: extended, tests: fakeSelection, script: "true"},

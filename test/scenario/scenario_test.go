@@ -54,6 +54,7 @@ func TestSelection(t *testing.T) {
 		"a level repeats no other level":      {Selection: Selection{Levels: []string{"gate"}}, want: []string{"fails", "halts"}},
 		"a label selects no search":           {Selection: Selection{Labels: []string{"roll", "scale"}}, want: []string{"fails", "first", "last"}},
 		"a level and a label must both apply": {Selection: Selection{Levels: []string{"search"}, Labels: []string{"roll"}}, want: []string{"soak"}},
+		"a label excludes":                    {Selection: Selection{Labels: []string{"-roll", "-daemons"}}, want: []string{"halts", "last"}},
 		"names":                               {Selection: Selection{Run: "T//^(last|halts)$/scene|T/small/first"}, want: []string{"first", "halts", "last"}},
 		"a run resumes":                       {Selection: Selection{Levels: []string{"gate"}, Skip: "^T$/^small$/^halts$|^T$/^small$/^fails$/^scene$"}, want: []string{"fails"}},
 		"everything has passed":               {Selection: Selection{Skip: "^T$/^small$/^(first|leaves-nothing)$"}},

@@ -16,7 +16,7 @@ import (
 type Selection struct {
 	// Levels default to Landing. With Labels or Run, they default to all but Search and Bench.
 	Levels []string
-	// Labels select the scenarios that have any of them.
+	// Labels select the scenarios that have any of them. A label that starts with "-" excludes scenarios.
 	Labels []string
 	// Run is the value of go test's flag -run.
 	Run string
@@ -91,7 +91,17 @@ func (s Selection) levels(run namePattern) []string {
 }
 
 func (s Selection) hasLabel(r row) bool {
-	return len(s.Labels) == 0 || slices.ContainsFunc(r.labels, func(label string) bool { return slices.Contains(s.Labels, label) })
+	required, found := false, false
+	for _, label := range s.Labels {
+		name, excluded := strings.CutPrefix(label, "-")
+		has := slices.Contains(r.labels, name)
+		if excluded && has {
+			return false
+		}
+		required = required || !excluded
+		found = found || has
+	}
+	return found || !required
 }
 
 // check refuses a misspelled level or label, which would silently select less.
@@ -111,7 +121,7 @@ func (s Selection) check(table []Group) error {
 	}
 	slices.Sort(labels)
 	for _, label := range s.Labels {
-		if !slices.Contains(labels, label) {
+		if !slices.Contains(labels, strings.TrimPrefix(label, "-")) {
 			return fmt.Errorf("LABELS has the unknown label %q; choose from %v", label, slices.Compact(labels))
 		}
 	}

@@ -25,11 +25,12 @@ import (
 var covering = []string{"1.30+3.6", "1.31+3.6", "1.32+3.7", "1.33+3.7", "1.34+lean", "1.37+4.1"}
 
 const (
+	demo = "TestScenarios/^demo$/"
 	// briefScenes follow the demo's own scale-up by workflow. They cover the CRD's validation rules,
 	// a workflow that fails, a scale-down by workflow, and a repair by the watcher.
-	briefScenes = "TestDemo/without_Argo/kubectl_scale_above|TestDrift/hand_scales_up|^TestRefusal$"
+	briefScenes = demo + "runs-as-jobs/kubectl_scale_above|" + demo + "^drift$/hand_scales_up|" + demo + "refused-workflow"
 	// allScenes add the demo's tutorial and a Job.
-	allScenes = briefScenes + "|TestDemo/main_story|TestDemo/without_Argo/kubectl_scale_and_a_Job"
+	allScenes = briefScenes + "|" + demo + "demo-tutorial|" + demo + "runs-as-jobs/kubectl_scale_and_a_Job"
 )
 
 // scenesFor selects all scenes for the oldest pair, and for a pair that is requested by name. `make
@@ -68,12 +69,18 @@ func run(ctx context.Context, pairs []string) error {
 		return fmt.Errorf("make folder for the results: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a temporary folder
+	// go test would not pass a signal on to the test, which must remove its cluster.
+	binary := filepath.Join(dir, "e2e.test")
+	if output, err := exec.CommandContext(ctx, "go", "test", "-tags", "e2e", "-c", "-o", binary, "./test/e2e").CombinedOutput(); err != nil {
+		return fmt.Errorf("compile the scenarios: %w\n%s", err, output)
+	}
+
 	var all []result
 	for i, p := range pairs {
 		kubernetes, argo, _ := strings.Cut(p, "+")
 		fmt.Printf("\n==> %s Kubernetes %s with Argo Workflows %s\n", time.Now().Format(time.TimeOnly), kubernetes, argo)
 		file := filepath.Join(dir, fmt.Sprint(i))
-		err := suite(ctx, kubernetes, argo, scenesFor(p, requested), file)
+		err := suite(ctx, binary, kubernetes, argo, scenesFor(p, requested), file)
 		if ctx.Err() != nil {
 			return errors.New("interrupted")
 		}
@@ -101,9 +108,10 @@ func run(ctx context.Context, pairs []string) error {
 
 // suite brings the demo up on a cluster of its own with these releases, and runs
 // the scenes on it. The results are written to a file.
-func suite(ctx context.Context, kubernetes, argo, scenes, results string) error {
-	cmd := exec.CommandContext(ctx, "env", "TAGS=long", "test/e2e/run.sh", "-run", scenes, "-results", results)
-	cmd.Env = append(os.Environ(), "KUBERNETES="+kubernetes, "ARGO="+argo)
+func suite(ctx context.Context, binary, kubernetes, argo, scenes, results string) error {
+	cmd := exec.CommandContext(ctx, binary, "-test.v", "-test.timeout=110m", "-test.run", scenes, "-results", results)
+	cmd.Dir = "test/e2e"
+	cmd.Env = append(os.Environ(), "KUBERNETES="+kubernetes, "ARGO="+argo, "LEVEL=", "LABELS=", "SKIP=")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// It takes its cluster down before it ends.
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
