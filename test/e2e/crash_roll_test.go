@@ -13,17 +13,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// rollCrashes ends a restart of all validators after each of its effects, and lets whoever
-// comes next finish it. All its steps are in one process.
-func rollCrashes(t *testing.T, d *demo) {
+// crashRollScene interrupts a restart of all validators after an effect. All its steps are in one process.
+func (d *demo) crashRollScene(t *testing.T, c crash) {
+	t.Helper()
 	d.at(t, base)
-	from := d.chain().heightNow(t)
-	for _, step := range []string{"acquire-lock", "plan", "roll", "save-state", "release-lock"} {
-		for _, way := range []string{killed, deleted} {
-			d.scene(t, fmt.Sprintf("roll: %s after its effect, %s", step, way), func(t *testing.T) string { return d.crashRoll(t, step, way) })
-		}
-	}
-	d.wentOn(t, from)
+	d.scene(t, c.name(), func(t *testing.T) string { return d.crashRoll(t, c.step, c.way) })
 }
 
 func (d *demo) crashRoll(t *testing.T, step, way string) string {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"syscall"
@@ -31,15 +32,16 @@ type crash struct {
 }
 
 const (
-	killed  = "SIGKILL"    // of the step's process: nobody gets to clean up
-	deleted = "pod delete" // SIGTERM, then the pod is gone
+	killed  = "kill"   // SIGKILL for the step's process, which cannot clean up
+	deleted = "delete" // SIGTERM, then the pod is gone
 )
 
-func (c crash) when() string {
+func (c crash) name() string {
+	moment := "start"
 	if c.after {
-		return "after its effect"
+		moment = "after"
 	}
-	return "at its start"
+	return fmt.Sprintf("crash-%s-%s-%s-%s", c.operation, c.step, moment, c.way)
 }
 
 // onlyLook are the steps without an effect.
@@ -58,32 +60,70 @@ func cells(operation step.Operation) (all []crash) {
 	return all
 }
 
-// crashMatrix ends every step in every way.
-func crashScenarios() []scenario.Scenario[*demo] {
-	return []scenario.Scenario[*demo]{
-		row("crash-matrix", extended, "demo crash", crashMatrix),
-		row("crashed-rolls", extended, "demo crash roll", rollCrashes),
+// pinnedCrashes end each step once, and use each way at both moments. They alternate between the operations,
+// so that each starts from the count that the previous one has left.
+var pinnedCrashes = []crash{
+	// Argo's executor exits with 2 if its pod is deleted just as a step ends.
+	{operation.ScaleDown, "acquire-lock", true, deleted},
+	{operation.ScaleUp, "plan", false, killed},
+	{operation.ScaleDown, "unstake", true, killed},
+	{operation.ScaleUp, "load-keys", false, killed},
+	{operation.ScaleDown, "scale", true, deleted},
+	{operation.ScaleUp, "wait-ready", false, deleted},
+	{operation.ScaleDown, "verify-consensus", false, killed},
+	{operation.ScaleUp, "stake", true, killed},
+	{operation.ScaleDown, "save-state", false, killed},
+	{operation.ScaleUp, "scale", false, killed},
+	{operation.ScaleDown, "release-lock", false, killed},
+	{operation.ScaleUp, "stake", true, deleted},
+}
+
+// crashScenarios test the reaction of the kubelet and of Argo. test/integration and the simulator
+// interrupt every step.
+func crashScenarios() (all []scenario.Scenario[*demo]) {
+	add := func(name string, level scenario.Level, run func(*testing.T, *demo)) {
+		all = append(all, row(name, level, "demo crash", func(t *testing.T, d *demo) {
+			from := d.chain().heightNow(t)
+			run(t, d)
+			d.wentOn(t, from)
+		}))
+	}
+	for _, c := range pinnedCrashes {
+		add(c.name(), gate, func(t *testing.T, d *demo) { d.crashScene(t, c) })
+	}
+	for _, c := range []crash{{operation.Roll, "roll", true, killed}, {operation.Roll, "plan", true, deleted}} {
+		add(c.name(), gate, func(t *testing.T, d *demo) { d.crashRollScene(t, c) })
+	}
+	add("crashed-components", extended, func(t *testing.T, d *demo) { d.outsideParts(t) })
+	add("validator-without-funds", extended, func(t *testing.T, d *demo) { d.partialFailure(t) })
+	add("validator-that-never-starts", extended, func(t *testing.T, d *demo) { d.neverStarts(t) })
+	add("claim-retention", extended, func(t *testing.T, d *demo) { d.claims(t) })
+	add("crash-sample", search, func(t *testing.T, d *demo) { d.crashSample(t) })
+	return all
+}
+
+// crashSample draws from the cells that are not pinned.
+func (d *demo) crashSample(t *testing.T) {
+	const rounds = 4
+	draw := func(o step.Operation) []crash {
+		all := slices.DeleteFunc(cells(o), func(c crash) bool { return slices.Contains(pinnedCrashes, c) })
+		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		return all
+	}
+	down, up := draw(operation.ScaleDown), draw(operation.ScaleUp)
+	for i := range rounds {
+		d.crashScene(t, down[i])
+		d.crashScene(t, up[i])
 	}
 }
 
-func crashMatrix(t *testing.T, d *demo) {
-	up, down := cells(operation.ScaleUp), cells(operation.ScaleDown)
-	require.Len(t, up, len(down))
-	from := d.chain().heightNow(t)
-	d.outsideParts(t)
-	d.partialFailure(t)
-	d.neverStarts(t)
-	d.claims(t)
-	for i := range up {
-		d.crashScene(t, down[i], 5, 4)
-		d.crashScene(t, up[i], 4, 5)
-	}
-	d.wentOn(t, from)
-}
-
-func (d *demo) crashScene(t *testing.T, c crash, from, to int) {
+func (d *demo) crashScene(t *testing.T, c crash) {
 	t.Helper()
-	d.scene(t, fmt.Sprintf("%s: %s %s, %s", c.operation, c.step, c.when(), c.way), func(t *testing.T) string {
+	from, to := 4, 5
+	if c.operation == operation.ScaleDown {
+		from, to = 5, 4
+	}
+	d.scene(t, c.name(), func(t *testing.T) string {
 		var height int64
 		var hit string
 		var o outcome

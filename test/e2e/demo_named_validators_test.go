@@ -17,7 +17,6 @@ func namedValidators(t *testing.T, d *demo) {
 	d.scene(t, "roll restarts a validator, and blocks go on", func(t *testing.T) string {
 		return d.roll(t, statefulSet+"-2", 1)
 	})
-	d.scene(t, "roll restarts all, one after another", func(t *testing.T) string { return d.roll(t, "", 5) })
 	d.scene(t, "remove takes out the second of five, and its pod runs on", func(t *testing.T) string {
 		second := statefulSet + "-1"
 		o := d.runNamed(t, "remove", second)

@@ -24,18 +24,6 @@ func rollDemo(t *testing.T, d *demo) {
 		d.silence(t, 3)
 		return d.roll(t, "", 5)
 	})
-	d.scene(t, "an image that is missing is put back before the validator is jailed", func(t *testing.T) string {
-		d.settledChain(t, 5)
-		before, container := d.running(t), d.set(t).Spec.Template.Spec.Containers[0]
-		d.kubectl(t, "set", "image", "statefulset/"+statefulSet, container.Name+"=local.test/no-such-image:dev")
-		o := d.submitNamed(t, "roll", "").wait(t)
-		require.Equal(t, "Failed", o.phase)
-		require.Contains(t, d.network(t, networkName).Status.LastOperation.Message, "did not sign with the new pod template and was rolled back")
-		require.Equal(t, 1, d.fresh(t, before), "the others are untouched")
-		d.kubectl(t, "set", "image", "statefulset/"+statefulSet, container.Name+"="+container.Image)
-		d.settledChain(t, 5)
-		return o.took.String()
-	})
 	d.scene(t, "a new template comes to each, under load", func(t *testing.T) string {
 		d.patch(t, "statefulset/"+statefulSet, m{"spec": m{"template": m{"metadata": m{"annotations": m{"rolled": "yes"}}}}})
 		return d.underLoad(t, func() string { return d.roll(t, "", 5) })

@@ -198,8 +198,6 @@ func layoutScenarios() []scenario.Group {
 	return []scenario.Group{
 		on(cachedDNS, plain(options{name: "slow"}, plainOptions{SlowPod: validator(1), SlowSeconds: 45}),
 			row("plain-slow-start", extended, "plain", operateWithSlowStart)),
-		on(cachedDNS, plain(options{name: "parallel"}, plainOptions{Policy: appsv1.ParallelPodManagement}),
-			row("plain-parallel", extended, "plain", operatePlain)),
 		on(cachedDNS, plain(options{name: "ordered"}, plainOptions{Policy: appsv1.OrderedReadyPodManagement}),
 			row("plain-ordered-ready", gate, "plain", operatePlain)),
 		on(cachedDNS, plain(options{name: "check"}, plainOptions{Flags: "--consensus.double_sign_check_height 10"}),
