@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -16,6 +17,8 @@ import (
 type blame struct {
 	// faulted are the validators that a fault has hit, or whose pod the user has scaled away.
 	faulted [soakCandidates]bool
+	// downSince has the height of the last fault for each validator that has not recovered from it.
+	downSince map[int]int64
 	// movedOut are the validators that are handed over to another network, which does not exist here.
 	movedOut      [soakCandidates]bool
 	secretEdits   [soakCandidates]int
@@ -29,10 +32,11 @@ type blame struct {
 }
 
 // hit records a fault, and the pod that it deletes, if any.
-func (b *blame) hit(ordinal int, deleted *corev1.Pod) {
-	b.faulted[ordinal] = true
+func (s *soak) hit(ordinal int, deleted *corev1.Pod) {
+	s.faulted[ordinal] = true
+	s.downSince[ordinal] = s.audit.height
 	if deleted != nil {
-		b.deleted = append(b.deleted, deleted.UID)
+		s.deleted = append(s.deleted, deleted.UID)
 	}
 }
 
@@ -44,8 +48,9 @@ func broken(p *corev1.Pod) bool {
 // stranded reports whether the history has left a validator in a state in which it may be unable to sign.
 func (s *soak) stranded(t *testing.T, ordinal int) bool {
 	t.Helper()
+	_, down := s.downSince[ordinal]
 	switch {
-	case s.faulted[ordinal], s.movedOut[ordinal], s.secretEdits[ordinal] > 1:
+	case down, s.movedOut[ordinal], s.secretEdits[ordinal] > 1:
 		return true
 	// An upgrade must restart a validator whose Secret is prepared for another operation.
 	case s.secretEdits[ordinal] > 0 && s.upgraded():
@@ -58,15 +63,57 @@ func (s *soak) stranded(t *testing.T, ordinal int) bool {
 	return false
 }
 
-// excuse tells the audit which jailings and halts the history itself can cause. checkStops and
+// excuse tells the audit which jailings and halts the history itself can cause now. checkStops and
 // checkSettled still check Rollcall's part in such a halt.
 func (s *soak) excuse(t *testing.T) {
 	t.Helper()
-	for ordinal := range soakCandidates {
-		address := s.stakes[validator(ordinal)].address()
-		if s.stakes[validator(ordinal)].staked() && !slices.Contains(s.audit.plannedJails, address) && s.stranded(t, ordinal) {
-			s.audit.plannedJails = append(s.audit.plannedJails, address)
-			s.audit.haltExpected = true
+	// A stopping node may sign some more blocks, and the audit's height lags.
+	const lingers = 10
+	for ordinal, since := range s.downSince {
+		if s.audit.height > since+lingers && s.signs(t, ordinal) {
+			delete(s.downSince, ordinal)
 		}
 	}
+
+	mayHalt := false
+	for ordinal := range soakCandidates {
+		v := s.stakes[validator(ordinal)]
+		stranded := v.staked() && s.stranded(t, ordinal)
+		mayHalt = mayHalt || stranded && v.bonded()
+		excused := slices.Index(s.audit.plannedJails, v.address())
+		switch {
+		case stranded && excused < 0:
+			s.audit.plannedJails = append(s.audit.plannedJails, v.address())
+		case !stranded && excused >= 0 && s.signs(t, ordinal) && s.neverJailed(t, v.address()):
+			s.audit.plannedJails = slices.Delete(s.audit.plannedJails, excused, excused+1)
+		}
+	}
+
+	if s.audit.haltExpected && !mayHalt {
+		// The next headers may still show the halt.
+		s.audit.plannedHalts = append(s.audit.plannedHalts, s.audit.height)
+	}
+	s.audit.haltExpected = mayHalt
+}
+
+// signs reports whether a validator has a ready pod, and has signed the last complete commit.
+func (s *soak) signs(t *testing.T, ordinal int) bool {
+	t.Helper()
+	pod := s.findPod(t, ordinal)
+	if pod == nil || !isReady(pod) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), pollInterval)
+	defer cancel()
+	commit, err := s.chain().Commit(ctx, s.audit.height-1)
+	return err == nil && slices.Contains(commit.Signers, s.stakes[validator(ordinal)].address())
+}
+
+// neverJailed is false if the chain does not answer. An excused jailing stays in the chain's state.
+func (s *soak) neverJailed(t *testing.T, address string) bool {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), pollInterval)
+	defer cancel()
+	jailed, err := everJailed(ctx, s.chain())
+	return err == nil && !slices.Contains(jailed, address)
 }

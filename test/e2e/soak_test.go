@@ -88,7 +88,7 @@ type soak struct {
 
 func newSoak(t *testing.T, h history.History, hasWorkers bool) *soak {
 	t.Helper()
-	s := &soak{setup: h.Setup, hasWorkers: hasWorkers, Requests: history.NewRequests()}
+	s := &soak{setup: h.Setup, hasWorkers: hasWorkers, Requests: history.NewRequests(), blame: blame{downSince: map[int]int64{}}}
 	s.network = newNetwork(t, options{
 		name: "soak", validators: history.InitialValidators, candidates: soakCandidates, jailAfter: soakJailAfter,
 		each: h.Setup.Each, onDelete: h.Setup.OnDelete, serverSide: true,

@@ -114,6 +114,7 @@ func operationScenarios() []scenario.Group {
 			row("exceeded-quota", extended, "scale roll", exceededQuota)),
 		on(oneNode, unstarted(options{name: "late", jailAfter: 9000}),
 			row("late-votes", extended, "scale roll", lateVotes).Final()).Alone(),
+		on(noCluster, noNetwork, row("soak-excuses-end", landing, "soak", soakExcusesEnd)),
 		on(oneNode, noNetwork,
 			row("soak", search, "soak", randomHistories).Needs(signerBuild, rotationBuild)).Alone(),
 	}
