@@ -51,6 +51,7 @@ type outcome struct {
 	name, phase, message string
 	reports              []report // in the order of pods and containers
 	took                 time.Duration
+	retried              bool // an attempt of the workflow has failed
 }
 
 // succeeded checks that a workflow has.
@@ -125,11 +126,22 @@ func (w workflow) wait(t *testing.T) outcome {
 		}
 		o.phase, _, _ = unstructured.NestedString(u.Object, "status", "phase")
 		o.message, _, _ = unstructured.NestedString(u.Object, "status", "message")
+		o.retried = hasFailedNode(u)
 		return o.phase == "Succeeded" || o.phase == "Failed" || o.phase == "Error", fmt.Sprintf("phase %q %s", o.phase, o.message)
 	})
 	o.took = time.Since(w.submitted)
 	o.reports = w.d.reports(t, "workflows.argoproj.io/workflow="+w.name)
 	return o
+}
+
+func hasFailedNode(workflow *unstructured.Unstructured) bool {
+	nodes, _, _ := unstructured.NestedMap(workflow.Object, "status", "nodes")
+	for name := range nodes {
+		if phase, _, _ := unstructured.NestedString(nodes, name, "phase"); phase == "Failed" || phase == "Error" {
+			return true
+		}
+	}
+	return false
 }
 
 // run submits and waits.

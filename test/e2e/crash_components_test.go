@@ -19,15 +19,14 @@ import (
 func (d *demo) outsideParts(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		alone  bool // the run itself must go on
 		strike func(t *testing.T, w workflow)
 	}{
-		{"the API server is killed", false, func(t *testing.T, _ workflow) { d.killAPIServer(t) }},
-		{"the node's kubelet is restarted", false, func(t *testing.T, _ workflow) { d.component(t, "restart", "kubelet") }},
-		{"Argo's controller is deleted", false, func(t *testing.T, _ workflow) {
+		{"the API server is killed", func(t *testing.T, _ workflow) { d.killAPIServer(t) }},
+		{"the node's kubelet is restarted", func(t *testing.T, _ workflow) { d.component(t, "restart", "kubelet") }},
+		{"Argo's controller is deleted", func(t *testing.T, _ workflow) {
 			d.ok(t, "kubectl", "-n", "argo", "delete", "pod", "-l", "app=workflow-controller", "--wait=false")
 		}},
-		{"the run's pod is evicted", true, func(t *testing.T, w workflow) {
+		{"the run's pod is evicted", func(t *testing.T, w workflow) {
 			require.NoError(t, d.evict(request(t), d.podOf(t, w)))
 		}},
 	} {
@@ -38,13 +37,8 @@ func (d *demo) outsideParts(t *testing.T) {
 			d.untilHeld(t, w, []string{"stake", "verify-consensus"})
 			start := time.Now()
 			c.strike(t, w)
-			o := w.wait(t)
-			seen := fmt.Sprintf("the run: %s, %s after it", o.phase, time.Since(start).Round(time.Second))
-			if o.phase != "Succeeded" {
-				require.False(t, c.alone, "%s; reports: %+v", o.message, o.reports)
-				d.run(t, "scale-up", 5, "lockWait=5m", "network="+networkName).succeeded(t)
-				seen += "; the next: Succeeded"
-			}
+			w.wait(t).succeeded(t)
+			seen := fmt.Sprintf("the run succeeded %s after it", time.Since(start).Round(time.Second))
 			return fmt.Sprintf("%s; %s; %s", seen, d.requireSigning(t, 5), d.sent(t, height, 1))
 		})
 	}

@@ -125,67 +125,94 @@ func (d *demo) crashScene(t *testing.T, c crash) {
 	}
 	d.scene(t, c.name(), func(t *testing.T) string {
 		var height int64
-		var hit string
-		var o outcome
-		// A step may be over before it was seen; that run proves nothing.
-		for range maxMisses {
+		untilInterrupted(t, c, func() (struck bool, o outcome) {
 			d.at(t, from)
 			height = d.chain().heightNow(t)
 			w := d.submit(t, c.operation, to, "lockWait=0s", "network="+networkName)
-			hit = d.crash(t, w, c, height, to)
-			if o = w.wait(t); hit != "" {
-				break
-			}
-		}
-		require.NotEmpty(t, hit, "%s was never seen at work, in %d runs", c.step, maxMisses)
-		o.succeeded(t) // Argo retries the pod
-		return fmt.Sprintf("%s; %s; %s", hit, d.requireSigning(t, to), d.sent(t, height, 1))
+			return d.crash(t, w, c, height, to), w.wait(t)
+		})
+		return fmt.Sprintf("%s; %s", d.requireSigning(t, to), d.sent(t, height, 1))
 	})
 }
 
-const maxMisses = 5
-
-// crash waits for the moment and strikes. It returns what was hit, or nothing
-// when the run ended without having been caught at that moment.
-func (d *demo) crash(t *testing.T, w workflow, c crash, height int64, to int) string {
+// untilInterrupted repeats a run until the crash has cost it an attempt. Only a sampled crash may always miss.
+func untilInterrupted(t *testing.T, c crash, run func() (struck bool, o outcome)) {
 	t.Helper()
-	var pid int
-	var pod string
-	if c.after {
-		eventuallyEvery(t, seekEvery, runLimit, "effect of "+c.step, func(ctx context.Context) (bool, string) {
-			if pid == 0 {
-				pid, pod = process(w, c.step) // the step may end faster than it can be found after its effect
-			}
-			return d.affected(ctx, w, c.step, height, to)
-		})
-	} else {
-		if pid, pod = d.seek(t, w, c.step); pid == 0 {
-			return ""
-		}
-	}
-	require.NotEmpty(t, w.name)
-	if c.way == deleted {
-		if pod == "" {
-			pod = d.podOf(t, w)
-		}
-		err := d.kube.CoreV1().Pods(namespace).Delete(request(t), pod, metav1.DeleteOptions{})
-		if statusOf(err).Code != 404 {
-			require.NoError(t, err)
-		}
-		return "pod deleted"
-	}
-	var err error = syscall.ESRCH
-	if pid != 0 {
-		err = syscall.Kill(pid, syscall.SIGKILL)
-	}
-	switch {
-	case errors.Is(err, syscall.ESRCH) && c.after:
-		return "the step had ended" // which is after its effect, too
-	case errors.Is(err, syscall.ESRCH):
-		return ""
+	err := repeatCrash(run)
+	sampled := c.operation != operation.Roll && !slices.Contains(pinnedCrashes, c)
+	if sampled && errors.Is(err, errMissed) {
+		t.Skipf("%s ends too soon for this crash", c.step)
 	}
 	require.NoError(t, err)
-	return "killed"
+}
+
+var errMissed = errors.New("the crash has missed its step in every run")
+
+// repeatCrash requires that every run succeeds by itself, because Argo retries the pod. A step may end before
+// the crash arrives, and that run proves nothing.
+func repeatCrash(run func() (struck bool, o outcome)) error {
+	const maxMisses = 5
+	for range maxMisses {
+		struck, o := run()
+		if o.phase != "Succeeded" {
+			return fmt.Errorf("workflow %s is %s: %s; reports: %+v", o.name, o.phase, o.message, o.reports)
+		}
+		if struck && o.retried {
+			return nil
+		}
+	}
+	return errMissed
+}
+
+// A crash counts only if it has interrupted a run that then succeeds.
+func crashVerdicts(t *testing.T, _ struct{}) {
+	always := func(struck bool, o outcome) func() (bool, outcome) {
+		return func() (bool, outcome) { return struck, o }
+	}
+	require.NoError(t, repeatCrash(always(true, outcome{phase: "Succeeded", retried: true})))
+	require.ErrorIs(t, repeatCrash(always(false, outcome{phase: "Succeeded"})), errMissed, "the process was not found")
+	require.ErrorIs(t, repeatCrash(always(true, outcome{phase: "Succeeded"})), errMissed, "the pod had already completed")
+	require.ErrorContains(t, repeatCrash(always(true, outcome{phase: "Failed", retried: true})), "is Failed", "no second workflow replaces a failed one")
+}
+
+// crash waits for the moment and strikes. It reports false if the step or its pod was gone.
+func (d *demo) crash(t *testing.T, w workflow, c crash, height int64, to int) bool {
+	t.Helper()
+	if !c.after {
+		pid, pod := d.seek(t, w, c.step)
+		return pid != 0 && d.strike(t, c.way, pid, pod)
+	}
+	var pid int
+	var pod string
+	eventuallyEvery(t, seekEvery, runLimit, "effect of "+c.step, func(ctx context.Context) (bool, string) {
+		if pid == 0 {
+			pid, pod = process(w, c.step) // the step may end faster than it can be found after its effect
+		}
+		return d.affected(ctx, w, c.step, height, to)
+	})
+	if pod == "" {
+		pod = d.podOf(t, w)
+	}
+	return d.strike(t, c.way, pid, pod)
+}
+
+// strike kills a process or deletes its pod, and reports whether that still existed.
+func (d *demo) strike(t *testing.T, way string, pid int, pod string) bool {
+	t.Helper()
+	var err error
+	switch {
+	case way == deleted:
+		err = d.kube.CoreV1().Pods(namespace).Delete(request(t), pod, metav1.DeleteOptions{})
+	case pid == 0:
+		return false
+	default:
+		err = syscall.Kill(pid, syscall.SIGKILL)
+	}
+	if errors.Is(err, syscall.ESRCH) || statusOf(err).Code == 404 {
+		return false
+	}
+	require.NoError(t, err)
+	return true
 }
 
 // seek finds a step's process as soon as it is there; pid is 0 when the workflow

@@ -183,14 +183,17 @@ func (s *gitOpsSite) holds(t *testing.T) bool {
 // killWatcher ends the run in the watcher's process without any cleanup.
 func (s *gitOpsSite) killWatcher(t *testing.T) {
 	t.Helper()
+	hit := 0
 	for _, p := range s.listPods(t, "") {
 		if strings.HasPrefix(p.Name, "rollcall-watch") || strings.HasPrefix(p.Name, "rollcall-reconcile") && p.Status.Phase == corev1.PodRunning {
 			pids := processesOf(t, &p)
 			signalAll(pids, syscall.SIGSTOP)
 			s.kubectl(t, "delete", "pod", p.Name, "--wait=false")
 			signalAll(pids, syscall.SIGKILL)
+			hit += len(pids)
 		}
 	}
+	require.Positive(t, hit, "killed processes")
 }
 
 func (s *gitOpsSite) logFailure(t *testing.T) {

@@ -73,6 +73,7 @@ func demoScenarios() []scenario.Group {
 			row("restored-namespace", gate, "demo backup", restoreNamespace).Final(),
 			row("upgrade-during-drains", extended, "demo upgrade", upgradeDemo).Final(),
 		})...),
+		on(noCluster, noNetwork, row("crash-verdicts", landing, "crash", crashVerdicts)),
 		on(demoEachCluster, theDemo(firstOfEach), row("workload-for-each", extended, "demo members", workloadForEach).Final()),
 	}
 }
