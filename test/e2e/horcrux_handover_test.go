@@ -5,7 +5,6 @@ package e2e
 import (
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -49,14 +48,14 @@ func handOverToHorcrux(t *testing.T, n *network, signer *horcrux) {
 	})
 
 	signer.start(t)
-	started := time.Now()
+	started := n.height(t)
 	n.until(t, "a signature of Horcrux", func() bool {
-		require.Less(t, time.Since(started), time.Minute, "the outage after the start of the cosigners")
+		require.Less(t, n.audit.height-started, int64(60), "the blocks of the outage after the start of the cosigners")
 		head := n.audit.height
 		missed, _ := n.missedBlocks(t, key.Address, head-1)
 		return len(missed) == 0
 	})
-	t.Logf("the validator signs %s after the start of the cosigners", time.Since(started).Round(time.Second))
+	t.Logf("the validator signs %d blocks after the start of the cosigners", n.audit.height-started)
 	n.requireExit(t, run, fault.OK)
 	t.Log(run.output.String())
 	n.awaitHealthy(t)

@@ -161,16 +161,17 @@ func invalidPruning(t *testing.T, s *scriptedSite) {
 
 func invalidSetting(t *testing.T, s *scriptedSite, value, nodeError string) {
 	t.Helper()
-	// The margin covers the kubelet's first back-off, and the steps that end a run.
-	const ordinal, margin = 2, 40 * time.Second
+	// The margin covers the kubelet's first back-off, and the steps that end a run. A block takes at least a second.
+	const ordinal, margin = 2, 40
+	const maxBlocks = int64(troubleAfter/time.Second) + margin
 	before, pods := s.pod(t, ordinal), s.podUIDs(t)
 	s.helmUpgrade(t, value)
-	var crashed time.Time
+	var crashedAt int64
 	s.onPoll = func() {
-		if !crashed.IsZero() {
-			require.Less(t, time.Since(crashed), troubleAfter+margin, "the run continues although the previous revision crashes")
+		if crashedAt > 0 {
+			require.Less(t, s.audit.height-crashedAt, maxBlocks, "the run continues although the previous revision crashes")
 		} else if p := s.findPod(t, ordinal); p != nil && p.UID != before.UID && revisionOf(p) == revisionOf(before) && lastExit(p, "node") != nil {
-			crashed = time.Now()
+			crashedAt = s.audit.height
 		}
 	}
 	assertMentions(t, s.operate(t, fault.TimedOut, "roll", validator(ordinal)), nodeError, "node-settings")
