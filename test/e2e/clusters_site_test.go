@@ -47,7 +47,7 @@ func newClustersSite(t *testing.T, dir string) *clustersSite {
 		config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{CurrentContext: m}).ClientConfig()
 		require.NoError(t, err)
 		config.QPS, config.Burst = 100, 200
-		s.in[m] = &network{options: s.options, namespace: s.namespace, kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config)}
+		s.in[m] = &network{options: s.options, installed: thisRelease, namespace: s.namespace, kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config)}
 	}
 	return s
 }

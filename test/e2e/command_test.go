@@ -62,7 +62,7 @@ type invocation struct {
 func (n *network) submit(t *testing.T, args ...string) *invocation {
 	t.Helper()
 	t.Logf("height %d: kubectl rollcall %s", n.audit.height, strings.Join(args, " "))
-	return background(t, exec.CommandContext(t.Context(), "kubectl-rollcall", append([]string{"-n", n.namespace}, args...)...))
+	return background(t, exec.CommandContext(t.Context(), n.installed.plugin, append([]string{"-n", n.namespace}, args...)...))
 }
 
 // background starts a command, and logs its output if the test fails.

@@ -56,10 +56,16 @@ type options struct {
 	onWorkers bool
 }
 
+// rollcallRelease is a plugin, and the images that its manifests get.
+type rollcallRelease struct{ plugin, image, nodeImage string }
+
+var thisRelease = rollcallRelease{"kubectl-rollcall", rollcallImage, chainImage}
+
 // network is a devnet in its own namespace. It has no watcher, and its reconcile CronJob is
 // suspended, so that a scenario decides when reconcile runs.
 type network struct {
 	options
+	installed rollcallRelease
 	namespace string
 	dir       string // for files that outlive a scenario
 	kube      kubernetes.Interface
@@ -93,7 +99,7 @@ func newNetwork(t *testing.T, o options, dir string) *network {
 	require.NoError(t, err)
 	config.QPS, config.Burst = 100, 200
 	n := &network{
-		options: o, namespace: o.name + "-" + rand.String(4), dir: dir, image: chainImage, audit: &audit{noSlashing: o.noSlashing},
+		options: o, installed: thisRelease, namespace: o.name + "-" + rand.String(4), dir: dir, image: chainImage, audit: &audit{noSlashing: o.noSlashing},
 		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
 	}
 	if o.rotatesKeys {
@@ -159,10 +165,10 @@ func (n *network) close(t *testing.T) {
 // manifest returns the output of "new devnet" for the current image, adapted to the options.
 func (n *network) manifest(t *testing.T) []*unstructured.Unstructured {
 	t.Helper()
-	objects := kubetest.Decode(t, []byte(execute(t, "", "kubectl-rollcall", "new", "devnet", "--chain=demo-chain",
+	objects := kubetest.Decode(t, []byte(execute(t, "", n.installed.plugin, "new", "devnet", "--chain=demo-chain",
 		"--without-reconcile="+strconv.FormatBool(!n.watched),
 		"--name="+n.namespace, "--chain-id="+chainID, "--validators="+strconv.Itoa(n.validators), "--accounts="+strconv.Itoa(n.candidates), "--each="+strconv.FormatBool(n.each),
-		"--image="+n.image, "--node-image="+chainImage, "--rollcall-image="+rollcallImage)))
+		"--image="+n.image, "--node-image="+n.installed.nodeImage, "--rollcall-image="+n.installed.image)))
 	for _, o := range objects {
 		switch {
 		case o.GetKind() == "ConfigMap" && o.GetName() == "chain-settings":

@@ -291,6 +291,9 @@ func infrastructureScenarios() []scenario.Group {
 		// It needs the first image, and the temporary keys of the move.
 		on(fourClusters, spreadChain(), row("clusters-returned-key", extended, "clusters", clustersReturnedKey)),
 
+		on(onlyArgo, unstarted(options{name: "previous", watched: true}),
+			row("previous-release", gate, "install", continuePreviousRelease).Needs(previousBuild)),
+
 		on(withoutCRDs, gitOps("flux", flux{}), row("flux", gate, "gitops", operateByCommits).Needs(fluxBuild)),
 		on(withoutCRDs, gitOps("argocd", argoCD{}), row("argocd", extended, "gitops", operateByCommits).Needs(debianPackages("redis-server", "redis-server"))),
 	}

@@ -40,6 +40,7 @@ var (
 
 	// The scenarios on these clusters install the CRDs themselves.
 	withoutCRDs  = topology{name: "without-crds", start: startWithoutCRDs}.cluster()
+	onlyArgo     = topology{name: "only-argo", serial: true, start: startWithArgo}.cluster()
 	emptyCluster = topology{name: "empty", serial: true, start: startEmpty}.cluster()
 )
 

@@ -1,0 +1,111 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/test/scenario"
+)
+
+// previousCommit is the last release. Update it after each release.
+const previousCommit = "132bb18a"
+
+const previousImage, previousNodeImage = "local.test/rollcall:previous", "local.test/rollcall-node:previous"
+
+// previousDir has the sources, the binaries and the images of the previous release.
+func previousDir() (string, error) {
+	cache, err := os.UserCacheDir()
+	return filepath.Join(cache, "rollcall", "releases", previousCommit), err
+}
+
+var previousBuild = scenario.Build{Name: "release " + previousCommit, Run: func(ctx context.Context) error {
+	dir, err := previousDir()
+	if err != nil {
+		return err
+	}
+	return runScript(ctx, fmt.Sprintf(`
+		commit=%s dir=%q
+		[ ! -e "$dir/complete" ] || exit 0
+		git cat-file -e "$commit" || { echo "this clone has no commit $commit; run: git fetch --unshallow"; exit 1; }
+		mkdir -p "$dir"
+		git archive "$commit" | tar -x -C "$dir"
+		cd "$dir"
+		CGO_ENABLED=0 go build -buildvcs=false -o bin/ ./cmd/rollcall ./cmd/rollcall-node ./cmd/kubectl-rollcall
+		images/rollcall/image.sh bin --tag %s --output rollcall.tar
+		images/rollcall-node/image.sh bin --tag %s --output rollcall-node.tar
+		touch complete`, previousCommit, dir, previousImage, previousNodeImage))
+}}
+
+// The previous release creates and scales a network. Its plugin and its manifests then run this tree's image.
+// Last, the installation is upgraded as in docs/guides/upgrade-rollcall.md.
+func continuePreviousRelease(t *testing.T, n *network) {
+	dir, err := previousDir()
+	require.NoError(t, err)
+	execute(t, "", "cluster", clusterArgs("load", filepath.Join(dir, "rollcall.tar"), filepath.Join(dir, "rollcall-node.tar"))...)
+	applyCRDs := func(r rollcallRelease) {
+		execute(t, execute(t, "", r.plugin, "new", "definitions"), "kubectl", "apply", "--server-side", "--force-conflicts", "-f", "-")
+		execute(t, "", "kubectl", "wait", "--for=condition=Established", "crds", "--all")
+	}
+
+	n.installed = rollcallRelease{filepath.Join(dir, "bin", "kubectl-rollcall"), previousImage, previousNodeImage}
+	applyCRDs(n.installed)
+	n.apply(t, n.manifest(t))
+	n.awaitHealthy(t)
+	n.rollcall(t, "scale", "5")
+	members := n.requireSigners(t, 5)
+	backup := filepath.Join(n.dir, "backup.yaml")
+	n.rollcall(t, "backup", "--to", backup)
+	sent := n.transactions(t)
+
+	install := func(r rollcallRelease) {
+		pods := n.podUIDs(t)
+		n.installed = r
+		n.apply(t, n.manifest(t))
+		n.kubectl(t, "rollout", "status", "deployment/rollcall-watch", "--timeout=3m")
+		n.kubectl(t, "wait", "jobs", "-l", "app.kubernetes.io/component=genesis", "--for=condition=Complete", "--timeout=3m")
+		n.reconcile(t)
+		require.Equal(t, pods, n.podUIDs(t), "pods after the installation")
+		require.Equal(t, members, n.requireSigners(t, 5))
+		require.Equal(t, sent, n.transactions(t))
+	}
+
+	applyCRDs(thisRelease)
+	install(rollcallRelease{n.installed.plugin, rollcallImage, previousNodeImage})
+	pods := n.podUIDs(t)
+	n.rollcall(t, "roll", validator(4))
+	n.requireOnlyRestarted(t, pods, 4)
+	require.Equal(t, rollcallImage, imageOfStep(t, n), "the image of the roll")
+
+	install(rollcallRelease{thisRelease.plugin, rollcallImage, previousNodeImage})
+	n.rollcall(t, "rbac", "--apply")
+	n.rollcall(t, "doctor")
+	n.rollcall(t, "restore", backup, "--dry-run")
+
+	install(thisRelease)
+	n.rollcall(t, "roll")
+	for _, p := range n.listPods(t, validatorSelector) {
+		require.Equal(t, thisRelease.nodeImage, p.Spec.InitContainers[0].Image, "the image of rollcall-node in pod %s", p.Name)
+	}
+	require.Equal(t, members, n.requireSigners(t, 5))
+
+	leaving := n.rosterEntry(t, 4).Address
+	require.Contains(t, n.outputOf(t, fault.OK, "scale", "4"), "Plan: scale-down from 5 to 4")
+	require.NotContains(t, n.requireSigners(t, 4), leaving)
+	require.Equal(t, sent+1, n.transactions(t))
+	require.Equal(t, v1alpha1.OperationSucceeded, n.resource(t).Status.LastOperation.Phase)
+}
+
+// imageOfStep returns the image of the step "run" in the newest workflow.
+func imageOfStep(t *testing.T, n *network) string {
+	t.Helper()
+	return n.kubectl(t, "get", "pod", n.lastAttempt(t).Name, "-o", `jsonpath={.spec.containers[?(@.name=="run")].image}`)
+}
