@@ -105,9 +105,10 @@ func crashScenarios() (all []scenario.Scenario[*demo]) {
 // crashSample draws from the cells that are not pinned.
 func (d *demo) crashSample(t *testing.T) {
 	const rounds = 4
+	random := rand.New(rand.NewPCG(searchSeed(t), 0))
 	draw := func(o step.Operation) []crash {
 		all := slices.DeleteFunc(cells(o), func(c crash) bool { return slices.Contains(pinnedCrashes, c) })
-		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		return all
 	}
 	down, up := draw(operation.ScaleDown), draw(operation.ScaleUp)

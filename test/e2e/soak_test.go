@@ -17,15 +17,12 @@ import (
 	"github.com/rollcall-dev/rollcall/test/history"
 )
 
-// soakSettings reads the variables SEED, which is the seed of the first history, and SOAK, after which no
-// history starts. By default, each run has new seeds.
-func soakSettings(t *testing.T) (firstSeed uint64, duration time.Duration) {
+// searchSeed reads the variable SEED. By default, each run of a search has a new seed.
+func searchSeed(t *testing.T) uint64 {
 	t.Helper()
-	firstSeed, err := strconv.ParseUint(cmp.Or(os.Getenv("SEED"), fmt.Sprint(time.Now().Unix())), 10, 64)
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("SEED"), fmt.Sprint(time.Now().Unix())), 10, 64)
 	require.NoError(t, err, "SEED")
-	duration, err = time.ParseDuration(cmp.Or(os.Getenv("SOAK"), "20m"))
-	require.NoError(t, err, "SOAK")
-	return firstSeed, duration
+	return seed
 }
 
 const (
@@ -43,7 +40,9 @@ const (
 // A lost reply is a kill of the API server. The setups immutable, unguarded, exits-at-halt, sidecar
 // and by-ordinal exist only in the simulator.
 func randomHistories(t *testing.T, _ struct{}) {
-	firstSeed, duration := soakSettings(t)
+	firstSeed := searchSeed(t)
+	duration, err := time.ParseDuration(cmp.Or(os.Getenv("SOAK"), "20m")) // no history starts after it
+	require.NoError(t, err, "SOAK")
 	name := path.Base(t.Name())
 	end, nodes := time.Now().Add(duration), max(1, len(workers(t)))
 	for seed := firstSeed; seed == firstSeed || time.Now().Before(end); seed++ {

@@ -116,6 +116,7 @@ func cases() []testCase {
 		{name: "mutants-sample", tier: search, script: "go run ./tools/mutants -seed $SAMPLE"},
 		scenarios("soak", search, "LEVEL=search SEED=$SAMPLE", "^soak$"),
 		scenarios("soak-nodes", search, "LEVEL=search SEED=$SAMPLE", "^soak-nodes$"),
+		scenarios("crash-sample", search, "LEVEL=search SEED=$SAMPLE", "^crash-sample$"),
 	}
 }
 
