@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// ConfigMap has the stored genesis, and InputsEntry the Inputs that it was made from.
-	ConfigMap   = "chain-genesis"
+	// ConfigMap has the stored genesis.
+	ConfigMap = "chain-genesis"
+	// InputsEntry of ConfigMap has the Inputs that the genesis was made from.
 	InputsEntry = "inputs.json"
 	// EditAdvice is the remedy for the result of DescribeEdits.
 	EditAdvice = "revert the edit, or reset the chain with a new genesis: see docs/guides/reset-a-chain.md"

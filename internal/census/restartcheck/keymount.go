@@ -8,12 +8,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/nodepod"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
-	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // CheckFirstPod runs the check KeyMount for a validator whose pod is not requested yet.
@@ -111,8 +111,9 @@ func (s *subject) neededSecret(ctx context.Context, pod *corev1.Pod) (secret obj
 	}
 	private := slices.Contains(secret.keys, order.ConsensusEntry(s.Ordinal))
 	if secret.forbidden {
-		entry := network.Entry(s.Network, s.Ordinal)
-		private = entry == nil || !entry.RemoteSigner
+		private = !slices.ContainsFunc(s.Network.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
+			return int(entry.Ordinal) == s.Ordinal && entry.RemoteSigner
+		})
 	}
 	// With a remote signer, rollcall-node still reads the public key.
 	lacksPublic := runsRollcallNode(pod) && !workload.GetsEntry(&pod.Spec, name, order.Expand(s.Network.Spec.Keys.PublicEntry, s.Ordinal))
