@@ -4,6 +4,7 @@ package history
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -158,6 +159,13 @@ const (
 	LostReply  Interruption = "loses the reply to"
 )
 
+// Nothing only waits. In a stored history, it keeps the timing of a fault that had no target.
+const Nothing Kind = "do nothing"
+
+// Effect names a write or a transaction of a command, such as "delete the pod of validator-2". Its
+// repetitions end with " #2", " #3" and so on. The simulator's trace shows the names.
+type Effect string
+
 // Action is one step of a history.
 type Action struct {
 	Kind      Kind
@@ -169,6 +177,8 @@ type Action struct {
 	AllowPause bool
 	// DryRun adds --dry-run to a command, and AndNext the name of the next validator.
 	DryRun, AndNext bool
+	// NoRetry ends a command after its first pod, even with an error that a Job would retry. Terminated implies it.
+	NoRetry bool
 	// During is the effect of the previous command after which the action starts; 0 waits for
 	// that command's end. Delay is added in both cases.
 	During int
@@ -176,6 +186,13 @@ type Action struct {
 	// Interruption happens at the command's effect number At, counted from 1.
 	Interruption Interruption
 	At           int
+	// DuringEffect and AtEffect replace the numbers During and At in a stored history. A generator cannot know them.
+	DuringEffect, AtEffect Effect
+}
+
+// CountsEffects reports whether an action of the history is placed by the number of an effect.
+func (h History) CountsEffects() bool {
+	return slices.ContainsFunc(h.Actions, func(a Action) bool { return a.During > 0 || a.At > 0 })
 }
 
 func (a Action) String() string {
@@ -195,13 +212,21 @@ func (a Action) String() string {
 	if a.AllowPause {
 		text += " --allow-pause"
 	}
+	if a.NoRetry {
+		text += ", without a retry"
+	}
 	if a.Delay > 0 {
 		text = fmt.Sprintf("wait %s; %s", a.Delay, text)
 	}
 	if a.During > 0 {
 		text = fmt.Sprintf("after effect %d of the previous command: %s", a.During, text)
 	}
-	if a.Interruption != "" {
+	if a.DuringEffect != "" {
+		text = fmt.Sprintf("after %q: %s", a.DuringEffect, text)
+	}
+	if a.Interruption != "" && a.AtEffect != "" {
+		text += fmt.Sprintf(" (%s %q)", a.Interruption, a.AtEffect)
+	} else if a.Interruption != "" {
 		text += fmt.Sprintf(" (%s effect %d)", a.Interruption, a.At)
 	}
 	return text

@@ -113,8 +113,10 @@ func formatAction(a Action) string {
 
 var (
 	// actionText matches what formatAction puts around the text of a kind.
-	actionText = regexp.MustCompile(`^(?:after effect (?P<during>\d+) of the previous command: )?(?:wait (?P<delay>\S+); )?(?:in cluster (?P<cluster>[a-z]): )?` +
-		`(?P<kind>.*?)(?P<dry> --dry-run)?(?P<pause> --allow-pause)?(?: \((?P<interruption>[a-z ]+) effect (?P<at>\d+)\))?(?P<hidden>(?: \[\w+=\d+\])*)$`)
+	actionText = regexp.MustCompile(`^(?:after effect (?P<during>\d+) of the previous command: |after "(?P<duringEffect>[^"]+)": )?` +
+		`(?:wait (?P<delay>\S+); )?(?:in cluster (?P<cluster>[a-z]): )?` +
+		`(?P<kind>.*?)(?P<dry> --dry-run)?(?P<pause> --allow-pause)?(?P<once>, without a retry)?` +
+		`(?: \((?P<interruption>[a-z ]+) (?:effect (?P<at>\d+)|"(?P<atEffect>[^"]+)")\))?(?P<hidden>(?: \[\w+=\d+\])*)$`)
 
 	kindTexts = sync.OnceValue(func() map[Kind]*regexp.Regexp {
 		placeholders := strings.NewReplacer(
@@ -122,7 +124,7 @@ var (
 			"CLUSTER", `(?P<cluster>[a-z])`, "OTHER", `(?P<other>[a-z])`,
 		)
 		texts := map[Kind]*regexp.Regexp{}
-		for _, k := range append(Kinds(), UpgradeProposed, RollCrashingOne, RollOneKept, ReorderAndForget, BreakImage, ResetManagers, SetWrongProbe) {
+		for _, k := range append(Kinds(), UpgradeProposed, RollCrashingOne, RollOneKept, ReorderAndForget, BreakImage, ResetManagers, SetWrongProbe, Nothing) {
 			pattern := placeholders.Replace(regexp.QuoteMeta(string(k)))
 			if strings.Contains(string(k), "NAME") {
 				pattern += `(?P<next> validator-\d+)?`
@@ -152,6 +154,8 @@ func parseAction(text string) (a Action, err error) {
 		*argument.Value = number(parts[argument.Name])
 	}
 	a.AndNext, a.DryRun, a.AllowPause = parts["next"] != "", parts["dry"] != "", parts["pause"] != ""
+	a.NoRetry = parts["once"] != ""
+	a.DuringEffect, a.AtEffect = Effect(parts["duringEffect"]), Effect(parts["atEffect"])
 	a.Interruption = Interruption(parts["interruption"])
 	if a.Interruption != "" && !slices.Contains(interruptions, a.Interruption) {
 		return a, fmt.Errorf("unknown interruption %q", a.Interruption)

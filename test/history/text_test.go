@@ -18,6 +18,7 @@ network: validators with the stakes [60 40] in 3 clusters, each, star, window=20
 - in cluster b: roll validator-0 validator-1 --allow-pause (killed after effect 9)
 - after effect 3 of the previous command: wait 1.5s; power off cluster c until the commands have ended
 - resync validator-1 --snapshot URL, of a damaged archive [n=2]
+- after "start the step plan": roll, without a retry (loses the reply to "delete the pod of validator-2 #2")
 `)
 	require.NoError(t, err)
 	require.Equal(t, History{
@@ -26,6 +27,7 @@ network: validators with the stakes [60 40] in 3 clusters, each, star, window=20
 			{Kind: RollOne, Cluster: 1, AndNext: true, AllowPause: true, Interruption: KillAfter, At: 9},
 			{Kind: LoseCluster, Cluster: 2, During: 3, Delay: 1500 * time.Millisecond},
 			{Kind: ResyncDamaged, Validator: 1, N: 2},
+			{Kind: Roll, NoRetry: true, DuringEffect: "start the step plan", Interruption: LostReply, AtEffect: "delete the pod of validator-2 #2"},
 		},
 	}, h)
 }

@@ -30,8 +30,8 @@ var (
 )
 
 var _ = addScenarios(map[string]history.History{
-	"deployment-on-a-lost-node": scenario(deployed, on(history.Upgrade, 0), action{Kind: history.LoseNode, Validator: 2, N: 200}.during(6, 0)),
-	"listed-rollback":           scenario(history.Setup{Listed: true}, on(history.RollSilent, 0).killedAfter(9)),
+	"deployment-on-a-lost-node": scenario(deployed, on(history.Upgrade, 0), action{Kind: history.LoseNode, Validator: 2, N: 200}.at("record the plan", 0)),
+	"listed-rollback":           scenario(history.Setup{Listed: true}, on(history.RollSilent, 0).killedAt("write the managedFields of statefulsets/validator")),
 })
 
 // layoutCase is a history whose last command ends with a code, and that creates so many pods.

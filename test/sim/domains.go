@@ -55,8 +55,10 @@ func (w *world) surviveKind() string {
 
 // loseZone powers off the Kubernetes nodes that share a validator's zone.
 func (w *world) loseZone(v *validator, length time.Duration) {
+	w.noTarget = true
 	for _, p := range w.allPods() {
 		if p.Spec.NodeName != "" && w.domainOf(w.owner(p.Name)) == w.domainOf(v) {
+			w.noTarget = false
 			w.loseNode(w.owner(p.Name).cluster, p.Spec.NodeName, length)
 		}
 	}

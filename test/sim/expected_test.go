@@ -5,6 +5,7 @@ package sim
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,31 +17,37 @@ const failuresDir = "testdata/failures"
 // expectedFailure is a known violation, and the reason why it remains.
 type expectedFailure struct {
 	Invariant Invariant
-	Reason    string
+	// Cause is the beginning of the violation's causeOf.
+	Cause  string
+	Reason string
 }
 
-// expectedFailures are by the name of the history. Those of failuresDir join these seeds of make test-sim.
-var expectedFailures = map[string]expectedFailure{
-	"240": {NoHalt, "A forgotten standby connects the nodes during a roll. Once the user stops it, their outdated addresses divide them."},
-	"405": {Restartable, "The user restores current data to a node that has diverged below an upgrade's height, and so has kept the old binary."},
-	"506": {Restartable, "See unregistered-image-of-a-later-upgrade."},
-	"555": {NoHalt, "See standby-before-a-halt-1."},
-	"612": {NoDeadEnd, "A limit of the simulator. The advice needs rollcall-node or a new operator key, and its user can supply neither."},
-	"655": {NoHalt, "See standby-before-a-halt-1."},
-	"726": {NoHalt, "An open fault. A damaged node divides a line of peers, and recover restarts the others in vain before it fails."},
-	"884": {NoJail, "See outage-and-upgrade-1."},
-}
+// expectedFailures are the files of failuresDir, by name.
+var expectedFailures = map[string]expectedFailure{}
 
-var failureText = regexp.MustCompile(`^violates (.+)\nreason: ((?s).+)\n$`)
+var failureText = regexp.MustCompile(`^violates (.+)\ncause: (.+)\nreason: ((?s).+)\n$`)
 
 // expectFailure registers a file of failuresDir.
 func expectFailure(name string, s storedHistory) error {
 	match := failureText.FindStringSubmatch(s.expected)
 	if match == nil {
-		return fmt.Errorf(`%s: the lines "violates INVARIANT" and "reason: TEXT" must follow "expected:"`, s.path)
+		return fmt.Errorf(`%s: the lines "violates INVARIANT", "cause: TEXT" and "reason: TEXT" must follow "expected:"`, s.path)
 	}
-	expectedFailures[name] = expectedFailure{Invariant(match[1]), match[2]}
+	expectedFailures[name] = expectedFailure{Invariant(match[1]), match[2], match[3]}
 	return nil
+}
+
+// namesAndNumbers captures the numbers that belong to a cause: those of a validator or a binary, and a count of zero.
+var namesAndNumbers = regexp.MustCompile(`\b(validator-\d+|v\d+|0)\b|\d+`)
+
+// causeOf returns the message of a violation with N in place of its heights, times and counts.
+func causeOf(v *Violation) string {
+	return namesAndNumbers.ReplaceAllStringFunc(v.Message, func(text string) string {
+		if namesAndNumbers.FindStringSubmatch(text)[1] != "" {
+			return text
+		}
+		return "N"
+	})
 }
 
 // mismatch returns how the result of a history differs from the failure; empty if it does not.
@@ -50,6 +57,8 @@ func (e expectedFailure) mismatch(v *Violation) string {
 		return fmt.Sprintf("no longer violates %s; if that is fixed, move it to %s and record its outcome", e.Invariant, storedDir)
 	case v.Invariant != e.Invariant:
 		return fmt.Sprintf("should violate %s, but violates %s", e.Invariant, v)
+	case !strings.HasPrefix(causeOf(v), e.Cause):
+		return fmt.Sprintf("violates %s for another cause\nexpected: %s\nactual:   %s", e.Invariant, e.Cause, causeOf(v))
 	}
 	return ""
 }
@@ -69,10 +78,17 @@ func (s *suite) isExpected(name string, v *Violation) bool {
 	return true
 }
 
-func TestAnExpectedFailureNeedsItsViolationAndAReason(t *testing.T) {
-	e := expectedFailure{Invariant: NoHalt}
-	require.Empty(t, e.mismatch(&Violation{Invariant: NoHalt}))
+func TestAnExpectedFailureNeedsItsViolationAndItsCause(t *testing.T) {
+	jailing := func(validator, inRestarts, unexplained int) *Violation {
+		return &Violation{NoJail, fmt.Sprintf("validator-%d is jailed after missing %d blocks in restarts and %d for none", validator, inRestarts, unexplained)}
+	}
+	e := expectedFailure{Invariant: NoJail, Cause: "validator-2 is jailed after missing N blocks in restarts and 0 for none"}
+	require.Empty(t, e.mismatch(jailing(2, 40, 0)))
+	require.Empty(t, e.mismatch(jailing(2, 105, 0)))
+	require.Contains(t, e.mismatch(jailing(2, 40, 21)), "another cause")
+	require.Contains(t, e.mismatch(jailing(3, 40, 0)), "another cause")
 	require.Contains(t, e.mismatch(nil), "no longer violates")
 	require.Contains(t, e.mismatch(&Violation{Invariant: OneSigner}), "but violates I1")
-	require.Error(t, expectFailure("unexplained", storedHistory{expected: "violates I2 (no halt)\n"}))
+	require.Error(t, expectFailure("no cause", storedHistory{expected: "violates I2 (no halt)\nreason: A limit.\n"}))
+	require.Error(t, expectFailure("no reason", storedHistory{expected: "violates I2 (no halt)\ncause: the chain halts\n"}))
 }

@@ -35,9 +35,7 @@ func (w *world) injectKind(a history.Action, v *validator) {
 	case a.Kind.IsClusterFault():
 		w.injectPartition(a)
 	case a.Kind == history.KillWatcher:
-		if j := w.clusters[a.Cluster].watcher; j != nil {
-			j.process.kill()
-		}
+		w.killWatcher(w.clusters[a.Cluster])
 	case a.Kind == history.ForceUnlock:
 		w.forceUnlock()
 	case a.Kind == history.StraySigner:
@@ -54,12 +52,20 @@ func (w *world) injectKind(a history.Action, v *validator) {
 	}
 }
 
+func (w *world) killWatcher(m *member) {
+	w.noTarget = m.watcher == nil || m.watcher.process.killed || m.watcher.process.returned
+	if !w.noTarget {
+		m.watcher.process.kill()
+	}
+}
+
 func (w *world) injectPodFault(a history.Action, v *validator) {
 	p, length := v.cluster.Pod(v.pod), time.Duration(a.N)*time.Second
 	switch {
 	case a.Kind == history.Drain:
 		w.drain([]*validator{v, w.validators[(v.index+1)%w.genesis()]}, time.Now().Add(drainLimit))
 	case p == nil, w.isOff(v.cluster):
+		w.noTarget = true
 	case a.Kind == history.DeletePod:
 		w.stoppedByFault(v, 0, visibleInAPI)
 		v.cluster.Evict(p)
@@ -71,6 +77,8 @@ func (w *world) injectPodFault(a history.Action, v *validator) {
 		v.isolatedUntil = time.Now().Add(length)
 	case a.Kind == history.LoseNode && p.Spec.NodeName != "":
 		w.loseNode(v.cluster, p.Spec.NodeName, length)
+	default:
+		w.noTarget = true
 	}
 }
 

@@ -33,8 +33,8 @@ var (
 
 var _ = addScenarios(map[string]history.History{
 	"followers-after-a-rollback": scenario(history.Setup{Sole: true, Each: true, DriftRoll: true, World: soleBehind.World}, on(history.RollSilent, 0)),
-	"followers-halt-first":       scenario(history.Setup{Sole: true, World: soleBehind.World}, on(history.Upgrade, 0), isolated(0, 25).during(7, 0)),
-	"last-sentry":                scenario(behindSharedSet, on(history.RollOne, sentryA), on(history.CorruptData, sentryB).during(6, 0)),
+	"followers-halt-first":       scenario(history.Setup{Sole: true, World: soleBehind.World}, on(history.Upgrade, 0), isolated(0, 25).at("start the step roll", 0)),
+	"last-sentry":                scenario(behindSharedSet, on(history.RollOne, sentryA), on(history.CorruptData, sentryB).at("start the step roll", 0)),
 })
 
 func rollingDrift(s history.Setup) history.Setup {
@@ -261,7 +261,7 @@ func TestFollowersThatFailDuringAnOperation(t *testing.T) {
 }
 
 func TestFollowersOfAKilledRollAreFoundByName(t *testing.T) {
-	_, report := followerCase{History: scenario(behindOwnSets, on(history.RollOne, sentryB).killedAfter(7), on(dropFollower, 0))}.play(t)
+	_, report := followerCase{History: scenario(behindOwnSets, on(history.RollOne, sentryB).killedAt("record the transition of sentry-b"), on(dropFollower, 0))}.play(t)
 	require.Contains(t, report, "pod sentry1-0 is created")
 	require.NotContains(t, report, "pod rpc-0 is created")
 }

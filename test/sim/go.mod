@@ -5,6 +5,7 @@ go 1.26.8
 godebug default=go1.26
 
 require (
+	github.com/aymanbagabas/go-udiff v0.4.2 // indirect
 	github.com/spf13/cobra v1.10.2 // indirect
 	github.com/spf13/pflag v1.0.10 // indirect
 	k8s.io/apimachinery v0.37.2
@@ -135,7 +136,6 @@ replace (
 )
 
 require (
-	github.com/aymanbagabas/go-udiff v0.4.2
 	github.com/go-logr/logr v1.4.4
 	github.com/rollcall-dev/rollcall v0.0.0
 	github.com/stretchr/testify v1.12.1

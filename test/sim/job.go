@@ -67,6 +67,11 @@ type job struct {
 
 	interruption history.Interruption
 	at           int
+	atEffect     history.Effect
+	// interruptedAt is empty until the interruption.
+	interruptedAt history.Effect
+	// noRetry is that of the action. retryRefused is true if it, or the interruption Terminated, has prevented a retry.
+	noRetry, retryRefused bool
 
 	began time.Time
 	// inherited is true if a transition was pending at its start, and survived if the rule of spec.safety.survive held.
@@ -74,7 +79,8 @@ type job struct {
 
 	process    *process
 	pods       int
-	effects    int
+	sent       []history.Effect
+	step       string // the last one that it has recorded
 	noted      []single.Effect
 	locked     bool // it has written the lock
 	lostLockAt time.Time
@@ -159,7 +165,8 @@ func (p *process) end(err error) {
 	}
 	w.abandoned = w.abandoned || p.killed || p.terminated
 	retryable := fault.Is(err, fault.Transient) || w.JobPolicy && fault.Is(err, fault.TimedOut) && !operation.Of(j.common.Operation).RollsBack
-	if err != nil && (p.retry || retryable && j.interruption != history.Terminated) && j.pods <= retries && j.common.Operation != "" {
+	j.retryRefused = retryable && (j.noRetry || j.interruption == history.Terminated)
+	if err != nil && (p.retry || retryable && !j.retryRefused) && j.pods <= retries && j.common.Operation != "" {
 		w.retryJob(j)
 		return
 	}
@@ -248,7 +255,8 @@ func (p *process) request(ctx context.Context, serve func() error) error {
 
 // write serves a write to the API server of a cluster.
 func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve func() error) error {
-	what := fmt.Sprintf("%s %s/%s%s", w.Verb, w.Resource, w.Name, to.suffix())
+	e := p.writeEffect(to, w)
+	what := e.request
 	serve = p.unreliable(what, serve)
 	if !w.Effect {
 		// A renewal would otherwise race with the end of its step. The key sorts after that of the step's first read.
@@ -257,7 +265,11 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 		}
 		return p.request(ctx, serve)
 	}
-	return p.effect(ctx, what, func() error {
+	startsStep := bytes.Contains(w.Patch, []byte(`"step":`))
+	if startsStep && p.w.extraWrites {
+		defer p.sendExtraWrite(ctx, to)
+	}
+	return p.effect(ctx, e, func() error {
 		if p.w.verbose && w.Patch != nil {
 			p.w.tracef("    %s", summarize(w.Patch))
 		}
@@ -265,12 +277,22 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 		if onNode && !p.w.stopsReturnedKey(w) && !onlyMarks(to, w) {
 			p.w.checkLock(p.job, what)
 		}
-		if bytes.Contains(w.Patch, []byte(`"step":`)) {
+		if startsStep {
 			p.stepBegan.Store(true)
 		}
 		p.job.locked = p.job.locked || w.Resource == cluster.Locks
 		defer p.noteWrite(to, w, len(p.job.restarted))
 		return serve()
+	})
+}
+
+// sendExtraWrite sends the write of Options.ExtraWrites.
+func (p *process) sendExtraWrite(ctx context.Context, to *member) {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"rollcall.dev/last-step":%q}}}`, time.Now())
+	write := cluster.Write{Verb: "patch", Resource: cluster.Budgets, Name: budgetName, Patch: patch, Effect: true}
+	_ = p.write(ctx, to, write, func() error { // the step does not depend on it
+		_, err := to.Patch(write.Resource, write.Name, types.MergePatchType, patch, cluster.Options{Manager: "extra"})
+		return err
 	})
 }
 
@@ -283,34 +305,51 @@ func summarize(patch []byte) string {
 }
 
 // effect serves a write as an event, and interrupts the job if that is due.
-func (p *process) effect(ctx context.Context, what string, serve func() error) (err error) {
+func (p *process) effect(ctx context.Context, e effect, serve func() error) (err error) {
 	if err := p.request(ctx, func() error { return nil }); err != nil {
 		return err
 	}
 	w, j := p.w, p.job
-	w.clock.Submit(j.name+" "+what, func() { //nolint:contextcheck // a retry is a new process
-		if j.interruption == history.KillBefore && j.effects+1 == j.at && !p.killed {
-			w.count(interruptionTable, string(j.interruption), occurred)
-			p.kill()
-		}
-		if p.killed {
-			err = errKilled
-			return
-		}
-		j.effects++
-		w.tracef("%s #%d: %s", j.name, j.effects, what)
-		if j.common.DryRun {
-			w.violate(OnRequest, "%s is a dry run, and sends: %s", j.name, what)
-		}
-		w.writer = j
-		err = serve()
-		if w.writer = nil; err != nil {
-			w.tracef("  fails: %v", err)
-		}
-		if j.effects == j.at {
-			err = cmp.Or(p.interrupt(), err)
-		}
-	})
+	submit := w.clock.Submit
+	if e.incidental {
+		submit = w.clock.SubmitNow
+	}
+	submit(j.name+" "+e.request, func() { err = p.serveEffect(e, serve) }) //nolint:contextcheck // a retry is a new process
+	return err
+}
+
+func (p *process) serveEffect(e effect, serve func() error) error {
+	if p.killed {
+		return errKilled
+	}
+	w, j := p.w, p.job
+	name := j.nextEffect(e.name())
+	due := j.isDue(name)
+	if due {
+		j.interruptedAt = name
+	}
+	if due && j.interruption == history.KillBefore {
+		w.count(interruptionTable, string(j.interruption), occurred)
+		p.kill()
+		return errKilled
+	}
+	j.sent = append(j.sent, name)
+	w.tracef("%s #%d: %s", j.name, len(j.sent), e.request)
+	if w.verbose {
+		w.tracef("    effect %q", name)
+	}
+	if j.common.DryRun {
+		w.violate(OnRequest, "%s is a dry run, and sends: %s", j.name, e.request)
+	}
+	w.writer = j
+	err := serve()
+	w.writer = nil
+	if err != nil {
+		w.tracef("  fails: %v", err)
+	}
+	if due {
+		return cmp.Or(p.interrupt(), err)
+	}
 	return err
 }
 
@@ -379,7 +418,8 @@ func (w *world) serve(e chain.Endpoint, q chainmodel.Query) (chainmodel.Answer, 
 
 func (p *process) broadcast(ctx context.Context, e chain.Endpoint, q chainmodel.Query) (a chainmodel.Answer, err error) {
 	w := p.w
-	err = p.effect(ctx, fmt.Sprintf("%s %s", q.Tx.Message, w.operatedBy(q.Tx.Operator).name), func() (err error) {
+	request := fmt.Sprintf("%s %s", q.Tx.Message, w.operatedBy(q.Tx.Operator).name)
+	err = p.effect(ctx, effect{request: request, name: func() string { return "broadcast " + request }}, func() (err error) {
 		w.checkLock(p.job, string(q.Tx.Message))
 		p.noteTransaction(w.operatedBy(q.Tx.Operator))
 		if q.Tx.Message.Governs() {

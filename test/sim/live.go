@@ -73,6 +73,8 @@ func (w *world) injectLive(a history.Action, v *validator) {
 			w.stoppedByFault(v, time.Second, visibleOnChain)
 			v.container.node.Failure = diskFull
 			v.recordWhile(fullDisk, func(v *validator) bool { return v.container.node.Failure == diskFull })
+		} else {
+			w.noTarget = true
 		}
 		return
 	}

@@ -24,9 +24,9 @@ func lasting(kind history.Kind, seconds int) action { return action{Kind: kind, 
 func init() {
 	maps.Copy(scenarios, map[string]history.History{
 		"blind-trial":                       scenario(unwitnessed, on(history.RollCrashing, 0)),
-		"yield-to-upgrade":                  scenario(witnessed, on(history.Handover, 0), on(history.DeclareUpgrade, 0).during(3, 0)),
-		"previous-settings-after-a-retry":   scenario(unwitnessed, on(history.RollBadSettings, 0).interrupted(history.Retried, 8)),
-		"previous-settings-after-the-proof": scenario(unwitnessed, on(history.RollBadSettings, 0).interrupted(history.Retried, 10)),
+		"yield-to-upgrade":                  scenario(witnessed, on(history.Handover, 0), on(history.DeclareUpgrade, 0).at("start the step load-keys", 0)),
+		"previous-settings-after-a-retry":   scenario(unwitnessed, on(history.RollBadSettings, 0).interruptedAt(history.Retried, "delete the pod of validator-0")),
+		"previous-settings-after-the-proof": scenario(unwitnessed, on(history.RollBadSettings, 0).interruptedAt(history.Retried, "record the phase Failed")),
 		"unobserved-key":                    scenario(unwitnessed, on(history.Handover, 0)),
 		"witness-lag":                       scenario(witnessed, lasting(history.WitnessesLag, 150), on(history.Handover, 0)),
 		"witness-agreement": scenario(history.Setup{Sole: true, Witnesses: true, Watcher: true},

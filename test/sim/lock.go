@@ -16,6 +16,7 @@ import (
 // forceUnlock takes the lock from its holder, as the step force-unlock does.
 func (w *world) forceUnlock() {
 	if w.holder() == nil {
+		w.noTarget = true
 		return
 	}
 	stored, _ := w.cluster.Get(cluster.Locks, networkName).(*unstructured.Unstructured)

@@ -28,7 +28,7 @@ var (
 var _ = addScenarios(map[string]history.History{
 	"one-node-first":   scenario(storedIn(history.HiddenWrongMount), on(history.Upgrade, 0)),
 	"pruned-reference": scenario(pruning, on(history.DeclareUpgrade, 0), on(history.EditTemplate, 0)),
-	"trial":            scenario(history.Setup{}, on(history.SetWrongProbe, 0), on(history.Roll, 0), on(history.KillWatcher, 0).after(5*time.Minute)),
+	"trial":            scenario(history.Setup{}, on(history.SetWrongProbe, 0), on(history.Roll, 0), on(history.Nothing, 0).after(5*time.Minute)),
 })
 
 // A refusal violates no invariant, so this test requires each outcome.

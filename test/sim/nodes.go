@@ -28,11 +28,14 @@ func (w *world) injectNodeFault(a history.Action, v *validator) {
 			w.cordonedAt, w.cordonedUntil = time.Now(), time.Now().Add(length)
 			v.cluster.Cordon(p.Spec.NodeName, length)
 			w.extendFaults(length + comeback + w.startTime()) // a pending pod starts only then
+		} else {
+			w.noTarget = true
 		}
 		return
 	}
 	j := w.holder()
 	if j == nil || j.process.lost() {
+		w.noTarget = true
 		return
 	}
 	j.process.lostUntil = time.Now().Add(length)

@@ -22,8 +22,8 @@ func nodeFault(kind history.Kind, validator, seconds int) action {
 
 func init() {
 	maps.Copy(scenarios, map[string]history.History{
-		"expire-silent-run":   scenario(onNodes, on(history.RollTemplate, 0), nodeFault(history.LoseRun, 0, 420).during(9, 0)),
-		"lost-upgrade":        scenario(onNodes, on(history.Upgrade, 0), nodeFault(history.LoseRun, 0, 420).during(6, time.Second)),
+		"expire-silent-run":   scenario(onNodes, on(history.RollTemplate, 0), nodeFault(history.LoseRun, 0, 420).at("write the managedFields of statefulsets/validator", 0)),
+		"lost-upgrade":        scenario(onNodes, on(history.Upgrade, 0), nodeFault(history.LoseRun, 0, 420).at("record the plan", time.Second)),
 		"restart-schedulable": scenario(history.Setup{NodeReader: true}, nodeFault(history.Cordon, 2, 150), on(history.RollOne, 2).after(time.Second)),
 		"restart-grace":       scenario(history.Setup{SlowStop: true}, on(history.RollOne, 2)),
 		"unscheduled-trial":   scenario(onNodes, nodeFault(history.Cordon, 0, 45), on(history.RollTemplate, 0)),

@@ -65,7 +65,8 @@ func (w *world) noteCommand(j *job) (ended func()) {
 		exits = &w.Outcome.Advised
 	}
 	a, index := j.action, len(*exits)
-	a.During, a.Delay, a.Interruption = 0, 0, ""
+	a.During, a.DuringEffect, a.Delay, a.Interruption = 0, "", 0, ""
+	a.NoRetry = false
 	*exits = append(*exits, Exit{Command: a.String(), Status: "unfinished"})
 	return func() {
 		status := fmt.Sprint("exit ", int(fault.CodeOf(j.err)))

@@ -87,6 +87,6 @@ func TestAnInterruptedProposalIsSubmittedOnce(t *testing.T) {
 		}
 	}
 	t.Run("reconcile deploys the upgrade of a run that was lost after its votes", expectedTrace{
-		history: scenario(history.Setup{Watcher: true}, propose.killedAfter(effectsUntilTheVote)), codes: []fault.Code{fault.Unexpected}, shows: "Upgraded",
+		history: scenario(history.Setup{Watcher: true}, propose.killedAt("release the lock")), codes: []fault.Code{fault.Unexpected}, shows: "Upgraded",
 	}.check)
 }

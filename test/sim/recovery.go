@@ -30,11 +30,14 @@ func (w *world) injectDamage(a history.Action, v *validator) {
 		if w.chain.PanicHeight == 0 {
 			w.chain.PanicHeight = w.chain.Height() + panicNotice
 			w.extendFaults(panicNotice * time.Second)
+		} else {
+			w.noTarget = true
 		}
 		return
 	}
 	p, c := v.cluster.Pod(v.pod), v.container
 	if p == nil || !c.running() || !c.node.Synced {
+		w.noTarget = true
 		return
 	}
 	w.stoppedByFault(v, 0, visibleOnChain)

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs the simulator (see doc.go). It needs neither a cluster nor root.
 #
-#   run.sh            1,000 histories whose seed chooses the network, 200 of each family, and all pairs of operations
-#   run.sh ci         fixed seeds and a sample of the pairs
+#   run.sh            ci with all pairs of operations
+#   run.sh ci         the scenarios, 200 histories whose seed chooses the network, 40 of each family, and a sample of the pairs
+#   run.sh search     new seeds for MINUTES (default 20); it reports violations, and does not fail for them
 #   run.sh sample     every 15th scenario and seed of ci
 #   run.sh controls   disables each safety guard in turn; the simulator must notice (GUARDS=a,b: only these)
 #   run.sh bench      the time of the default suites against their target
@@ -12,6 +13,7 @@
 #   STORE=NAME        with SEED: stores that history in testdata/histories
 #   ONLY=REGEXP       only the scenarios with such a name, which include the stored histories
 #   RECORD=1          rewrites the expected outcomes of the stored histories
+#   EXTRA_WRITES=1    adds a harmless write to each step, which must change no scenario
 #   SEEDS=N run.sh    only N random histories, from seed FIRST (default 1)
 #   FAMILY=NAME       with SEEDS: the histories of that family (test/history); SEED=NAME-N replays one
 #   DIGESTS=FILE      writes the digest of each history's trace; a refactoring must not change the file
@@ -51,7 +53,7 @@ simulate() {
 		../gotest.sh test/sim -tags "$tags" "$1" .
 		return
 	fi
-	GOMAXPROCS=1 GOGC=400 ROLLCALL_DISABLED_GUARD=${GUARD:-} "$work/sim" -test.timeout=0 -shrink="${SHRINK:-true}" "$@"
+	GOMAXPROCS=1 GOGC=400 ROLLCALL_DISABLED_GUARD=${GUARD:-} "$work/sim" -test.timeout=0 -shrink="${SHRINK:-true}" ${EXTRA_WRITES:+-extra-writes} "$@"
 }
 
 # sharded TESTS FLAGS... divides the histories of the tests among the processes.
@@ -72,10 +74,10 @@ sharded() {
 # Every test that no mode selects by name, so that a new test runs without an entry here.
 check_simulator() {
 	../gotest.sh test/sim -vet=off ./...
-	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Controls|Statistics)$' "$@"
+	simulate -test.skip='^Test(Scenarios|RandomHistories|Families|Pairs|Controls|Search|Statistics)$' "$@"
 }
 
-# With -complete, it fails if a kind of command, edit, fault or interruption has never occurred.
+# With -complete, it fails if a kind of command, edit, fault or interruption has never occurred, or if too many histories are excused.
 statistics() {
 	simulate -test.run='^TestStatistics$' -statistics="$work" "$@"
 }
@@ -142,7 +144,7 @@ all)
 		statistics
 	else
 		check_simulator
-		sharded 'Scenarios|RandomHistories|Families|Pairs'
+		sharded 'Scenarios|RandomHistories|Families|Pairs' -seeds=200
 		statistics -complete
 	fi
 	;;
@@ -157,6 +159,13 @@ ci)
 sample)
 	quietly sharded 'Scenarios|RandomHistories|Families' -seeds=200 -every=15
 	;;
+search)
+	# Each second has a million seeds of its own, so no two searches play the same one.
+	first=${FIRST:-$(date +%s)000000}
+	echo "searching for ${MINUTES:-20} minutes, from seed $first"
+	sharded Search -first="$first" -search="${MINUTES:-20}m"
+	statistics | sed -n '/^SHARE/,/pause:/p'
+	;;
 controls)
 	sharded Controls -guards="${GUARDS:-}" -seeds="${SEEDS:-1000}"
 	;;
@@ -166,7 +175,7 @@ bench)
 	simulate -test.run='^TestBench$' -took="$SECONDS"
 	;;
 *)
-	echo "error: unknown mode $mode; use ci, sample, single, controls, bench, or no argument" >&2
+	echo "error: unknown mode $mode; use ci, sample, search, single, controls, bench, or no argument" >&2
 	exit 2
 	;;
 esac

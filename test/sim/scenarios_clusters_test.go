@@ -61,11 +61,11 @@ var clusterOutcomes = map[string]struct {
 		fault.OK, []string{"delete pods/validator-0-node-0 in a", "the fault of cluster a ends"},
 	},
 	"clusters-lose-the-run": {
-		scenario(inClusters(5, true), on(history.RollTemplate, 0).inCluster(4), clusterFault(history.LoseCluster, 4, 0).during(1, 5*time.Second), on(history.Reapply, 0).after(5*time.Minute)),
+		scenario(inClusters(5, true), on(history.RollTemplate, 0).inCluster(4), clusterFault(history.LoseCluster, 4, 0).at("take the lock in a", 5*time.Second), on(history.Reapply, 0).after(5*time.Minute)),
 		fault.Unexpected, []string{"delete pods/", "power off cluster e", "delete pods/", "delete pods/", "delete pods/", "the fault of cluster e ends"},
 	},
 	"clusters-lose-the-run-and-a-validator": {
-		scenario(withLongWindow(inClusters(4, false)), on(history.RollTemplate, 0).inCluster(3), clusterFault(history.LoseCluster, 3, 0).during(1, 5*time.Second)),
+		scenario(withLongWindow(inClusters(4, false)), on(history.RollTemplate, 0).inCluster(3), clusterFault(history.LoseCluster, 3, 0).at("take the lock in a", 5*time.Second)),
 		fault.Unexpected, []string{"power off cluster d", "event Restarted: validator-0", "the fault of cluster d ends"},
 	},
 	"clusters-upgrade-in-a-cut": {
@@ -73,7 +73,7 @@ var clusterOutcomes = map[string]struct {
 		fault.OK, []string{"in a is created: chain:v2", "the fault of cluster d ends", "in d is created: chain:v2"},
 	},
 	"clusters-resync-in-a-lost-cluster": {
-		scenario(inClusters(4, true), on(history.ResyncArchive, 1), clusterFault(history.CutAPI, 1, 0).during(1, 5*time.Second)),
+		scenario(inClusters(4, true), on(history.ResyncArchive, 1), clusterFault(history.CutAPI, 1, 0).at("take the lock in a", 5*time.Second)),
 		fault.Transient, []string{"delete pods/validator-1-node-0", "cannot read cluster b", "the fault of cluster b ends"},
 	},
 	"clusters-upgrade-finished-later": {

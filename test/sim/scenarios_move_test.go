@@ -69,12 +69,12 @@ func cutAPI(member, seconds int) action {
 }
 
 var _ = addScenarios(map[string]history.History{
-	"move-destination":     scenario(moving, moveThere, atDestination(isolateDestination, 0).during(1, 0)),
+	"move-destination":     scenario(moving, moveThere, atDestination(isolateDestination, 0).at("take the lock in a", 0)),
 	"move-rollback":        scenario(moving, useSigner, atDestination(muteDestination, 0), moveThere),
-	"move-to-lost-cluster": scenario(moving, moveThere, cutAPI(moveDestination, 0).during(1, 4*time.Second), moveBack),
-	"move-silence":         scenario(moving, atDestination(withholdKey, 50), moveThere, atDestination(signElsewhere, 30).during(1, 35*time.Second)),
-	"key-copies":           scenario(moving, atDestination(withholdKey, 50), moveThere, action{Kind: restoreSourceKey, Validator: mover, Other: moveSource}.during(1, 35*time.Second)),
-	"move-in-an-upgrade":   scenario(moving, moveThere, on(history.DeclareUpgrade, 0).during(1, 2*time.Second)),
+	"move-to-lost-cluster": scenario(moving, moveThere, cutAPI(moveDestination, 0).at("take the lock in a", 4*time.Second), moveBack),
+	"move-silence":         scenario(moving, atDestination(withholdKey, 50), moveThere, atDestination(signElsewhere, 30).at("take the lock in a", 35*time.Second)),
+	"key-copies":           scenario(moving, atDestination(withholdKey, 50), moveThere, action{Kind: restoreSourceKey, Validator: mover, Other: moveSource}.at("take the lock in a", 35*time.Second)),
+	"move-in-an-upgrade":   scenario(moving, moveThere, on(history.DeclareUpgrade, 0).at("take the lock in a", 2*time.Second)),
 })
 
 // playMove returns the result and the trace of a history that must end with a healthy network.

@@ -93,7 +93,7 @@ func TestAnUpgradeDoesNotTakeAMissingKeyForAMigration(t *testing.T) {
 
 func TestAnUpgradeEndsDespiteADivergedNode(t *testing.T) {
 	for _, delay := range []time.Duration{0, 4 * time.Second} { // the node exits, or keeps running
-		r := play(t, scenario(history.Setup{Resyncs: true}, on(history.Upgrade, 0), on(history.Diverge, 4).during(15, delay)), false)
+		r := play(t, scenario(history.Setup{Resyncs: true}, on(history.Upgrade, 0), on(history.Diverge, 4).at("delete the pod of validator-4", delay)), false)
 		require.Nil(t, r.Violation)
 		require.ErrorContains(t, r.Commands[0].Err, "if its app hash differs, replace its data: kubectl rollcall resync validator-4")
 	}

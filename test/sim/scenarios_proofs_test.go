@@ -15,9 +15,9 @@ import (
 
 var _ = addScenarios(map[string]history.History{
 	"standby-in-a-handover":       scenario(history.Setup{}, action{Kind: history.StraySigner, Validator: 2, N: 14}, on(history.Handover, 2)),
-	"unlock-before-a-resend":      scenario(history.Setup{LateTx: true}, scaleTo(4), on(history.ForceUnlock, 0).during(1, 3*time.Second)),
+	"unlock-before-a-resend":      scenario(history.Setup{LateTx: true}, scaleTo(4), on(history.ForceUnlock, 0).at("take the lock", 3*time.Second)),
 	"three-of-seven-leave":        scenario(history.Setup{}, scaleTo(7), scaleTo(4)),
-	"fault-between-unstakes":      scenario(history.Setup{}, scaleTo(7), scaleTo(4), isolated(0, 25).during(7, 0)),
+	"fault-between-unstakes":      scenario(history.Setup{}, scaleTo(7), scaleTo(4), isolated(0, 25).at("write status.wanted in the step plan", 0)),
 	"damaged-archive-of-a-signer": scenario(resyncing, on(history.ResyncDamaged, 2)),
 	"recover-frozen-nodes":        scenario(resyncing, on(history.FreezeNode, 1), on(history.FreezeNode, 2), on(history.Recover, 0).after(time.Minute)),
 	"four-join-five":              scenario(history.Setup{}, scaleTo(9)),

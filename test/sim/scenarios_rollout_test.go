@@ -13,9 +13,9 @@ import (
 )
 
 var _ = addScenarios(map[string]history.History{
-	"irreversible-change": scenario(history.Setup{}, on(history.RollMigrating, 0).interrupted(history.Terminated, 11),
-		on(history.Roll, 0), isolated(1, 45).during(8, 0)),
-	"recovery-reverts-a-trial": scenario(history.Setup{Each: true}, on(history.RollSilent, 0).killedAfter(12),
+	"irreversible-change": scenario(history.Setup{}, on(history.RollMigrating, 0).interruptedAt(history.Terminated, "clear the transition of validator-0"),
+		on(history.Roll, 0), isolated(1, 45).at("delete the pod of validator-1", 0)),
+	"recovery-reverts-a-trial": scenario(history.Setup{Each: true}, on(history.RollSilent, 0).killedAt("write the managedFields of statefulsets/validator-0-node #2"),
 		on(history.PanicSoon, 0), on(history.RecoverImage, 0).after(10*time.Second)),
 })
 

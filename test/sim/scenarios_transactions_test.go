@@ -17,21 +17,18 @@ import (
 
 const forgetTx history.Kind = "annotate the network to forget the transaction in flight"
 
-// The effects of a command at which it first broadcasts its transaction.
 const (
-	unstakeSent       = 11
-	rotationSent      = 9
-	signedUnstakeSent = 9
-	signedRotateSent  = 10
+	unstakeSent  history.Effect = "broadcast unstake validator-4"
+	rotationSent history.Effect = "broadcast rotate validator-2"
 )
 
 func scaleTo(n int) action { return action{Kind: history.Scale, N: n} }
 
 var _ = addScenarios(map[string]history.History{
-	"record-transactions":   scenario(history.Setup{LateTx: true}, scaleTo(4).killedAfter(unstakeSent), scaleTo(5)),
-	"late-offline-rotation": scenario(history.Setup{LateTx: true, Offline: true, Watcher: true}, on(history.Rotate, 2), on(history.SubmitSigned, 0).killedAfter(signedRotateSent)),
-	"unbonding-successor":   scenario(history.Setup{}, scaleTo(6), scaleTo(5), action{Kind: history.ScaleSet, N: 7}, on(history.Replace, 2).killedAfter(8)),
-	"rotation-deadline":     scenario(history.Setup{}, on(history.Rotate, 2), action{Kind: history.LoseNode, Validator: 4, N: 50}.during(6, 0)),
+	"record-transactions":   scenario(history.Setup{LateTx: true}, scaleTo(4).killedAt(unstakeSent), scaleTo(5).after(3*time.Second)),
+	"late-offline-rotation": scenario(history.Setup{LateTx: true, Offline: true, Watcher: true}, on(history.Rotate, 2), on(history.SubmitSigned, 0).killedAt(rotationSent)),
+	"unbonding-successor":   scenario(history.Setup{}, scaleTo(6), scaleTo(5), action{Kind: history.ScaleSet, N: 7}, on(history.Replace, 2).killedAt("record the plan")),
+	"rotation-deadline":     scenario(history.Setup{}, on(history.Rotate, 2), action{Kind: history.LoseNode, Validator: 4, N: 50}.at("start the step rotate", 0)),
 })
 
 func TestTransactionsInFlight(t *testing.T) {
@@ -43,8 +40,8 @@ func TestTransactionsInFlight(t *testing.T) {
 	}
 	const ok, killed, sign, refused = fault.OK, fault.Unexpected, fault.SignatureRequired, fault.Refused
 	late, lost, lostOffline := history.Setup{LateTx: true}, history.Setup{LostTx: true}, history.Setup{LostTx: true, Offline: true}
-	unstake, again := scaleTo(4).killedAfter(unstakeSent), on(history.SubmitAgain, 0)
-	signedUnstake, signedRotation := on(history.SubmitSigned, 0).killedAfter(signedUnstakeSent), on(history.SubmitSigned, 0).killedAfter(signedRotateSent)
+	unstake, again := scaleTo(4).killedAt(unstakeSent), on(history.SubmitAgain, 0)
+	signedUnstake, signedRotation := on(history.SubmitSigned, 0).killedAt(unstakeSent), on(history.SubmitSigned, 0).killedAt(rotationSent)
 	watched := lostOffline
 	watched.Watcher = true
 	for name, c := range map[string]struct {
@@ -57,7 +54,7 @@ func TestTransactionsInFlight(t *testing.T) {
 		"a restart waits for a late unstake":     {scenario(late, unstake, on(history.RollOne, 1)), []fault.Code{killed, ok}, "earlier run: included", false},
 		"a lost unstake expires":                 {scenario(lost, unstake, scaleTo(5)), []fault.Code{killed, ok}, "earlier run: expired", false},
 		"reconcile repeats a lost unstake":       {scenario(lost, unstake), []fault.Code{killed}, "earlier run: expired", false},
-		"a late rotation is finished":            {scenario(late, on(history.Rotate, 2).killedAfter(rotationSent)), []fault.Code{killed}, "earlier run: included", false},
+		"a late rotation is finished":            {scenario(late, on(history.Rotate, 2).killedAt(rotationSent)), []fault.Code{killed}, "earlier run: included", false},
 		"a late offline rotation is finished":    {scenarios["late-offline-rotation"], []fault.Code{sign, killed}, "earlier run: included", false},
 		"a lost offline unstake stays pending":   {scenario(lostOffline, scaleTo(4), signedUnstake, scaleTo(5)), []fault.Code{sign, killed, refused}, "tx submit FILE, or invalidate it", true},
 		"it is submitted again":                  {scenario(lostOffline, scaleTo(4), signedUnstake, scaleTo(5), again), []fault.Code{sign, killed, refused, ok}, "may still take effect", false},

@@ -138,7 +138,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 		"halt-height-staged":          {shows: "UpgradeUnprepared.*belongs only in spec.upgrades", lacks: "is created"},
 		"halt-height-withdrawn":       {shows: "TemplateReverted", lacks: "created: .*edit 1"},
 		"one of two sentries fails while the halt height is set": {
-			history: scenario(behindSharedSet, action{Kind: history.UpgradeAtHeight, N: 300}, on(history.CorruptData, sentryA).during(17, 0)),
+			history: scenario(behindSharedSet, action{Kind: history.UpgradeAtHeight, N: 300}, on(history.CorruptData, sentryA).at("delete the pod of validator-0", 0)),
 			codes:   []fault.Code{fault.TimedOut}, shows: `(?s)only through follower sentry-b.*HaltHeightAbandoned`, lacks: "created: chain:v1-fork",
 		},
 		"a halt height that only two validators have": {
@@ -213,7 +213,7 @@ func TestUpgradeOutcomes(t *testing.T) {
 			codes:   []fault.Code{fault.TimedOut, fault.OK}, shows: "the chain did not resume.*no-such-flag",
 		},
 		"a scale-up yields the lock": {
-			history: scenario(history.Setup{Watcher: true, World: history.World{StartSeconds: 200, Window: 2000}}, action{Kind: history.Scale, N: 6}, on(history.DeclareUpgrade, 0).during(7, 0),
+			history: scenario(history.Setup{Watcher: true, World: history.World{StartSeconds: 200, Window: 2000}}, action{Kind: history.Scale, N: 6}, on(history.DeclareUpgrade, 0).at("write the managedFields", 0),
 				on(reportEntries, 0).after(8*time.Minute)), // the new node starts twice
 			codes: []fault.Code{fault.Refused}, shows: `(?s)releases the lock.*event Upgraded.*6 bonded`,
 		},
@@ -276,7 +276,7 @@ func TestAnUpgradeOnALostNodeGetsNoValidatorJailed(t *testing.T) {
 
 func TestStalledHasTheRefusalOfARepeatedUpgrade(t *testing.T) {
 	upgrade := on(history.Upgrade, 0)
-	r := playWith(t, scenario(history.Setup{}, upgrade.interrupted(history.Terminated, 7), on(history.PrepareHandover, 1), upgrade), Options{Unsettled: true})
+	r := playWith(t, scenario(history.Setup{}, upgrade.interruptedAt(history.Terminated, "start the step roll"), on(history.PrepareHandover, 1), upgrade), Options{Unsettled: true})
 	require.ErrorContains(t, r.LastErr, "the Secret of validator-1")
 	require.Contains(t, meta.FindStatusCondition(r.Conditions, v1alpha1.ConditionStalled).Message, "the Secret of validator-1")
 }

@@ -34,8 +34,10 @@ func simpler(h history.History) (all []history.History) {
 		try(func(c *history.History) { c.Actions = slices.Delete(c.Actions, i, i+1) })
 	}
 	for i := range h.Actions {
-		try(func(c *history.History) { c.Actions[i].Interruption, c.Actions[i].At = "", 0 })
-		try(func(c *history.History) { c.Actions[i].During = 0 })
+		try(func(c *history.History) {
+			c.Actions[i].Interruption, c.Actions[i].At, c.Actions[i].AtEffect = "", 0, ""
+		})
+		try(func(c *history.History) { c.Actions[i].During, c.Actions[i].DuringEffect = 0, "" })
 		try(func(c *history.History) { c.Actions[i].Delay = 0 })
 		try(func(c *history.History) { c.Actions[i].AndNext = false })
 	}

@@ -37,6 +37,8 @@ var (
 	failures  = flag.Int("failures", 3, "stop a suite after this many violations")
 	shrink    = flag.Bool("shrink", true, "shrink the history of a violation")
 	replay    = flag.String("replay", "", "seed, pair or scenario whose trace is printed")
+
+	extraWrites = flag.Bool("extra-writes", false, "add a harmless write to each step")
 )
 
 func TestMain(m *testing.M) {
@@ -50,16 +52,21 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// play runs a history in a bubble of its own.
+// play runs a history in a bubble of its own. If the history names effects, its faults must hit.
 func play(t *testing.T, h history.History, verbose bool) Result {
 	t.Helper()
-	return playWith(t, h, Options{Verbose: verbose})
+	r := playWith(t, h, Options{Verbose: verbose})
+	namesEffects := slices.ContainsFunc(h.Actions, func(a history.Action) bool { return a.AtEffect != "" || a.DuringEffect != "" })
+	if namesEffects && r.Violation == nil {
+		require.Empty(t, r.Misses)
+	}
+	return r
 }
 
 // judge plays a history, and then checks that the user can make progress.
 func judge(t *testing.T, h history.History) Result {
 	t.Helper()
-	return playWith(t, h, Options{Progress: true})
+	return playWith(t, h, Options{Progress: true, ExtraWrites: *extraWrites})
 }
 
 func playWith(t *testing.T, h history.History, o Options) (r Result) {
@@ -87,7 +94,7 @@ type suite struct {
 	offered, played int
 	violations      int
 	statistics      Statistics
-	// compares is true if a stored history must also have its expected outcome.
+	// compares is true if a scenario must also pass checkScenario.
 	compares bool
 }
 
@@ -102,7 +109,7 @@ func (s *suite) check(name string, h history.History) {
 	r := judge(s.t, h)
 	s.storeResult(name, r)
 	if s.compares {
-		checkStored(s.t, name, r.Outcome)
+		checkScenario(s.t, name, r)
 	}
 	r.Statistics.Add(s.statistics)
 	if s.statistics = r.Statistics; s.isExpected(name, r.Violation) || r.Violation == nil {
@@ -254,14 +261,14 @@ func TestReplay(t *testing.T) {
 			h = shrunk(t, h, v.Invariant)
 		}
 	}
-	r := playWith(t, h, Options{Verbose: true, Progress: true})
+	r := playWith(t, h, Options{Verbose: true, Progress: true, ExtraWrites: *extraWrites})
 	if *replay == "" {
 		require.Subset(t, r.Trace, judge(t, h).Trace)
 	} else {
 		fmt.Printf("%s\n%s\n", strings.Join(r.Trace, "\n"), h)
 	}
 	if *storeAs != "" {
-		store(t, *storeAs, h)
+		store(t, *storeAs, r.Named)
 	}
 	require.Nil(t, r.Violation)
 }

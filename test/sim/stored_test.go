@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/aymanbagabas/go-udiff"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/test/history"
@@ -25,9 +25,12 @@ var (
 const (
 	storedDir    = "testdata/histories"
 	expectedMark = "\nexpected:\n"
+	exemptMark   = "exempt: "
+	// maxAsserted keeps a history to its point. Each further line would be one that a correct fix may change.
+	maxAsserted = 2
 )
 
-// storedHistory is a file with the text of history.Format, expectedMark, and the text of an Outcome.
+// storedHistory is a file with the text of history.Format, expectedMark, and some lines of its Outcome.
 type storedHistory struct{ path, text, expected string }
 
 // stored are the scenarios that have a file, by name.
@@ -77,22 +80,77 @@ func (s storedHistory) write(expected string) error {
 	return os.WriteFile(s.path, []byte(s.text+expectedMark+expected), 0o644)
 }
 
-// difference returns a unified diff from the expected outcome to another one; empty if they are equal.
-func (s storedHistory) difference(o Outcome) string {
-	return udiff.Unified(s.path, "this run", s.expected, o.String())
+// point returns what a history asserts unless its author chooses another line: the final state, and the exit
+// code of the last command if there are at most two. It also lists the exemptions that the history may use.
+func point(o Outcome) string {
+	var text string
+	if n := len(o.Commands); n > 0 && n <= 2 && strings.HasPrefix(o.Commands[n-1].Status, "exit") {
+		text = fmt.Sprintf("%s: %s\n", o.Commands[n-1].Status, o.Commands[n-1].Command)
+	}
+	text += "at the end: " + o.Final + "\n"
+	for _, exemption := range o.Exemptions {
+		text += exemptMark + exemption + "\n"
+	}
+	return text
 }
 
-// checkStored compares an outcome with the stored one, or records it. A violation is never recorded.
-func checkStored(t *testing.T, name string, o Outcome) {
+// difference describes how an outcome misses the point of the history; empty if it does not.
+func (s storedHistory) difference(o Outcome) string {
+	expected, actual := slices.Collect(strings.Lines(s.expected)), slices.Collect(strings.Lines(o.String()))
+	var text string
+	asserted := 0
+	for _, line := range expected {
+		if strings.HasPrefix(line, exemptMark) {
+			continue
+		}
+		asserted++
+		if !slices.Contains(actual, line) {
+			text += "missing: " + line
+		}
+	}
+	for _, line := range actual {
+		if strings.HasPrefix(line, exemptMark) && !slices.Contains(expected, line) {
+			text += "unexpected: " + line
+		}
+	}
+	if asserted == 0 || asserted > maxAsserted {
+		text += fmt.Sprintf("the file must assert 1 to %d lines of the outcome, and has %d\n", maxAsserted, asserted)
+	}
+	return text
+}
+
+// misplacement describes the faults of a scenario that have hit nothing, or that count effects; empty if there are none.
+func misplacement(h history.History, r Result) string {
+	switch {
+	case len(r.Misses) > 0:
+		return "has a fault that hits nothing:\n" + strings.Join(r.Misses, "\n")
+	case h.CountsEffects():
+		return "places a fault by the number of an effect; use its name:\n" + r.Named.String()
+	}
+	return ""
+}
+
+// checkScenario checks that each fault has hit, and that a stored history makes its point. A violation is never recorded.
+func checkScenario(t *testing.T, name string, r Result) {
 	t.Helper()
+	h, isScenario := scenarios[name]
+	_, mustFail := expectedFailures[name]
+	if !isScenario || r.Violation != nil && !mustFail {
+		return
+	}
+	if problem := misplacement(h, r); problem != "" {
+		t.Errorf("SEED=%s %s", name, problem)
+		return
+	}
 	s, ok := stored[name]
 	switch {
-	case !ok || o.Violated != "" || s.difference(o) == "":
+	case !ok || s.difference(r.Outcome) == "":
 	case *record:
-		require.NoError(t, s.write(o.String()))
+		require.NoError(t, s.write(point(r.Outcome)))
 		fmt.Println("recorded", s.path)
 	default:
-		t.Errorf("SEED=%s has another outcome\n%s\n%sif the change is intended, run: make test-sim ONLY=%[1]s RECORD=1", name, scenarios[name], s.difference(o))
+		t.Errorf("SEED=%s has another outcome\n%s\n%s\n%sif the change is intended, edit %s, or run: make test-sim ONLY=%[1]s RECORD=1",
+			name, h, r.Outcome, s.difference(r.Outcome), s.path)
 	}
 }
 
@@ -121,10 +179,52 @@ func TestARefusalDiffersFromAStoredSuccess(t *testing.T) {
 	roll := on(history.RollOne, 2)
 	h := scenario(history.Setup{}, roll)
 	s := storedHistory{path: filepath.Join(t.TempDir(), "roll.txt"), text: history.Format(h)}
-	require.NoError(t, s.write(judge(t, h).Outcome.String()))
+	success := judge(t, h).Outcome
+	require.NoError(t, s.write(point(success)))
 	s, err := readStored(s.path)
 	require.NoError(t, err)
-	require.Empty(t, s.difference(judge(t, h).Outcome))
+	require.Empty(t, s.difference(success))
 	refused := judge(t, scenario(history.Setup{}, action{Kind: history.HidePeers, N: 600}, roll))
-	require.Contains(t, s.difference(refused.Outcome), "-exit 0: roll validator-2\n+exit 5: roll validator-2\n")
+	require.Contains(t, s.difference(refused.Outcome), "missing: exit 0: roll validator-2\n")
+}
+
+func TestAStoredHistoryAssertsOnlyItsPoint(t *testing.T) {
+	s := storedHistory{expected: "at the end: ready\nexempt: a pause\n"}
+	require.Empty(t, s.difference(Outcome{Final: ready, Commands: []Exit{{"roll", "exit 5"}}, Exemptions: []string{"a pause"}}))
+	require.Empty(t, s.difference(Outcome{Final: ready}), "a fix may make an exemption unnecessary")
+	require.Equal(t, "missing: at the end: ready\n", s.difference(Outcome{Final: "halted"}))
+	require.Equal(t, "unexpected: exempt: a halt\n", s.difference(Outcome{Final: ready, Exemptions: []string{"a halt"}}))
+	require.Contains(t, storedHistory{}.difference(Outcome{Final: ready}), "must assert")
+}
+
+func TestAFaultThatHitsNothingFailsAScenario(t *testing.T) {
+	const deletion, otherDeletion = "delete the pod of validator-2", "delete the pod of validator-3"
+	roll, crash := on(history.RollOne, 2), on(history.CrashNode, 1)
+	for name, c := range map[string]struct {
+		actions []action
+		want    string
+	}{
+		"both hit":           {[]action{roll.killedAt(deletion), crash.at(deletion, 0)}, "^$"},
+		"a kill":             {[]action{roll.killedAt(otherDeletion)}, "the command has not sent that effect.*" + deletion},
+		"a repetition":       {[]action{roll.killedAt(deletion + " #2")}, "the command has not sent that effect"},
+		"a fault":            {[]action{roll, crash.at(otherDeletion, 0)}, "the previous command has not sent that effect"},
+		"an ended command":   {[]action{roll, on(history.Reapply, 0), crash.at(deletion, 0)}, "had already ended"},
+		"a pod that is gone": {[]action{on(history.DeletePod, 8)}, "no target"},
+		"a number":           {[]action{roll.killedAfter(1)}, `use its name:(?s).*killed after ".* the lock"`},
+	} {
+		h := scenario(history.Setup{}, c.actions...)
+		require.Regexp(t, c.want, misplacement(h, playWith(t, h, Options{Unsettled: true})), name)
+	}
+}
+
+// `EXTRA_WRITES=1 ONLY=. run.sh` checks all scenarios.
+func TestAnExtraWriteChangesNoStoredHistory(t *testing.T) {
+	for _, name := range []string{"lagging-relay", "panic-after-a-release", "keyless-rollback-during-a-pause"} {
+		h := named(t, name)
+		usual, changed := judge(t, h), playWith(t, h, Options{Progress: true, ExtraWrites: true})
+		require.Greater(t, len(changed.Trace), len(usual.Trace), "%s has no extra write", name)
+		require.Empty(t, changed.Misses, name)
+		require.Equal(t, usual.Outcome, changed.Outcome, name)
+		require.Equal(t, usual.Duration, changed.Duration, name)
+	}
 }

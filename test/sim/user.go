@@ -92,6 +92,10 @@ func (w *world) edited() { w.editedSubjects(allSubjects) }
 
 // perform carries out an action, and returns its job if it is a command.
 func (w *world) perform(a history.Action) (j *job) {
+	w.noTarget = false
+	if a.Kind == history.Nothing {
+		return nil
+	}
 	v, runs := w.validators[a.Validator], a.Kind.IsCommand()
 	w.do(func() {
 		w.tracef("> %s", a)
@@ -295,7 +299,7 @@ func (w *world) replaceSecret(v *validator, entry string, key []byte) {
 
 // command starts the Job that the plugin would submit.
 func (w *world) command(a history.Action, v *validator) *job {
-	j := &job{work: runStep(run.Step), action: a, interruption: a.Interruption, at: a.At, variables: map[string]any{}}
+	j := &job{work: runStep(run.Step), action: a, interruption: a.Interruption, at: a.At, atEffect: a.AtEffect, noRetry: a.NoRetry, variables: map[string]any{}}
 	c := &j.common
 	c.AllowPause, c.DryRun = a.AllowPause, a.DryRun
 	if strings.Contains(string(a.Kind), "NAME") {
@@ -405,7 +409,7 @@ func (w *world) startCommand(j *job) *job {
 			w.count(commandTable, string(a.Kind), j.outcome())
 		}
 		w.checkRefusal(j)
-		if w.Commands[index] = (Command{j.effects, j.err}); j.err == nil {
+		if w.Commands[index] = (Command{len(j.sent), j.err}); j.err == nil {
 			w.backups.written = w.backups.written || a.Kind == history.Backup
 			w.checkSuccess(j, a, began, w.undisturbed(a.Kind, edits))
 		}

@@ -52,6 +52,10 @@ type Result struct {
 	Outcome    Outcome
 	// LastEffects are those of the last command of the history.
 	LastEffects []single.Effect
+	// Misses describe the faults and interruptions that have hit nothing.
+	Misses []string
+	// Named is the history as it has happened: without its misses, and with the names of effects in place of numbers.
+	Named history.History
 }
 
 // Command is the outcome of a command.
@@ -70,6 +74,10 @@ type world struct {
 	began   time.Time
 	log     *slog.Logger
 	verbose bool
+	// extraWrites is Options.ExtraWrites.
+	extraWrites bool
+	// noTarget is true if the last action was a fault that has found nothing to hit.
+	noTarget bool
 	// installed is true once the network is healthy for the first time.
 	installed bool
 	// settling is true while reconcile runs again and again.
@@ -128,11 +136,14 @@ type Options struct {
 	Progress bool
 	// Unsettled ends the history with its last command.
 	Unsettled bool
+	// ExtraWrites makes each step begin with a write that nothing reads, as a later version of Rollcall might.
+	ExtraWrites bool
 }
 
 // Run plays a history. It must be called in a testing/synctest bubble, after cluster.LoadCRDs and Prepare.
 func Run(h history.History, o Options) Result {
 	w := newWorld(h, o.Verbose)
+	w.extraWrites = o.ExtraWrites
 	w.install()
 	w.do(w.replaceEnv)
 	w.adopt()
@@ -142,16 +153,18 @@ func Run(h history.History, o Options) Result {
 	}
 	w.startNoise(h.Seed)
 	var last *job
+	var placements []placement
 	for _, a := range h.Actions {
-		if last != nil {
-			w.await("a command does not end", func() bool { return last.ended || a.During > 0 && last.effects >= a.During })
-		}
+		p := w.awaitTurn(a, last)
 		if w.sleep(a.Delay); w.Violation != nil {
+			p.action = history.Action{Kind: history.Nothing, Delay: a.Delay} // only its wait has taken place
+			placements = append(placements, p)
 			break
 		}
-		if j := w.perform(a); j != nil {
-			last = j
-		}
+		p.job = w.perform(a)
+		p.noTarget = w.noTarget
+		placements = append(placements, p)
+		last = cmp.Or(p.job, last)
 	}
 	if o.Unsettled {
 		w.await("a command does not end", func() bool { return !w.commandRuns() })
@@ -173,6 +186,7 @@ func Run(h history.History, o Options) Result {
 	}
 	w.Duration, w.Ready = time.Since(w.began), w.condition(v1alpha1.ConditionReady)
 	w.noteEnd()
+	w.notePlacements(h, placements)
 	w.shutDown()
 	w.removeBackup()
 	w.countWorld()

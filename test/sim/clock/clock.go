@@ -21,6 +21,8 @@ type Clock struct {
 	sync.Mutex
 	events    []event // by time, then by insertion
 	submitted []submission
+	// immediate are the submissions of SubmitNow.
+	immediate []submission
 	// yielding has a channel for each key of Yield that is due, which its event closes.
 	yielding map[string]chan struct{}
 	wake     chan struct{}
@@ -83,6 +85,28 @@ func (c *Clock) Submit(key string, do func()) {
 	<-done
 }
 
+// SubmitNow is Submit without latency. It runs do before any other event, and before RunUntil can return.
+func (c *Clock) SubmitNow(key string, do func()) {
+	done := make(chan struct{})
+	c.Lock()
+	c.immediate = append(c.immediate, submission{key, 0, func() { do(); close(done) }})
+	c.Unlock()
+	c.interrupt()
+	<-done
+}
+
+func byKey(a, b submission) int { return cmp.Compare(a.key, b.key) }
+
+// runImmediate runs the first submission of SubmitNow.
+func (c *Clock) runImmediate() {
+	c.Lock()
+	defer c.Unlock()
+	slices.SortStableFunc(c.immediate, byKey)
+	first := c.immediate[0]
+	c.immediate = c.immediate[1:]
+	first.do()
+}
+
 // Yield returns, without any time passing, once every other goroutine is blocked. Goroutines continue in
 // the order of their keys. Those with the same key continue together, because nothing could order them.
 func (c *Clock) Yield(key string) {
@@ -107,7 +131,11 @@ func (c *Clock) RunUntil(limit time.Duration, done func() bool) bool {
 	for {
 		synctest.Wait()
 		c.waiting = false
-		slices.SortStableFunc(c.submitted, func(a, b submission) int { return cmp.Compare(a.key, b.key) })
+		if len(c.immediate) > 0 {
+			c.runImmediate()
+			continue
+		}
+		slices.SortStableFunc(c.submitted, byKey)
 		for _, s := range c.submitted {
 			c.insert(event{time.Now().Add(s.after), s.do, true})
 		}

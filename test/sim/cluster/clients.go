@@ -29,6 +29,8 @@ type Write struct {
 	Resource Resource
 	Name     string
 	Patch    []byte
+	// Object is the new state in an update.
+	Object Object
 	// Effect is false for dry runs, events and renewals of the lock.
 	Effect bool
 }
@@ -307,7 +309,7 @@ func (o objectClient) Create(ctx context.Context, u *unstructured.Unstructured, 
 func (o objectClient) Update(ctx context.Context, u *unstructured.Unstructured, opts metav1.UpdateOptions, _ ...string) (*unstructured.Unstructured, error) {
 	renewals, _, _ := unstructured.NestedInt64(u.Object, "spec", "renewals")
 	holder, _, _ := unstructured.NestedFieldNoCopy(u.Object, "spec", "holder")
-	w := Write{Verb: "update", Resource: o.resource, Name: u.GetName(), Effect: renewals == 0 || holder == nil}
+	w := Write{Verb: "update", Resource: o.resource, Name: u.GetName(), Object: u, Effect: renewals == 0 || holder == nil}
 	return shared(o.c.write(ctx, w, func() (Object, error) { //nolint:contextcheck // the model does not wait, so it needs no context
 		return o.c.cluster.Update(o.resource, u.DeepCopy(), Options{Manager: opts.FieldManager})
 	}))
