@@ -111,7 +111,7 @@ func cases() []testCase {
 		{name: "versions", tier: extended, script: "go run ./test/versions"},
 
 		// Searches report findings, and gate nothing.
-		{name: "sim-search", tier: search, script: "SEED= FIRST=$SAMPLE SEEDS=${SEEDS:-2000} test/sim/run.sh"},
+		{name: "sim-search", tier: search, script: "test/sim/run.sh search"},
 		{name: "fuzz", tier: search, script: "test/fuzz.sh ${FUZZTIME:-20s}"},
 		{name: "mutants-sample", tier: search, script: "go run ./tools/mutants -seed $SAMPLE"},
 		scenarios("soak", search, "LEVEL=search SEED=$SAMPLE", "^soak$"),

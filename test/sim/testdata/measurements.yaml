@@ -1,9 +1,10 @@
-# The samples behind the failure rates in docs/status.md. No test reads this file.
-# A new measurement starts above these seeds.
+# The samples behind the failure rates in docs/status.md. A new measurement starts above these seeds.
 singleFaults:
   commit: c7384654
   commitOfLayoutClusters: 8c0e1326
 histories:
+  # Measurements and fixes have used the seeds up to this one. `run.sh search` refuses them.
+  usedUpTo: 902000
   commit: ebe46328
   firstSeed: 900001
   lastSeed: 902000
