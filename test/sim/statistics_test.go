@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,7 @@ import (
 
 var (
 	statisticsDir = flag.String("statistics", "", "directory in which the suites of all processes store their statistics")
-	complete      = flag.Bool("complete", false, "require every kind of action in the statistics")
+	complete      = flag.Bool("complete", false, "require every kind of action in the statistics, and limit the exemptions")
 )
 
 func (s *suite) storeStatistics() {
@@ -35,18 +36,44 @@ func TestStatistics(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(*statisticsDir, "*.json"))
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
-	all := Statistics{}
+	all, random := Statistics{}, Statistics{}
 	for _, file := range files {
 		raw, err := os.ReadFile(file)
 		require.NoError(t, err)
 		var part Statistics
 		require.NoError(t, json.Unmarshal(raw, &part))
 		all.Add(part)
+		if strings.HasPrefix(filepath.Base(file), "TestRandomHistories-") {
+			random.Add(part)
+		}
 	}
 	fmt.Println(all)
 	if *complete {
 		require.Empty(t, all.Missing())
+		require.NoError(t, checkExcused(random))
 	}
+}
+
+// maxExcused is the percentage of the random histories that may need an exemption, as docs/status.md states.
+const maxExcused = 15
+
+// checkExcused keeps a wide exemption from hiding violations.
+func checkExcused(s Statistics) error {
+	excused, all := s[shareTable][withExemption][histories], s[shareTable][anyHistory][histories]
+	if all == 0 || 100*excused > maxExcused*all {
+		return fmt.Errorf("%d of %d random histories pass only with an exemption; the limit is %d%%", excused, all, maxExcused)
+	}
+	return nil
+}
+
+func TestTooManyExemptionsFail(t *testing.T) {
+	s := Statistics{}
+	require.Error(t, checkExcused(s), "no history was counted")
+	s.add(shareTable, anyHistory, histories, 100)
+	s.add(shareTable, withExemption, histories, maxExcused)
+	require.NoError(t, checkExcused(s))
+	s.add(shareTable, withExemption, histories, 1)
+	require.ErrorContains(t, checkExcused(s), "16 of 100")
 }
 
 func TestOnlyAnOutcomeCounts(t *testing.T) {
