@@ -290,7 +290,8 @@ func (p *process) write(ctx context.Context, to *member, w cluster.Write, serve 
 func (p *process) sendExtraWrite(ctx context.Context, to *member) {
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"rollcall.dev/last-step":%q}}}`, time.Now())
 	write := cluster.Write{Verb: "patch", Resource: cluster.Budgets, Name: budgetName, Patch: patch, Effect: true}
-	_ = p.write(ctx, to, write, func() error { // the step does not depend on it
+	// The step does not depend on the result.
+	_ = p.write(ctx, to, write, func() error { //nolint:contextcheck // the model's admission takes no context
 		_, err := to.Patch(write.Resource, write.Name, types.MergePatchType, patch, cluster.Options{Manager: "extra"})
 		return err
 	})

@@ -45,14 +45,10 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 # jitter_test.go says why the linker needs the flag.
-[[ -n ${SELECTION:-} ]] || CGO_ENABLED=0 GOGC=400 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
+CGO_ENABLED=0 GOGC=400 go test -c -vet=off -tags "$tags" -ldflags='-checklinkname=0 -s -w' -o "$work/sim" .
 
-# simulate SELECTION FLAGS... runs tests. One history uses one core.
+# simulate FLAGS... runs tests. One history uses one core.
 simulate() {
-	if [[ -n ${SELECTION:-} ]]; then
-		../gotest.sh test/sim -tags "$tags" "$1" .
-		return
-	fi
 	GOMAXPROCS=1 GOGC=400 ROLLCALL_DISABLED_GUARD=${GUARD:-} "$work/sim" -test.timeout=0 -shrink="${SHRINK:-true}" ${EXTRA_WRITES:+-extra-writes} "$@"
 }
 
@@ -86,7 +82,7 @@ statistics() {
 quietly() {
 	local output code=0
 	output=$("$@" 2>&1) || code=$?
-	[[ $code == 0 && -z ${SELECTION:-} ]] || echo "$output"
+	[[ $code == 0 ]] || echo "$output"
 	return "$code"
 }
 
