@@ -15,7 +15,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -101,7 +100,7 @@ func TestNodesStateSyncAfterAnUpgrade(t *testing.T) {
 	require.NoError(t, err)
 	hash, at, err := comet.New().BlockHash(t.Context(), chain.Endpoint(n.RPC(0)), head.Height)
 	require.NoError(t, err)
-	require.Equal(t, resync.Head{ChainID: n.ChainID, Height: head.Height, Hash: hash, Time: time.Unix(at.Unix(), 0)}, head)
+	require.Equal(t, resync.Head{ChainID: n.ChainID, Height: head.Height, Hash: hash, Time: at.Local()}, head)
 	require.Equal(t, nodeapi.Replaced, awaitResync(t, n, fresh, nodeapi.Resync{ID: "archive", Snapshot: archiveOf(t, n, stale)}).Phase)
 }
 
