@@ -23,6 +23,9 @@ var oldHeight = flag.Int64("height", 5000, "the height of the old chain in bench
 // agedNamespace has a devnet of two validators. Each block needs both, so neither is jailed at any pace.
 const agedNamespace = "aged"
 
+// agedValidators allows three scale-ups in each of two ways, and one more. It is the devnet's --accounts.
+const agedValidators = 9
+
 // fastBlocks makes dozens of blocks a second.
 const fastBlocks = `consensus.timeout_commit = "1ms"
 consensus.peer_gossip_sleep_duration = "1ms"
@@ -33,33 +36,49 @@ p2p.flush_throttle_timeout = "1ms"
 func benchHeight(t *testing.T, d *demo) {
 	d.ok(t, "kubectl", "delete", "namespace", namespace) // the demo's nodes would share the CPUs
 	manifest := filepath.Join(t.TempDir(), "devnet.yaml")
-	d.ok(t, "sh", "-c", `kubectl rollcall new devnet --chain demo-chain --name "$0" --validators 2 --accounts 6 --without-reconcile \
+	d.ok(t, "sh", "-c", `kubectl rollcall new devnet --chain demo-chain --name "$0" --validators 2 --accounts 9 --without-reconcile \
 		--image local.test/rollcall-demo-chain:dev --rollcall-image local.test/rollcall:dev --node-image local.test/rollcall-demo-chain:dev >"$1"`, agedNamespace, manifest)
 	d.ok(t, "kubectl", "apply", "-f", manifest)
 	d.awaitAgedHeight(t, 15)
 
 	newChain := d.addOneByOne(t)
-	d.ok(t, "kubectl", "rollcall", "-n", agedNamespace, "scale", "2", "--yes")
-	d.ok(t, "kubectl", "-n", agedNamespace, "delete", "pvc", "data-validator-2", "data-validator-3", "data-validator-4")
+	d.ok(t, "kubectl", "rollcall", "-n", agedNamespace, "scale", "2")
+	for ordinal := 2; ordinal < agedValidators-1; ordinal++ { // the last validator keeps its volume
+		d.ok(t, "kubectl", "-n", agedNamespace, "delete", "pvc", fmt.Sprint("data-validator-", ordinal))
+	}
 	d.ageChain(t)
 	oldChain := d.addOneByOne(t)
 
-	bench.Report(t, bench.AtMost(fmt.Sprintf("one more validator at height %d, over a new chain", *oldHeight), bench.Time,
-		median(oldChain[:3])/median(newChain[:3]), 1.3, "times", fmt.Sprintf("by the plugin with a workflow; %s s and %s s", list(oldChain[:3]), list(newChain[:3]))))
-	bench.Report(t, bench.Figure{
-		Name: "the same for a validator that returns with its outdated volume", Kind: bench.Time, Value: oldChain[3].Seconds() / newChain[3].Seconds(), Unit: "times",
-		Detail: fmt.Sprintf("%s s and %s s", list(oldChain[3:]), list(newChain[3:])),
-	})
+	compare := func(what string, onOld, onNew []time.Duration) {
+		bench.Report(t, bench.AtMost(fmt.Sprintf("%s at height %d, over a new chain", what, *oldHeight), bench.Time,
+			median(onOld)/median(onNew), 1.3, "times", fmt.Sprintf("%s s and %s s", list(onOld), list(onNew))))
+	}
+	compare("one more validator by argo submit", oldChain.bySubmit, newChain.bySubmit)
+	compare("one more validator by the plugin", oldChain.byPlugin, newChain.byPlugin)
+	compare("a validator with an outdated volume by the plugin", oldChain.last, newChain.last)
 }
 
-// addOneByOne scales from 2 to 6 validators, and returns the duration of each scale-up.
-func (d *demo) addOneByOne(t *testing.T) (took []time.Duration) {
+// scaleUps are the durations of adding one validator at a time.
+type scaleUps struct {
+	byPlugin, bySubmit []time.Duration
+	last               []time.Duration // by the plugin
+}
+
+// addOneByOne scales from 2 validators to agedValidators, by the plugin and by argo submit in turn.
+func (d *demo) addOneByOne(t *testing.T) (took scaleUps) {
 	t.Helper()
-	for to := 3; to <= 6; to++ {
-		took = append(took, timeOf(func() {
-			t.Log(d.ok(t, "kubectl", "rollcall", "-n", agedNamespace, "scale", strconv.Itoa(to)))
-		}))
+	run := func(name string, args ...string) time.Duration {
+		return timeOf(func() { t.Log(d.ok(t, name, args...)) })
 	}
+	byPlugin := func(to int) time.Duration {
+		return run("kubectl", "rollcall", "-n", agedNamespace, "scale", strconv.Itoa(to))
+	}
+	for to := 3; to < agedValidators; to += 2 {
+		took.byPlugin = append(took.byPlugin, byPlugin(to))
+		took.bySubmit = append(took.bySubmit,
+			run("argo", "submit", "-n", agedNamespace, "--wait", "--from", "workflowtemplate/scale-up", "-p", fmt.Sprint("validators=", to+1)))
+	}
+	took.last = []time.Duration{byPlugin(agedValidators)}
 	return took
 }
 

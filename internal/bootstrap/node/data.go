@@ -129,10 +129,13 @@ func (d supplier) stateSyncFrom(from source, chunks, requestID string) *stateSyn
 	settings := map[string]any{
 		"enable": true, "rpc_servers": strings.Join(from.rpc, ","), "trust_height": from.trusted.Height, "trust_hash": from.trusted.Hash, "temp_dir": chunks,
 	}
+	config := map[string]any{"statesync": settings}
 	if d.c.Join.ChainID == "" {
 		settings["discovery_time"] = "5s" // CometBFT's minimum; siblings answer at once
+		// The node gets the blocks of those seconds by consensus gossip, with several round trips for each block.
+		config["p2p"] = map[string]any{"flush_throttle_timeout": "10ms"}
 	}
-	return &stateSync{volume: d.volume, id: requestID, settings: map[string]any{"statesync": settings}, patience: 2 * d.c.Wait}
+	return &stateSync{volume: d.volume, id: requestID, settings: config, patience: 2 * d.c.Wait}
 }
 
 // backends returns the database backends that the node's settings specify; none if an argument or a
