@@ -20,7 +20,8 @@ func TestReleaseNotesAreOneSectionOfTheChangelog(t *testing.T) {
 	t.Parallel()
 	notes, err := exec.CommandContext(t.Context(), "./notes.sh", "v0.2.0").Output()
 	require.NoError(t, err)
-	require.Contains(t, string(notes), "1922415")
+	require.Contains(t, string(notes), "the drain guard")
+	require.NotContains(t, string(notes), "The chain adapters", "a line of 0.1.0")
 	require.NotRegexp(t, `(?m)^## `, string(notes))
 
 	message, err := exec.CommandContext(t.Context(), "./notes.sh", "v0.0.9").CombinedOutput()
