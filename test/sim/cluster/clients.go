@@ -19,6 +19,7 @@ import (
 	eventsclient "k8s.io/client-go/kubernetes/typed/events/v1"
 	policyclient "k8s.io/client-go/kubernetes/typed/policy/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
@@ -55,7 +56,8 @@ type connection struct {
 // requests skip HTTP and encoding, which would take most of the simulator's time.
 func (c *Cluster) Connect(caller Caller) (*kube.Clients, *rest.Config, error) {
 	conn := &connection{c, caller}
-	config := &rest.Config{Host: "http://cluster.invalid", Transport: conn, QPS: -1}
+	// client-go's rate limiter would delay concurrent requests in the order of their arrival, which the Go scheduler decides.
+	config := &rest.Config{Host: "http://cluster.invalid", Transport: conn, RateLimiter: flowcontrol.NewFakeAlwaysRateLimiter()}
 	clients, err := kube.New(config, Namespace)
 	if err != nil {
 		return nil, nil, err
