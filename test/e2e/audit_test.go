@@ -27,7 +27,7 @@ const (
 	// requestTimeout bounds the requests of one audit; a pod that is deleted or frozen does not answer.
 	requestTimeout = 10 * time.Second
 	// haltThreshold is the gap between two blocks that counts as a halt. A block takes one second,
-	// or a few when its proposer is down.
+	// or a few when its proposer is down. A halt has no blocks to count, so this limit is a time.
 	haltThreshold = 45 * time.Second
 )
 
@@ -210,16 +210,22 @@ func (n *network) auditRemainingBlocks(t *testing.T) {
 	}
 }
 
+// requireAudit waits until a node has served every block to the audit.
+func (n *network) requireAudit(t *testing.T) {
+	t.Helper()
+	n.query(t, "the audit of the blocks", func(context.Context, chainview.Node) error { return nil })
+}
+
 func (n *network) height(t *testing.T) int64 {
 	t.Helper()
-	n.query(t, "the height", func(context.Context, chainview.Node) error { return nil })
+	n.requireAudit(t)
 	return n.audit.height
 }
 
 // transactions returns the number of transactions since the genesis.
 func (n *network) transactions(t *testing.T) int64 {
 	t.Helper()
-	n.height(t)
+	n.requireAudit(t)
 	return n.audit.txs
 }
 

@@ -61,7 +61,7 @@ func badInput(t *testing.T, d *demo) {
 func rareBadInput(t *testing.T, d *demo) {
 	t.Run("input", func(t *testing.T) {
 		d.describe(t, "no-pods", func(s *v1alpha1.ValidatorNetworkSpec) { s.Workload.StatefulSet = "nope" })
-		spec := d.network(t, "no-pods").Spec
+		spec := d.resourceNamed(t, "no-pods").Spec
 		all := []asked{
 			{name: "a network that isn't there", validators: "7", parameters: []string{"network=nope"}, network: "nope", code: 2,
 				says: []string{`ValidatorNetwork rollcall-demo/nope does not exist`, `kubectl get vnet`}},
@@ -74,7 +74,7 @@ func rareBadInput(t *testing.T, d *demo) {
 			})
 		}
 		d.refused(t, "the wrong input", all)
-		require.Equal(t, spec, d.network(t, "no-pods").Spec)
+		require.Equal(t, spec, d.resourceNamed(t, "no-pods").Spec)
 	})
 	d.missingSecret(t)
 
@@ -118,7 +118,7 @@ func (d *demo) refusedWithoutUser(t *testing.T) string {
 	d.requireRefused(t, w.wait(t), asked{code: 2, says: []string{`scale-up`}})
 	u, err := d.dynamic.Resource(workflowResource).Namespace(namespace).Get(request(t), w.name, metav1.GetOptions{})
 	require.NoError(t, err)
-	op := d.network(t, networkName).Status.LastOperation
+	op := d.resource(t).Status.LastOperation
 	require.Equal(t, w.name, op.Run.Name)
 	require.Equal(t, cmp.Or(u.GetLabels()["workflows.argoproj.io/creator"], "Argo"), op.User)
 	return "by " + op.User
@@ -160,7 +160,7 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 		for i := range all {
 			if n := all[i].network; n != "" {
 				all[i].parameters = []string{"network=" + n}
-				specs[n] = d.network(t, n).Spec
+				specs[n] = d.resourceNamed(t, n).Spec
 			}
 		}
 		d.refused(t, "the wrong input", all)
@@ -176,12 +176,12 @@ func (d *demo) otherNetworks(t *testing.T, all []asked) {
 			{name: "RPC returns garbage", network: "rpc-garbage", code: 7, says: []string{`:26660`, `check .*RPC`}},
 		} {
 			a.validators, a.parameters = "7", []string{"network=" + a.network}
-			specs[a.network] = d.network(t, a.network).Spec
+			specs[a.network] = d.resourceNamed(t, a.network).Spec
 			assign(a.network)
 			d.refused(t, a.name, []asked{a})
 		}
 		for n, spec := range specs {
-			require.Equal(t, spec, d.network(t, n).Spec)
+			require.Equal(t, spec, d.resourceNamed(t, n).Spec)
 		}
 	})
 }
@@ -191,7 +191,7 @@ func (d *demo) describe(t *testing.T, name string, change func(*v1alpha1.Validat
 	n := &v1alpha1.ValidatorNetwork{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.NetworkKind.Kind},
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace},
-		Spec:       d.network(t, networkName).Spec,
+		Spec:       d.resource(t).Spec,
 	}
 	n.Spec.Token = 0
 	change(&n.Spec)

@@ -98,7 +98,7 @@ func (d *demo) partition(t *testing.T, from int) {
 func (d *demo) rollByHand(t *testing.T, n int) time.Duration {
 	t.Helper()
 	d.partition(t, n)
-	proof := int(d.network(t, networkName).Spec.Safety.SignedBlocks)
+	proof := int(d.resource(t).Spec.Safety.SignedBlocks)
 	start := time.Now()
 	d.kubectl(t, "rollout", "restart", "statefulset/"+statefulSet)
 	for ordinal := n - 1; ordinal >= 0; ordinal-- {

@@ -161,7 +161,7 @@ func stepResults(container, log string) (results []stepEntry) {
 // signature, or stopping the old one's pod as soon as it left.
 func (d *demo) byHand(t *testing.T, to int) (careful, hasty time.Duration) {
 	t.Helper()
-	proof := int64(d.network(t, networkName).Spec.Safety.SignedBlocks)
+	proof := int64(d.resource(t).Spec.Safety.SignedBlocks)
 	start := time.Now()
 	if to == 5 {
 		d.replicas(t, 5)

@@ -20,7 +20,7 @@ import (
 // theBoard looks at the page's data as a person with the rights of docs/reference/rbac.md.
 func theBoard(t *testing.T, d *demo) string {
 	const who = "board-viewer"
-	n := d.network(t, networkName)
+	n := d.resource(t)
 	role := func(rules ...any) map[string]any {
 		return m{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": m{"name": who}, "rules": rules}
 	}
@@ -95,7 +95,7 @@ func watchersBoard(t *testing.T, d *demo) string {
 	_, address, found := strings.Cut(line, " from ")
 	require.True(t, found, line)
 	address, _, _ = strings.Cut(address, " ")
-	headline := fmt.Sprintf("All %d validators are signing", d.network(t, networkName).Spec.Validators)
+	headline := fmt.Sprintf("All %d validators are signing", d.resource(t).Spec.Validators)
 	awaitBoard(t, "http://"+address, headline, "")
 	require.NoError(t, c.Process.Kill())
 	_ = c.Wait() // killed

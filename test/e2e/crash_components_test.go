@@ -85,7 +85,7 @@ func (d *demo) killAPIServer(t *testing.T) {
 	t.Helper()
 	d.component(t, "kill", "kube-apiserver")
 	eventually(t, runLimit, "the API server", func(ctx context.Context) (bool, string) {
-		_, err := d.networkNamed(ctx, networkName)
+		_, err := d.readResource(ctx, networkName)
 		return err == nil, fmt.Sprint(err)
 	})
 }

@@ -38,7 +38,7 @@ func (d *demo) awaitRollEffect(t *testing.T, w workflow, step string, before map
 		if step == "roll" {
 			return d.restarted(t, before)
 		}
-		n, err := d.networkNamed(ctx, networkName)
+		n, err := d.readResource(ctx, networkName)
 		if err != nil {
 			return false, err.Error()
 		}

@@ -274,7 +274,7 @@ func (d *demo) affected(ctx context.Context, w workflow, step string, height int
 		}
 		return false, "not released"
 	case "plan":
-		n, err := d.networkNamed(ctx, networkName)
+		n, err := d.readResource(ctx, networkName)
 		if err != nil {
 			return false, err.Error()
 		}
@@ -292,7 +292,7 @@ func (d *demo) affected(ctx context.Context, w workflow, step string, height int
 		}
 		return n > 0, "no transaction"
 	case "save-state":
-		n, err := d.networkNamed(ctx, networkName)
+		n, err := d.readResource(ctx, networkName)
 		if err != nil {
 			return false, err.Error()
 		}

@@ -21,7 +21,7 @@ import (
 func restoreNamespace(t *testing.T, d *demo) {
 	d.scene(t, "workflows back up to a volume and a ConfigMap, and read it back", func(t *testing.T) string {
 		d.at(t, 6)
-		before := d.network(t, networkName)
+		before := d.resource(t)
 		d.create(t, map[string]any{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": m{"name": "backups"},
 			"spec": m{"accessModes": []string{"ReadWriteOnce"}, "resources": m{"requests": m{"storage": "1Mi"}}}})
 		var said []string
@@ -30,14 +30,14 @@ func restoreNamespace(t *testing.T, d *demo) {
 			o := d.runTemplate(t, "restore-state", "from="+place[0], place[1], "dryRun=true").succeeded(t)
 			said = append(said, o.step(t, "restore-state").Message)
 		}
-		require.Equal(t, before.ResourceVersion, d.network(t, networkName).ResourceVersion, "a dry run restores nothing")
+		require.Equal(t, before.ResourceVersion, d.resource(t).ResourceVersion, "a dry run restores nothing")
 		return strings.Join(said, "; ")
 	})
 	d.scene(t, "backup, delete the namespace, restore, scale-up: the same validators sign", func(t *testing.T) string {
 		const n = 6
 		d.at(t, n)
 		addresses := map[int32]string{}
-		for _, e := range d.network(t, networkName).Status.Roster {
+		for _, e := range d.resource(t).Status.Roster {
 			addresses[e.Ordinal] = e.Address
 		}
 		id, err := age.GenerateX25519Identity()
@@ -48,6 +48,8 @@ func restoreNamespace(t *testing.T, d *demo) {
 		said := d.ok(t, "kubectl", "rollcall", "-n", namespace, "backup", "--to", file, "--recipient", id.Recipient().String())
 		require.NoError(t, os.WriteFile(genesis, d.configMap(t, "chain-genesis"), 0o600))
 
+		d.requireAudit(t)
+		d.audit = &audit{} // the restored chain begins at its genesis
 		d.ok(t, "kubectl", "delete", "namespace", namespace, "--timeout=5m")
 		// What was applied, submitted and created for it is gone with it, volumes too.
 		eventually(t, time.Minute, "nothing left", func(context.Context) (bool, string) {
@@ -65,7 +67,7 @@ func restoreNamespace(t *testing.T, d *demo) {
 		d.unwatched(t)
 		d.run(t, "scale-up", n, "network="+networkName).succeeded(t)
 		seen := d.requireSigning(t, n)
-		for _, e := range d.network(t, networkName).Status.Roster {
+		for _, e := range d.resource(t).Status.Roster {
 			require.Equal(t, addresses[e.Ordinal], e.Address, "validator %d", e.Ordinal)
 		}
 		return fmt.Sprintf("%s; %s", seen, clip(said))

@@ -50,7 +50,7 @@ func (d *demo) unwatched(t *testing.T) {
 func (d *demo) settled(t *testing.T) {
 	t.Helper()
 	eventually(t, convergeLimit, "nothing to do", func(ctx context.Context) (bool, string) {
-		n, err := d.networkNamed(ctx, networkName)
+		n, err := d.readResource(ctx, networkName)
 		if err != nil {
 			return false, err.Error()
 		}
@@ -96,7 +96,7 @@ func (d *demo) awaitConverged(t *testing.T, limit time.Duration, n int) {
 
 // notConverged reports what is missing until n validators are in the desired state.
 func (d *demo) notConverged(ctx context.Context, t *testing.T, n int) string {
-	net, err := d.networkNamed(ctx, networkName)
+	net, err := d.readResource(ctx, networkName)
 	if err != nil {
 		return err.Error()
 	}

@@ -20,7 +20,7 @@ func namedValidators(t *testing.T, d *demo) {
 	d.scene(t, "remove takes out the second of five, and its pod runs on", func(t *testing.T) string {
 		second := statefulSet + "-1"
 		o := d.runNamed(t, "remove", second)
-		record := d.network(t, networkName)
+		record := d.resource(t)
 		require.Equal(t, []string{second}, record.Spec.Retired)
 		require.EqualValues(t, 4, record.Status.Signing)
 		head := d.chain().heightNow(t)
@@ -30,7 +30,7 @@ func namedValidators(t *testing.T, d *demo) {
 	})
 	d.scene(t, "replace brings in another one before the first leaves", func(t *testing.T) string {
 		o := d.runNamed(t, "replace", statefulSet+"-3")
-		record := d.network(t, networkName)
+		record := d.resource(t)
 		require.EqualValues(t, 4, record.Status.Signing)
 		require.True(t, record.Status.Roster[5].Signing)
 		require.False(t, record.Status.Roster[3].Signing)

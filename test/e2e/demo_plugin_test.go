@@ -43,7 +43,7 @@ func (d *demo) lastReason(t *testing.T) string {
 // pluginViews compares the commands that only read.
 func pluginViews(t *testing.T, d *demo) {
 	d.scene(t, "kubectl rollcall status, verify and doctor agree", func(t *testing.T) string {
-		n := d.network(t, networkName)
+		n := d.resource(t)
 		// The counts are live, and a validator on a busy machine misses a block now and then.
 		counts := fmt.Sprintf("%[1]d desired, %[1]d running, %[1]d in consensus, %[1]d signing, 0 jailed", n.Spec.Validators)
 		eventually(t, runLimit, counts, func(context.Context) (bool, string) {

@@ -37,7 +37,7 @@ func rollDemo(t *testing.T, d *demo) {
 		d.killWorkflow(t, w)
 		var last *v1alpha1.Operation
 		eventually(t, runLimit, "the end of the roll", func(ctx context.Context) (bool, string) {
-			n, err := d.networkNamed(ctx, networkName)
+			n, err := d.readResource(ctx, networkName)
 			if err != nil {
 				return false, err.Error()
 			}

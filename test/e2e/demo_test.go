@@ -19,10 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/test/observe"
@@ -44,33 +40,24 @@ const (
 
 var workflowResource = schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"}
 
-// demo is the running demo and what was seen of it.
+// demo is the network of make demo, with the methods of the scenarios that use Argo.
 type demo struct {
-	kube    kubernetes.Interface
-	dynamic dynamic.Interface
-	config  *rest.Config
-	root    string // of the checkout
-	first   string // pod of the validator that is asked for blocks
+	*network
+	root  string // of the checkout
+	first string // pod of the validator that is asked for blocks
 	// scenario is the name of the current scenario, and results has its scenes.
 	scenario string
 	results  *table
-	// proposals is how many the chain was asked to vote on.
-	proposals int
-	logs      *logKeeper
+	logs     *logKeeper
 }
 
-func newDemo(t *testing.T) *demo {
+func newDemo(t *testing.T, dir, firstPod string) *demo {
 	t.Helper()
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil).ClientConfig()
-	require.NoError(t, err)
-	config.QPS, config.Burst = 100, 200
-	config.UserAgent = "rollcall/e2e"
 	root, err := filepath.Abs(checkout)
 	require.NoError(t, err)
-	return &demo{
-		config: config, root: root, first: statefulSet + "-0",
-		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
-	}
+	n := newNetwork(t, options{name: networkName}, dir)
+	n.namespace, n.objectName = namespace, networkName
+	return &demo{network: n, root: root, first: firstPod}
 }
 
 // demoIsUnused is true from the start of a demo's cluster until its first scenario.
@@ -88,13 +75,12 @@ func (d *demo) start(t *testing.T) {
 	d.logs = keepLogs(d)
 }
 
-// audit returns the check that no key has signed twice during a scenario.
-func (d *demo) audit(t *testing.T) func() {
+// beginScenario starts a new table of scenes, and returns the audit of the scenario's blocks.
+func (d *demo) beginScenario(t *testing.T) func() {
 	t.Helper()
 	d.scenario = path.Base(t.Name())
 	d.results = newTable(t, "RESULT", "CASE", "SEEN", "TIME")
-	from := d.chain().heightNow(t)
-	return func() { d.requireNoDoubleSignature(t, from) }
+	return func() { d.requireAudit(t) }
 }
 
 func (d *demo) close(*testing.T) {
@@ -134,11 +120,6 @@ func (d *demo) ok(t *testing.T, name string, args ...string) string {
 	return out
 }
 
-func (d *demo) kubectl(t *testing.T, args ...string) string {
-	t.Helper()
-	return d.ok(t, "kubectl", append([]string{"-n", namespace}, args...)...)
-}
-
 // eventually waits until cond is true, for at most limit, in a cleanup too. cond says what is
 // missing; the last word is in the failure.
 func eventually(t *testing.T, limit time.Duration, what string, cond func(ctx context.Context) (done bool, missing string)) {
@@ -160,22 +141,6 @@ func request(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), requestLimit)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func (d *demo) network(t *testing.T, name string) *v1alpha1.ValidatorNetwork {
-	t.Helper()
-	n, err := d.networkNamed(request(t), name)
-	require.NoError(t, err)
-	return n
-}
-
-func (d *demo) networkNamed(ctx context.Context, name string) (*v1alpha1.ValidatorNetwork, error) {
-	u, err := d.dynamic.Resource(v1alpha1.NetworkResource).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
-	if err != nil {
-		return nil, err
-	}
-	n := &v1alpha1.ValidatorNetwork{}
-	return n, runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, n)
 }
 
 // lock reads a network's lock; nil when it was never taken.
@@ -217,7 +182,7 @@ func (d *demo) set(t *testing.T) *appsv1.StatefulSet {
 // at brings the network to n validators, as a scene's starting point.
 func (d *demo) at(t *testing.T, n int) {
 	t.Helper()
-	now, s := d.network(t, networkName), d.set(t)
+	now, s := d.resource(t), d.set(t)
 	var operation string
 	switch from := int(*s.Spec.Replicas); {
 	case from > n:
@@ -244,7 +209,7 @@ type facts struct {
 
 func (d *demo) facts(t *testing.T) facts {
 	t.Helper()
-	n, s := d.network(t, networkName), d.set(t)
+	n, s := d.resource(t), d.set(t)
 	f := facts{
 		Replicas: *s.Spec.Replicas, Generation: s.Generation, Network: n.Spec, NetGeneration: n.Generation,
 		Roster: n.Status.Roster, Sequences: map[string]string{}, Pods: map[string]string{},

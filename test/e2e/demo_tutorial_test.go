@@ -31,7 +31,7 @@ func mainStory(t *testing.T, d *demo) {
 		const proof = `verified at height \d+: 7 validators signed 5 (?:blocks in a row|recent blocks)` // a busy host has late votes
 		w.requireLog(t, readme.last, `Plan: scale-up from 5 to 7.*validator-6 staked.*`+proof+`.*lock released`)
 		w.requireOutputs(t, "succeeded", proof)
-		for _, e := range d.network(t, networkName).Status.Roster {
+		for _, e := range d.resource(t).Status.Roster {
 			addresses[int(e.Ordinal)] = e.Address
 		}
 		return fmt.Sprintf("%s; %s; %s", d.requireSigning(t, 7), d.sent(t, before, 2), time.Since(start).Round(time.Second))
@@ -98,7 +98,7 @@ func mainStory(t *testing.T, d *demo) {
 			"--from", "workflowtemplate/scale-up", "-p", "validators=7"))
 		w.wait(t).succeeded(t)
 		seen := d.requireSigning(t, 7)
-		for _, e := range d.network(t, networkName).Status.Roster {
+		for _, e := range d.resource(t).Status.Roster {
 			if a := addresses[int(e.Ordinal)]; a != "" {
 				require.Equal(t, a, e.Address, "consensus address of validator %d", e.Ordinal)
 			}
@@ -139,7 +139,7 @@ func (d *demo) sent(t *testing.T, since int64, want int64) string {
 func (d *demo) requireSigning(t *testing.T, n int) string {
 	t.Helper()
 	seen := d.requireConverged(t, n)
-	require.Equal(t, v1alpha1.OperationSucceeded, d.network(t, networkName).Status.LastOperation.Phase)
+	require.Equal(t, v1alpha1.OperationSucceeded, d.resource(t).Status.LastOperation.Phase)
 	return seen
 }
 
@@ -148,7 +148,7 @@ func (d *demo) requireSigning(t *testing.T, n int) string {
 func (d *demo) requireConverged(t *testing.T, n int) string {
 	t.Helper()
 	d.requireFree(t, networkName)
-	record := d.network(t, networkName)
+	record := d.resource(t)
 	require.EqualValues(t, n, record.Spec.Validators)
 	require.EqualValues(t, n, record.Status.Bonded)
 	require.EqualValues(t, n, *d.set(t).Spec.Replicas)
@@ -178,7 +178,7 @@ func (d *demo) requireConverged(t *testing.T, n int) string {
 // own clock.
 func scaleDownSafely(t *testing.T, d *demo, readme *session) string {
 	leaving := map[string]string{} // pod: consensus address
-	for _, e := range d.network(t, networkName).Status.Roster {
+	for _, e := range d.resource(t).Status.Roster {
 		if e.Ordinal >= 4 && e.Ordinal < 7 {
 			leaving[fmt.Sprintf("%s-%d", statefulSet, e.Ordinal)] = e.Address
 		}

@@ -43,7 +43,7 @@ func upgradeDemo(t *testing.T, d *demo) {
 		out := d.upgradeDuringDrains(t, image)
 		t.Log(out)
 		require.Regexp(t, `try-image +`+image+` runs on Kubernetes node `, out)
-		w := d.named(t, d.network(t, networkName).Status.LastOperation.Run.Name)
+		w := d.named(t, d.resource(t).Status.LastOperation.Run.Name)
 		w.requireLog(t, d.ok(t, "argo", "logs", "-n", namespace, "--follow", w.name), `find-machines .*try-image.*done at height`)
 		w.requireOutputs(t, "succeeded", "upgrade.* done at height")
 		require.Contains(t, out, "5 validators sign with the new binary")
@@ -141,6 +141,7 @@ func (d *demo) untilItSays(t *testing.T, pattern string, args ...string) {
 // vote has four validators vote for an upgrade, by the chain's own command line.
 func (d *demo) vote(t *testing.T, name string, height int64) {
 	t.Helper()
+	d.audit.plannedHalts = append(d.audit.plannedHalts, height)
 	voters := []int{0, 1, 2, 3}
 	w := d.wallet(t, voters...)
 	d.proposals++

@@ -25,7 +25,7 @@ func (d *demo) wallet(t *testing.T, ordinals ...int) demoWallet {
 	t.Helper()
 	w := demoWallet{
 		program: filepath.Join(d.root, "bin", "demo-chain"), home: t.TempDir(),
-		node: strings.Replace(d.rpcHere(t), "http:", "tcp:", 1), chainID: d.network(t, networkName).Spec.Chain.ChainID,
+		node: strings.Replace(d.rpcHere(t), "http:", "tcp:", 1), chainID: d.resource(t).Spec.Chain.ChainID,
 	}
 	for _, i := range ordinals {
 		s, err := d.kube.CoreV1().Secrets(namespace).Get(request(t), fmt.Sprintf("%s-%d-keys", statefulSet, i), metav1.GetOptions{})

@@ -86,7 +86,7 @@ func (d *demo) requireSign(t *testing.T, n int) *v1alpha1.ValidatorNetwork {
 	head := d.chain().heightNow(t)
 	require.Len(t, d.chain().validators(t, head), n, "the set at height %d", head)
 	d.settledChain(t, n)
-	record := d.network(t, networkName)
+	record := d.resource(t)
 	require.EqualValues(t, n, record.Status.Signing)
 	return record
 }

@@ -48,18 +48,17 @@ func repairDrift(t *testing.T, d *demo) {
 	d.scene(t, "the watcher is as fast as a hand", d.raceAHand)
 	d.scene(t, "reconcile by hand beside the watcher: as wanted, nothing written", func(t *testing.T) string {
 		d.settled(t)
-		before := d.network(t, networkName).ResourceVersion
+		before := d.resource(t).ResourceVersion
 		o := d.createJob(t, "reconcile").wait(t)
 		require.Equal(t, "Complete", o.phase, o.message)
 		r := o.step(t, "reconcile")
 		require.Contains(t, r.Message, "no drift")
-		require.Equal(t, before, d.network(t, networkName).ResourceVersion)
+		require.Equal(t, before, d.resource(t).ResourceVersion)
 		return r.Message
 	})
-	// Some of the changes stop pods, so the chain may have lost its quorum for a while.
 	d.scene(t, "no key signed twice, and the chain produces blocks", func(t *testing.T) string {
-		d.settledChain(t, int(d.network(t, networkName).Spec.Validators))
-		return d.requireNoDoubleSignature(t, from)
+		d.settledChain(t, int(d.resource(t).Spec.Validators))
+		return d.auditedSince(t, from)
 	})
 }
 
@@ -68,7 +67,7 @@ func (d *demo) drift(t *testing.T, k driftKind, kinds *table) string {
 	d.at(t, k.from)
 	d.settled(t)
 	height := d.chain().heightNow(t)
-	before := d.network(t, networkName)
+	before := d.resource(t)
 	seen := d.watchDrift(t)
 	start := time.Now()
 	mend := k.cause(t, d)
@@ -95,7 +94,7 @@ func (d *demo) drift(t *testing.T, k driftKind, kinds *table) string {
 		took = reported
 	}
 	done := "left alone"
-	after := d.network(t, networkName)
+	after := d.resource(t)
 	if op := after.Status.LastOperation; op != nil && (before.Status.LastOperation == nil || op.Token != before.Status.LastOperation.Token) {
 		done = fmt.Sprintf("%s to %d by %s", op.Type, op.Validators, op.User)
 	}
@@ -202,7 +201,7 @@ func driftKinds() []driftKind {
 			return nil
 		}},
 		{name: "state deleted", from: 4, to: 4, kind: "StateLost", cause: func(t *testing.T, d *demo) func() {
-			n := d.network(t, networkName)
+			n := d.resource(t)
 			d.kubectl(t, "delete", "vnet", networkName)
 			n.ObjectMeta = metav1.ObjectMeta{Name: n.Name}
 			n.Status, n.Spec.Token = v1alpha1.ValidatorNetworkStatus{}, 0
@@ -217,7 +216,7 @@ func driftKinds() []driftKind {
 			w := d.submit(t, "scale-up", 5, "network="+networkName, "lockWait=0s")
 			eventually(t, runLimit, "the lock", func(ctx context.Context) (bool, string) {
 				l, err := d.lock(ctx, networkName)
-				return err == nil && l.Spec.Holder != nil && l.Spec.Holder.Run.UID == w.uid && int(d.network(t, networkName).Spec.Validators) == 5, "not held"
+				return err == nil && l.Spec.Holder != nil && l.Spec.Holder.Run.UID == w.uid && int(d.resource(t).Spec.Validators) == 5, "not held"
 			})
 			d.killWorkflow(t, w)
 			return nil
@@ -251,6 +250,7 @@ func (d *demo) stuck(t *testing.T, broken, whole m) (mend func()) {
 // stuck is deleted: the StatefulSet's controller waits for it otherwise.
 func stuckBy[T any](t *testing.T, d *demo, change func(T), broken, whole T) (mend func()) {
 	t.Helper()
+	d.audit.plannedJails = append(d.audit.plannedJails, d.address(t, int(*d.set(t).Spec.Replicas)-1))
 	change(broken)
 	return func() {
 		change(whole)

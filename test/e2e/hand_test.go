@@ -39,7 +39,7 @@ func (d *demo) rpcHere(t *testing.T) string {
 // hand is an adapter that speaks to the chain from outside of the cluster.
 func (d *demo) hand(t *testing.T) chainapi.Adapter {
 	t.Helper()
-	a, err := adapters.New(d.network(t, networkName).Spec.Chain, []chainapi.Endpoint{chainapi.Endpoint(d.rpcHere(t))})
+	a, err := adapters.New(d.resource(t).Spec.Chain, []chainapi.Endpoint{chainapi.Endpoint(d.rpcHere(t))})
 	require.NoError(t, err)
 	return a
 }
@@ -47,7 +47,7 @@ func (d *demo) hand(t *testing.T) chainapi.Adapter {
 // tx stakes or unstakes a validator by hand, past Rollcall's lock and record.
 func (d *demo) tx(t *testing.T, ordinal int, what string) {
 	t.Helper()
-	n := d.network(t, networkName)
+	n := d.resource(t)
 	s, err := d.kube.CoreV1().Secrets(namespace).Get(request(t), fmt.Sprintf("%s-%d-keys", statefulSet, ordinal), metav1.GetOptions{})
 	require.NoError(t, err)
 	k, err := keys.Load(s.Data, "the Secret", ordinal, keys.Entries{Consensus: n.Spec.Keys.ConsensusEntry, Operator: n.Spec.Keys.OperatorEntry})
@@ -141,7 +141,7 @@ func (d *demo) firstSignature(t *testing.T, ordinal int) time.Time {
 // address is a validator's consensus address, by the record.
 func (d *demo) address(t *testing.T, ordinal int) string {
 	t.Helper()
-	for _, e := range d.network(t, networkName).Status.Roster {
+	for _, e := range d.resource(t).Status.Roster {
 		if int(e.Ordinal) == ordinal {
 			return e.Address
 		}

@@ -39,7 +39,7 @@ func (d *demo) reapplyManifests(t *testing.T, stands time.Duration) {
 		eventuallyEvery(t, 5*time.Second, stands+time.Minute, "the end of the time to stand", func(context.Context) (bool, string) {
 			require.Equal(t, pods, d.facts(t).Pods, "the same pods")
 			require.EqualValues(t, 5, *d.set(t).Spec.Replicas)
-			require.EqualValues(t, 5, d.network(t, networkName).Spec.Wanted)
+			require.EqualValues(t, 5, d.resource(t).Spec.Wanted)
 			return time.Now().After(until), "it goes on"
 		})
 		require.Zero(t, d.chain().txs(t, height), "no transaction")

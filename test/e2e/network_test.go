@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -18,9 +19,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -67,10 +70,13 @@ type network struct {
 	options
 	installed rollcallRelease
 	namespace string
-	dir       string // for files that outlive a scenario
-	kube      kubernetes.Interface
-	dynamic   dynamic.Interface
-	audit     *audit
+	// objectName is the name of the ValidatorNetwork, if it is not that of the namespace.
+	objectName string
+	config     *rest.Config
+	dir        string // for files that outlive a scenario
+	kube       kubernetes.Interface
+	dynamic    dynamic.Interface
+	audit      *audit
 	// host is the network whose nodes are audited, if this one has joined its chain.
 	host *network
 	// spread finds the pods of a network in several clusters.
@@ -100,7 +106,7 @@ func newNetwork(t *testing.T, o options, dir string) *network {
 	config.QPS, config.Burst = 100, 200
 	n := &network{
 		options: o, installed: thisRelease, namespace: o.name + "-" + rand.String(4), dir: dir, image: chainImage, audit: &audit{noSlashing: o.noSlashing},
-		kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
+		config: config, kube: kubernetes.NewForConfigOrDie(config), dynamic: dynamic.NewForConfigOrDie(config),
 	}
 	if o.rotatesKeys {
 		n.image = n.imageWith(t)
@@ -247,14 +253,33 @@ func (n *network) apply(t *testing.T, objects []*unstructured.Unstructured, flag
 	execute(t, stream.String(), "kubectl", append([]string{"apply", "-f", "-"}, flags...)...)
 }
 
+func (n *network) resourceName() string { return cmp.Or(n.objectName, n.namespace) }
+
 func (n *network) resource(t *testing.T) *v1alpha1.ValidatorNetwork {
 	t.Helper()
-	return kubetest.Get[v1alpha1.ValidatorNetwork](t, n.dynamic.Resource(v1alpha1.NetworkResource).Namespace(n.namespace), n.namespace)
+	return n.resourceNamed(t, n.resourceName())
+}
+
+// resourceNamed also works in a cleanup, where the test's context has ended.
+func (n *network) resourceNamed(t *testing.T, name string) *v1alpha1.ValidatorNetwork {
+	t.Helper()
+	resource, err := n.readResource(request(t), name)
+	require.NoError(t, err)
+	return resource
+}
+
+func (n *network) readResource(ctx context.Context, name string) (*v1alpha1.ValidatorNetwork, error) {
+	object, err := n.dynamic.Resource(v1alpha1.NetworkResource).Namespace(n.namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	resource := &v1alpha1.ValidatorNetwork{}
+	return resource, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, resource)
 }
 
 func (n *network) patchResource(t *testing.T, patch string) {
 	t.Helper()
-	n.kubectl(t, "patch", "vnet", n.namespace, "--type=merge", "-p", patch)
+	n.kubectl(t, "patch", "vnet", n.resourceName(), "--type=merge", "-p", patch)
 }
 
 func (n *network) rosterEntry(t *testing.T, ordinal int) v1alpha1.RosterEntry {
@@ -289,7 +314,7 @@ func (n *network) logState(t *testing.T) {
 		{"events", "--types=Warning"},
 		{"get", "statefulsets", "-o", "custom-columns=NAME:.metadata.name,STRATEGY:.spec.updateStrategy,CURRENT:.status.currentRevision,UPDATE:.status.updateRevision"},
 		{"get", "vnet", "-o", "jsonpath={.items[*].status}"},
-		{"events", "--for=vnet/" + n.namespace},
+		{"events", "--for=vnet/" + n.resourceName()},
 		{"logs", "--prefix", "--tail=25", "-l", "rollcall.dev/operation in (reconcile,repair)", "--all-containers"},
 		{"logs", "--prefix", "--tail=5", "-l", "batch.kubernetes.io/job-name", "--all-containers"}, // includes the pods that a Job has retried
 		{"logs", "--prefix", "--tail=5", "-l", validatorSelector},

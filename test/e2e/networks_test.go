@@ -18,13 +18,9 @@ var noNetwork = scenario.Network[struct{}]{New: func(*testing.T, string) struct{
 // theDemo is the network of make demo, without its watcher. Its first validator has this pod.
 func theDemo(firstPod string) scenario.Network[*demo] {
 	return scenario.Network[*demo]{
-		New: func(t *testing.T, _ string) *demo {
-			d := newDemo(t)
-			d.first = firstPod
-			return d
-		},
+		New:   func(t *testing.T, dir string) *demo { return newDemo(t, dir, firstPod) },
 		Start: func(t *testing.T, d *demo) { d.start(t) },
-		Audit: func(t *testing.T, d *demo) func() { return d.audit(t) },
+		Audit: func(t *testing.T, d *demo) func() { return d.beginScenario(t) },
 		Close: func(t *testing.T, d *demo) { d.close(t) },
 	}
 }

@@ -45,7 +45,7 @@ func scheduledScaling(t *testing.T, d *demo) {
 					d.kubectl(t, "patch", c.kind, s.name, "--type=merge", "-p", `{"spec":{"suspend":true}}`)
 					c.wait(t, run)
 
-					op := d.network(t, networkName).Status.LastOperation
+					op := d.resource(t).Status.LastOperation
 					require.Equal(t, run, op.Run.Name)
 					require.Equal(t, "schedule", op.User)
 					return run + ": " + d.requireSigning(t, s.validators)

@@ -35,7 +35,7 @@ func secrets(t *testing.T, d *demo) {
 	var stack map[string]string
 	d.scene(t, "the search sees what is there", func(t *testing.T) string {
 		stack = d.haystack(t)
-		n := d.network(t, networkName)
+		n := d.resource(t)
 		require.NotEmpty(t, n.Status.Roster)
 		address := n.Status.Roster[len(n.Status.Roster)-1].Address
 		// What is public must be found, in each kind of place.
