@@ -57,6 +57,12 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 	if err := t.testify(ctx, c, sources, o.Next); err != nil {
 		return err
 	}
+	c.Tally()
+	return nil
+}
+
+// Tally derives the interval, the power and each validator's membership from Set and Commits.
+func (c *Census) Tally() {
 	c.Interval = chain.Pace(c.Commits)
 	c.Power = quorum.Power{Total: c.Set.Power()}
 	own := map[string]bool{}
@@ -83,7 +89,6 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 			c.Others = append(c.Others, m)
 		}
 	}
-	return nil
 }
 
 // sourcesFor returns the nodes from which consensus is read, the best first. The subjects' own

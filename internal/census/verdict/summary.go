@@ -1,0 +1,57 @@
+package verdict
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// Summary names the validators that fail, such as "validator-4 is jailed"; it is empty if none does. It omits
+// the cause of a silence, which changes often, so a condition that stores it causes few writes.
+func (v Verdict) Summary() string {
+	var failures []string
+	names := map[string][]string{}
+	for _, validator := range v.Validators {
+		failure := validator.Failure()
+		if failure == "" {
+			continue
+		}
+		if names[failure] == nil {
+			failures = append(failures, failure)
+		}
+		names[failure] = append(names[failure], validator.Name)
+	}
+	clauses := make([]string, len(failures))
+	for i, failure := range failures {
+		verb := "is"
+		if len(names[failure]) > 1 {
+			verb = "are"
+		}
+		clauses[i] = fmt.Sprintf("%s %s %s", fault.Names(names[failure]), verb, failure)
+	}
+	return strings.Join(clauses, "; ")
+}
+
+// Failure describes in a few words how a validator fails, such as "jailed"; it is empty if it does not.
+func (v Validator) Failure() string {
+	switch {
+	case v.Standing == Released:
+		return ""
+	case v.Stake == chain.Tombstoned: // also during its last two blocks in the set
+		return "tombstoned"
+	case v.Standing == Silent:
+		return "not signing"
+	case v.Standing != Missing:
+		return ""
+	case v.Stake == chain.Jailed:
+		return "jailed"
+	case v.Stake == chain.Waiting:
+		return "outside the active set"
+	case v.Finding.Reason == census.ReasonNotStaked:
+		return "not staked"
+	}
+	return "not in the consensus set"
+}
