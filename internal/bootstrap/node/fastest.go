@@ -103,12 +103,14 @@ func (d supplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
 	if err != nil || time.Since(head.Time) < minOutdatedAge {
 		return nil
 	}
-	h := d.peers.history(ctx)
-	// The pod may still have the binary from before the upgrade, which cannot use a later snapshot.
-	if head.Height < h.upgrade {
-		return nil
-	}
-	return d.stateSyncIfFaster(ctx, h, head.Height)
+	return d.stateSyncIfFaster(ctx, d.peers.history(ctx), head.Height)
+}
+
+// skipsPlannedStop reports whether a state sync would take a node past an upgrade or a halt height. The pod may
+// still have the binary from before that height, which cannot use a later snapshot.
+func (c Config) skipsPlannedStop(h history, height int64) bool {
+	passesHaltHeight := height < c.HaltHeight && c.HaltHeight <= h.head
+	return height < h.upgrade || passesHaltHeight
 }
 
 // stateSyncIfFaster prepares a state sync if the siblings have a snapshot that saves time. It returns nil if the
@@ -116,8 +118,7 @@ func (d supplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
 func (d supplier) stateSyncIfFaster(ctx context.Context, h history, height int64) *stateSync {
 	newest := h.snapshot()
 	estimate := estimateSync(height, d.peers.initialHeight, newest)
-	haltsEarlier := d.c.HaltHeight > height && d.c.HaltHeight <= h.head
-	if !estimate.stateSyncIsFaster() || haltsEarlier {
+	if !estimate.stateSyncIsFaster() || d.c.skipsPlannedStop(h, height) {
 		return nil
 	}
 	// Data of a previous history must stay, so that the start refuses it, and a user decides which history is right.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
@@ -33,6 +34,67 @@ func TestWhenAStateSyncIsFasterThanAReplay(t *testing.T) {
 		"a large state, and a week of blocks more": {height: 100, offered: snapshot{height: 600_000, bytes: gibibyte}, faster: true},
 	} {
 		require.Equal(t, c.faster, estimateSync(c.height, c.initialHeight, c.offered).stateSyncIsFaster(), name)
+	}
+}
+
+func TestANodeReplaysUpToAnUpgradeOrAHaltHeight(t *testing.T) {
+	t.Parallel()
+	const height, head = 100, 5000
+	for name, c := range map[string]struct {
+		upgrade, haltHeight int64
+		replays             bool
+	}{
+		"neither":                          {},
+		"an upgrade that the data has":     {upgrade: height},
+		"an upgrade in the next block":     {upgrade: height + 1, replays: true},
+		"a halt height that the data has":  {haltHeight: height},
+		"a halt height in the next block":  {haltHeight: height + 1, replays: true},
+		"the chain is at the halt height":  {haltHeight: head, replays: true},
+		"a halt height ahead of the chain": {haltHeight: head + 1},
+	} {
+		pod := Config{HaltHeight: c.haltHeight}
+		require.Equal(t, c.replays, pod.skipsPlannedStop(history{head: head, upgrade: c.upgrade}, height), name)
+	}
+}
+
+func TestOnlyTwoBlocksProveAnOptionalStateSync(t *testing.T) {
+	t.Parallel()
+	const first, head = 1000, 1010
+	diverged := symptoms{consensusFailed: true, cause: "wrong Block.Header.AppHash"}
+	for name, c := range map[string]struct {
+		height  int64
+		seen    symptoms
+		elapsed time.Duration
+		proven  bool
+		failure string
+	}{
+		"one block":                {height: first + 1},
+		"two blocks":               {height: first + 2, proven: true},
+		"another app hash":         {height: first + 1, seen: diverged, failure: "consensus has failed on the new data"},
+		"no block after the first": {height: first + 1, elapsed: 2 * time.Minute, failure: "has not advanced from height 1001"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			volume, err := resync.Open(t.TempDir(), quiet)
+			require.NoError(t, err)
+			_, err = volume.BeginOptionalStateSync(0)
+			require.NoError(t, err)
+			require.NoError(t, volume.Synced())
+			proof := verification{volume: volume, patience: time.Minute}
+			proof.afterOptionalSync(first)
+
+			start := time.Unix(0, 0)
+			own := &chains.Node{Height: c.height, CatchingUp: true}
+			require.NoError(t, proof.observe(sample{at: start, own: &chains.Node{Height: first + 1}, head: head}, symptoms{}))
+			err = proof.observe(sample{at: start.Add(c.elapsed), own: own, head: head + int64(c.elapsed.Seconds())}, c.seen)
+			if c.failure == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, c.failure)
+			}
+			require.Equal(t, c.proven, proof.confirmed)
+			require.Equal(t, !c.proven, volume.Verifying())
+		})
 	}
 }
 

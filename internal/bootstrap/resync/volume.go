@@ -342,12 +342,16 @@ func (v *Volume) BeginOptionalStateSync(height int64) (chunks string, err error)
 		return "", err
 	}
 	if estimate := v.size(join.AppDB); free < estimate+reserve {
-		return "", fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.Size(estimate), join.Size(free))
+		return "", spaceError(estimate, free)
 	}
 	if err := v.begin(replacement{KeepAs: fmt.Sprint("outdated-", height), Temporary: true}); err != nil {
 		return "", err
 	}
 	return v.startSyncing()
+}
+
+func spaceError(needed, free int64) error {
+	return fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.Size(needed), join.Size(free))
 }
 
 // startSyncing marks a cleared volume's data as partial, and returns an empty directory for the chunks.
@@ -377,7 +381,7 @@ func (v *Volume) clear(r nodeapi.Resync, keepAs string) error {
 		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data", "free", join.Size(free), "estimate", join.Size(estimate))
 		return v.begin(replacement{ID: r.ID})
 	case free < reserve:
-		return noRoom(r, fmt.Errorf("the new data needs up to %s, and %s is free beside the previous data", join.Size(estimate), join.Size(free)))
+		return noRoom(r, spaceError(estimate, free))
 	}
 	return v.begin(setAside(r))
 }
