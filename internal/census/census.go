@@ -121,6 +121,8 @@ type Census struct {
 	Mesh mesh.Mesh
 	// HaltIgnored has the cause for each node that does not confirm its pod's halt height; nil until ReadHaltHeights.
 	HaltIgnored map[int]string
+	// Slashing has the chain's Allowed and Window. It is read only if a validator keeps missing commits.
+	Slashing chain.Downtime
 
 	zones domains.Zones // nil until ReadZones
 	// history ends with Commits; nil until SetHistory. silences has, for each member that may be late, the number of
@@ -209,6 +211,7 @@ type Taker struct {
 
 	nodeReader domains.NodeReader
 	history    atomic.Value // the []chain.Commit of the last census that had a history
+	slashing   atomic.Value // the last slashingWindow
 }
 
 // ClientsOf returns the clients of the cluster that runs a node.
@@ -337,6 +340,7 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 		return err
 	}
 	t.steer(c)
+	t.readSlashingWindow(ctx, c)
 	t.readMeshIfNeeded(ctx, c)
 	c.Progress, err = t.progress(ctx, c)
 	return err

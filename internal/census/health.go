@@ -18,8 +18,8 @@ type State string
 const (
 	// Healthy: a validator signs from a ready pod; a chain produces blocks that all members sign.
 	Healthy State = "Healthy"
-	// Degraded: a validator signs but its pod is not sound, or it has only just joined; a chain
-	// produces blocks without some of its members.
+	// Degraded: a validator signs but its pod is not sound, it misses too many blocks, or it has only just
+	// joined; a chain produces blocks without some of its members.
 	Degraded State = "Degraded"
 	// Down: a member of the consensus set does not sign; a chain is halted.
 	Down State = "Down"
@@ -33,8 +33,9 @@ type Reason string
 // The reasons of a validator's state.
 const (
 	ReasonSigning          Reason = "Signing"
-	ReasonJoining          Reason = "Joining" // entered the set within the last commits
-	ReasonSilent           Reason = "Silent"  // does not sign, and neither pod nor node shows why
+	ReasonJoining          Reason = "Joining"      // entered the set within the last commits
+	ReasonSilent           Reason = "Silent"       // does not sign, and neither pod nor node shows why
+	ReasonMissesBlocks     Reason = "MissesBlocks" // signs, but too few blocks for the slashing window
 	ReasonWrongKey         Reason = "WrongKey"
 	ReasonNotSynced        Reason = "NotSynced"
 	ReasonNoPeers          Reason = "NoPeers"
@@ -98,6 +99,8 @@ func (c *Census) validatorHealth(v Validator) Verdict {
 	case signs && reason == "" && v.SharesSigner && !c.Serves(v):
 		reason, message = c.silence(v)
 		return Verdict{Degraded, reason, message}
+	case signs && reason == "" && c.missesTooMany(v.Identity.Address) != "":
+		return Verdict{Degraded, ReasonMissesBlocks, c.missesTooMany(v.Identity.Address)}
 	case signs && reason == "":
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:

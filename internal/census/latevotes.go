@@ -30,16 +30,21 @@ const (
 type attendance struct {
 	commits, missed int
 	gaps, shortGaps int
+	longestGap      int
 }
 
-func attendanceOf(commits []chain.Commit, address string) (a attendance) {
+func attendanceOf(commits []chain.Commit, address string) attendance {
+	return attendanceBy(chain.Commit.Signed, commits, address)
+}
+
+func attendanceBy(present func(chain.Commit, string) bool, commits []chain.Commit, address string) (a attendance) {
 	gap := 0
 	for _, k := range commits {
 		_, member := k.Votes[address]
 		switch {
 		case !member:
 			gap = 0
-		case !k.Signed(address):
+		case !present(k, address):
 			gap++
 		default:
 			a.addSignature(gap)
@@ -53,11 +58,19 @@ func attendanceOf(commits []chain.Commit, address string) (a attendance) {
 func (a *attendance) addSignature(gap int) {
 	if a.commits > 0 && gap > 0 && gap < MaxSilence {
 		a.commits, a.missed, a.gaps = a.commits+gap, a.missed+gap, a.gaps+1
+		a.longestGap = max(a.longestGap, gap)
 		if gap <= shortGap {
 			a.shortGaps++
 		}
 	}
 	a.commits++
+}
+
+// withoutLongestGap excuses one short outage, such as a restart.
+func (a attendance) withoutLongestGap() attendance {
+	a.commits -= a.longestGap
+	a.missed -= a.longestGap
+	return a
 }
 
 func (a attendance) oftenLate() bool { return a.shortGaps >= lateGaps }
@@ -130,7 +143,8 @@ func (t *Taker) needsHistory(c *Census) bool {
 	for _, m := range c.Set.Members {
 		a := attendanceOf(c.Commits, m.Address)
 		explained := starting[m.Address] || c.Joined(m.Address) || a.commits == 0 && !managed[m.Address]
-		if a.gaps > 1 || !explained && !c.Alive(m.Address) {
+		missesInBursts := managed[m.Address] && len(c.Commits)-(a.commits-a.missed) > shortGap
+		if a.gaps > 1 || !explained && (!c.Alive(m.Address) || missesInBursts) {
 			return true
 		}
 		if !explained {

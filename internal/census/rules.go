@@ -61,6 +61,9 @@ var Rules = []Rule{
 		return when(c.unsynced(v) != "", podIsReady+", but the node is not synced")
 	}},
 	{Reason: ReasonSilent, Fix: readLog},
+	{Reason: ReasonMissesBlocks, Fix: func(s Subject) Fix {
+		return s.kubectl("check the node's CPU, disk and latency to its peers and signer; start with the log", "logs "+s.podName())
+	}},
 
 	{Reason: ReasonJailed, Fix: func(s Subject) Fix {
 		return Fix{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}

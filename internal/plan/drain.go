@@ -22,7 +22,8 @@ import (
 // member, it signs, and its pod is ready and not terminating. Commits alone show a lost pod only
 // two or three blocks later. On a halted chain no validator is available.
 func Available(c *census.Census, v census.Validator) bool {
-	return c.Health(v).State == census.Healthy
+	h := c.Health(v)
+	return h.State == census.Healthy || h.Reason == census.ReasonMissesBlocks // a late vote still counts if the quorum needs it
 }
 
 // evictions is how many pods the budget lets go at once when all are ready. Like the disruption

@@ -54,7 +54,7 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	case !workload.Ready(unit.Pod) || string(unit.Pod.UID) == t.Pod:
 		return false
 	case v.Member != nil:
-		return Available(c, *v)
+		return c.Health(*v).State == census.Healthy
 	}
 	synced, _ := c.Synced(v)
 	return synced

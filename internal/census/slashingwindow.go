@@ -1,0 +1,58 @@
+package census
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// This file finds members that sign, but so few blocks that x/slashing will jail them.
+
+// slashingWindowLife is how long a Taker keeps the chain's parameters, which only governance changes.
+const slashingWindowLife = time.Minute
+
+// slashingWindow is the last answer of the chain about x/slashing.
+type slashingWindow struct {
+	chain.Downtime
+	read time.Time
+}
+
+// habitualMisses returns the share of commits that a member keeps missing; 0 if it has had only outages.
+func (c *Census) habitualMisses(address string) float64 {
+	a := attendanceBy(chain.Commit.Voted, c.history, address) // x/slashing also accepts a vote for nil
+	if a.gaps < lateGaps || a.commits < HistoryWindow/2 {
+		return 0
+	}
+	return a.withoutLongestGap().missedShare()
+}
+
+// missesTooMany explains why the chain will jail a member that continues as it does; empty if that is not known.
+func (c *Census) missesTooMany(address string) string {
+	limit := c.Slashing
+	if limit.Window == 0 || c.habitualMisses(address) <= float64(limit.Allowed)/float64(limit.Window) {
+		return ""
+	}
+	return fmt.Sprintf("the validator signs too few blocks: the chain jails it unless it signs %d of every %d", limit.Window-limit.Allowed, limit.Window)
+}
+
+// readSlashingWindow sets Slashing if a validator of this network keeps missing commits. A failed query keeps the last answer.
+func (t *Taker) readSlashingWindow(ctx context.Context, c *Census) {
+	reporter, reports := t.Adapter.(chain.DowntimeReporter)
+	i := slices.IndexFunc(c.Validators, func(v Validator) bool { return v.Member != nil && c.habitualMisses(v.Identity.Address) > 0 })
+	if !reports || i < 0 {
+		return
+	}
+	known, _ := t.slashing.Load().(slashingWindow)
+	if time.Since(known.read) > slashingWindowLife {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		if d, err := reporter.Downtime(ctx, c.Validators[i].Identity); err == nil {
+			known = slashingWindow{chain.Downtime{Allowed: d.Allowed, Window: d.Window}, time.Now()}
+			t.slashing.Store(known)
+		}
+	}
+	c.Slashing = known.Downtime
+}
