@@ -49,7 +49,7 @@ func (a *adoption) findNodes(ctx context.Context) error {
 			return context.Cause(ctx)
 		case fault.Is(err, fault.Config):
 			return kube.FailedIn(v.cluster, err)
-		case errors.Is(err, chain.ErrGarbage) && v.port != defaultRPCPort && a.RPCPort == 0:
+		case errors.Is(err, chain.ErrInvalidResponse) && v.port != defaultRPCPort && a.RPCPort == 0:
 			// Other applications have ports named rpc, too.
 		default:
 			silent = append(silent, fmt.Sprintf("pod %s, port %d: %v", v.podTitle(), v.port, err))

@@ -92,7 +92,7 @@ func (f *Facts) ask() Advice {
 		why += fmt.Sprintf(" Queries to the other nodes (%d) also failed.", len(errs)-1)
 	}
 	what := "Check the chain nodes"
-	if errors.Is(errs[0], comet.ErrGarbage) || fault.Is(errs[0], fault.Config) {
+	if errors.Is(errs[0], comet.ErrInvalidResponse) || fault.Is(errs[0], fault.Config) {
 		what = "Fix spec.chain.rpc of the ValidatorNetwork"
 	}
 	return Advice{what, why, f.Caller.Line(remedy.Doctor())}

@@ -53,7 +53,7 @@ type blocks struct {
 	at        int     // the endpoint that answered last
 	turn      int     // the next one that is asked beside it
 
-	seen  chain.Standstill
+	seen  chain.HaltDetector
 	past  int64 // the first block that nodes still have, as far as known
 	found Chain
 }
@@ -76,7 +76,7 @@ func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
 		if before == 0 && now.Sub(n.BlockTime) > trustedClock {
 			when = n.BlockTime
 		}
-		b.seen.See(n.Height, when)
+		b.seen.Observe(n.Height, when)
 		b.found.Height, b.found.GrewAt, b.found.Stands, b.found.Idle = n.Height, when, false, false
 	}
 	if err := b.read(ctx); err != nil {
@@ -85,8 +85,8 @@ func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
 		return b.failed()
 	}
 	b.errs[b.at], b.found.Errs, b.found.HeardAt = nil, nil, now
-	if n.Height <= before || b.seen.For(now) > trustedClock {
-		suspected := b.seen.Stands(ctx, b.nodes, b.endpoints[b.at], 0)
+	if n.Height <= before || b.seen.Waited(now) > trustedClock {
+		suspected := b.seen.Halted(ctx, b.nodes, b.endpoints[b.at], 0)
 		b.found.Idle = b.seen.Idle()
 		b.found.Stands = suspected && (b.found.Idle || b.haltConfirmed(now))
 	}
@@ -97,7 +97,7 @@ func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
 func (b *blocks) haltConfirmed(now time.Time) bool {
 	_, phased := b.nodes.(chain.Phased)
 	recent := b.found.Commits[max(0, len(b.found.Commits)-census.Window):]
-	return b.seen.For(now) > halt.Confirmed.After(chain.MedianInterval(recent), phased)
+	return b.seen.Waited(now) > halt.Confirmed.After(chain.MedianInterval(recent), phased)
 }
 
 // failed is a look without a sound answer. Why that is so is told when all nodes were asked.
@@ -140,7 +140,7 @@ func (b *blocks) ask(ctx context.Context) (chain.Node, error) {
 	others := 0
 	if err != nil {
 		b.errs[b.at], others = err, abreast
-	} else if b.found.Height > 0 && b.seen.For(time.Now()) > 3*max(b.found.Interval, time.Second) {
+	} else if b.found.Height > 0 && b.seen.Waited(time.Now()) > 3*max(b.found.Interval, time.Second) {
 		others = 1
 	}
 	type answer struct {

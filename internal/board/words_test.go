@@ -202,7 +202,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.Unasked = "They are elsewhere." }, headline: "Signing status unknown",
 			detail: "They are elsewhere. The last recorded status is shown below.", block: "recorded at block 180"},
 		"HTML": {change: func(f *Facts) {
-			quiet(f).Chain.Errs = []error{fault.New(fault.Chain, "http://validator-0:8080 %w", comet.ErrGarbage), errors.New("x"), errors.New("x")}
+			quiet(f).Chain.Errs = []error{fault.New(fault.Chain, "http://validator-0:8080 %w", comet.ErrInvalidResponse), errors.New("x"), errors.New("x")}
 		}, headline: "Signing status unknown", detail: "No chain node returned a valid response. The last recorded status is shown below.",
 			do: "Fix spec.chain.rpc of the ValidatorNetwork", why: "http://validator-0:8080 returned an invalid response to a CometBFT RPC request. Queries to the other nodes (2) also failed.", run: "kubectl rollcall -n ns doctor", block: "recorded at block 180"},
 		"another chain": {change: func(f *Facts) {

@@ -42,13 +42,13 @@ func (e Endpoint) String() string {
 	return text
 }
 
-// ErrGarbage means that a response is invalid. Its text follows the name of the node or command.
-var ErrGarbage = errors.New("returned an invalid response")
+// ErrInvalidResponse means that a response is invalid. Its text follows the name of the node or command.
+var ErrInvalidResponse = errors.New("returned an invalid response")
 
-// Elsewhere reports whether another node might answer where this one didn't, or the same
+// Retryable reports whether another node might answer where this one didn't, or the same
 // one later.
-func Elsewhere(err error) bool {
-	return fault.Is(err, fault.Transient) || errors.Is(err, ErrGarbage) || errors.Is(err, ErrPruned)
+func Retryable(err error) bool {
+	return fault.Is(err, fault.Transient) || errors.Is(err, ErrInvalidResponse) || errors.Is(err, ErrPruned)
 }
 
 // Ask runs f with the nodes of a in order until one answers; f must be harmless to
@@ -63,7 +63,7 @@ func Ask(ctx context.Context, a Nodes, f func(e Endpoint, n Node) error) error {
 		if err == nil {
 			err = f(e, n)
 		}
-		if err == nil || ctx.Err() != nil || !Elsewhere(err) {
+		if err == nil || ctx.Err() != nil || !Retryable(err) {
 			return err
 		}
 		failures = append(failures, err)

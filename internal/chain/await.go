@@ -24,14 +24,14 @@ type Nodes interface {
 	// Ask runs f with the nodes in turn until one answers, and tells it what the node says
 	// of itself. f must be harmless to repeat.
 	Ask(ctx context.Context, f func(e Endpoint, n Node) error) error
-	// Patience is the pause between two looks at the chain, and how long it may stand
-	// still, at least, before a wait ends; a slow one has more time, see Standstill.
-	Patience() (pause, still time.Duration)
+	// WaitTimings is the pause between two looks at the chain, and how long it may stand
+	// still, at least, before a wait ends; a slow one has more time, see HaltDetector.
+	WaitTimings() (poll, haltAfter time.Duration)
 }
 
 // watch is a wait for something on a chain.
 type watch struct {
-	Standstill
+	HaltDetector
 	nodes  Nodes
 	node   Endpoint  // that was asked last
 	looked time.Time // when it was asked whether the chain waits for a transaction
@@ -47,7 +47,7 @@ func (w *watch) ask(ctx context.Context, f func(e Endpoint, n Node) error) error
 		return f(e, n)
 	})
 	if err == nil {
-		w.See(height, time.Now())
+		w.Observe(height, time.Now())
 	}
 	return err
 }
@@ -56,7 +56,7 @@ func (w *watch) ask(ctx context.Context, f func(e Endpoint, n Node) error) error
 // for a transaction instead.
 func (w *watch) waits(ctx context.Context) bool {
 	phased, tells := w.nodes.(Phased)
-	if !tells || min(w.For(time.Now()), time.Since(w.looked)) < idleAfter {
+	if !tells || min(w.Waited(time.Now()), time.Since(w.looked)) < idleAfter {
 		return false
 	}
 	w.looked = time.Now()
@@ -67,8 +67,8 @@ func (w *watch) waits(ctx context.Context) bool {
 // await looks at the chain until look says that it's over. Only ctx, a standstill of the
 // chain and errors that no other node helps with end it before.
 func await(ctx context.Context, nodes Nodes, look func(w *watch) (over bool, err error)) error {
-	pause, least := nodes.Patience()
-	w := &watch{Standstill: Since(time.Now()), nodes: nodes}
+	pause, least := nodes.WaitTimings()
+	w := &watch{HaltDetector: NewHaltDetector(time.Now()), nodes: nodes}
 	for {
 		over, err := look(w)
 		switch {
@@ -76,9 +76,9 @@ func await(ctx context.Context, nodes Nodes, look func(w *watch) (over bool, err
 			return err
 		case ctx.Err() != nil:
 			return fmt.Errorf("after block %d of chain %s: %w", w.Height(), nodes.ChainID(), context.Cause(ctx))
-		case err != nil && !Elsewhere(err):
+		case err != nil && !Retryable(err):
 			return err
-		case w.Stands(ctx, nodes, w.node, least) && !(w.idles && w.Idle()):
+		case w.Halted(ctx, nodes, w.node, least) && !(w.idles && w.Idle()):
 			return w.halted(err)
 		}
 		select {
@@ -90,7 +90,7 @@ func await(ctx context.Context, nodes Nodes, look func(w *watch) (over bool, err
 
 // halted is the error of a wait that saw no block for long, or, with last, no answer either.
 func (w *watch) halted(last error) error {
-	id, still := w.nodes.ChainID(), w.For(time.Now()).Round(time.Second)
+	id, still := w.nodes.ChainID(), w.Waited(time.Now()).Round(time.Second)
 	if last != nil {
 		return fault.New(fault.TimedOut, "no node of chain %s responded for %s", id, still).Wrap(last)
 	}

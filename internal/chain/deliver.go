@@ -21,17 +21,17 @@ const (
 // Delivery is a signed transaction, and how its chain takes and finds it.
 type Delivery struct {
 	InFlight
-	// Offer gives the transaction, always the same bytes, to a node. Without an error the
+	// Broadcast gives the transaction, always the same bytes, to a node. Without an error the
 	// node has it; maybe says that it could have it all the same. After a fault.Transient
 	// it is offered again; any other error is the chain's no.
-	Offer func(e Endpoint) (maybe bool, err error)
+	Broadcast func(e Endpoint) (maybe bool, err error)
 	// Find looks for it in a node's blocks up to height. Nil means that it isn't there, but
 	// may still come.
-	Find func(e Endpoint, height int64) (*Fate, error)
+	Find func(e Endpoint, height int64) (*TxResult, error)
 }
 
-// Fate is what has become of a transaction for good.
-type Fate struct {
+// TxResult is what has become of a transaction for good.
+type TxResult struct {
 	Height int64 // of the block that holds it
 	Err    error // why it had no effect, or never gets into a block
 }
@@ -70,7 +70,7 @@ func Deliver(ctx context.Context, nodes Nodes, d Delivery, o Origin) (Receipt, e
 type parcel struct {
 	Delivery
 	origin  Origin
-	fate    *Fate
+	fate    *TxResult
 	offered bool
 	found   bool  // Find has returned the fate
 	held    bool  // a node has it, or may have it
@@ -106,13 +106,13 @@ func (p *parcel) look(ctx context.Context, w *watch, recheck func(context.Contex
 			return p.look(ctx, w, nil)
 		}
 		p.last, p.again = fmt.Errorf("it was not sent again: %w", refusal), height+1
-	case err != nil && !Elsewhere(err):
+	case err != nil && !Retryable(err):
 		return err
 	case err != nil: // it isn't offered to the same nodes again before the next block
 		p.last, p.again = err, max(p.again, height+1)
 	}
 	if p.fate == nil && height >= p.Until+settle {
-		p.fate = &Fate{Err: p.tooLate()}
+		p.fate = &TxResult{Err: p.tooLate()}
 	}
 	return err
 }
@@ -121,17 +121,17 @@ func (p *parcel) look(ctx context.Context, w *watch, recheck func(context.Contex
 func (p *parcel) offer(ctx context.Context, e Endpoint, height int64) error {
 	if p.origin.Check != nil {
 		if err := p.origin.Check(ctx); err != nil {
-			p.fate = &Fate{Err: p.pending(err)}
+			p.fate = &TxResult{Err: p.pending(err)}
 			return nil
 		}
 	}
 	p.offered = true
-	maybe, err := p.Offer(e)
+	maybe, err := p.Broadcast(e)
 	p.held = p.held || maybe || err == nil
 	switch {
 	case err == nil:
 		p.last, p.again = nil, height+againAfter
-	case p.held && !Elsewhere(err): // a node refuses what another one may have
+	case p.held && !Retryable(err): // a node refuses what another one may have
 		p.last, p.again = err, height+1
 		return nil
 	}

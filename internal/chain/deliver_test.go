@@ -19,9 +19,9 @@ type ledger struct {
 	idle  bool // it makes none, for want of a transaction
 }
 
-func (*ledger) ChainID() string                    { return "ledger-1" }
-func (*ledger) Endpoints() []chain.Endpoint        { return []chain.Endpoint{"a", "b"} }
-func (*ledger) Patience() (pause, _ time.Duration) { return 200 * time.Millisecond, time.Minute }
+func (*ledger) ChainID() string                      { return "ledger-1" }
+func (*ledger) Endpoints() []chain.Endpoint          { return []chain.Endpoint{"a", "b"} }
+func (*ledger) WaitTimings() (poll, _ time.Duration) { return 200 * time.Millisecond, time.Minute }
 
 func (l *ledger) Ask(ctx context.Context, f func(chain.Endpoint, chain.Node) error) error {
 	return chain.Ask(ctx, l, f)
@@ -90,7 +90,7 @@ func TestDelivery(t *testing.T) {
 				offers, announced, checks := "", "", 0
 				r, err := chain.Deliver(t.Context(), &ledger{began: time.Now(), idle: c.idle}, chain.Delivery{
 					InFlight: chain.InFlight{Hash: "AB", Until: 19, Expires: c.expires},
-					Offer: func(e chain.Endpoint) (bool, error) {
+					Broadcast: func(e chain.Endpoint) (bool, error) {
 						require.Equal(t, "AB", announced, "told before it is sent")
 						offers += string(e)
 						require.Equal(t, len(offers), checks, "the lock is asked each time")
@@ -99,11 +99,11 @@ func TestDelivery(t *testing.T) {
 						}
 						return true, nil
 					},
-					Find: func(_ chain.Endpoint, height int64) (*chain.Fate, error) {
+					Find: func(_ chain.Endpoint, height int64) (*chain.TxResult, error) {
 						if c.in == 0 || height < c.in {
 							return nil, nil
 						}
-						return &chain.Fate{Height: c.in}, nil
+						return &chain.TxResult{Height: c.in}, nil
 					},
 				}, chain.Origin{
 					Sending: func(hash string) { announced += hash },

@@ -36,7 +36,7 @@ type Outcome struct {
 
 // OutcomeByHash is Adapter.Outcome for a chain on which only the hash identifies a transaction.
 // find is that of its Delivery.
-func OutcomeByHash(ctx context.Context, nodes Nodes, tx InFlight, find func(e Endpoint, height int64) (*Fate, error)) (o Outcome, err error) {
+func OutcomeByHash(ctx context.Context, nodes Nodes, tx InFlight, find func(e Endpoint, height int64) (*TxResult, error)) (o Outcome, err error) {
 	err = nodes.Ask(ctx, func(e Endpoint, n Node) error {
 		fate, err := find(e, n.Height)
 		over := tx.Expires && n.Height >= tx.Until+settle

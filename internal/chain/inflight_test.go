@@ -39,15 +39,15 @@ func TestATransactionIsOnRecordWhileItMayBeIncluded(t *testing.T) {
 				tx := chain.InFlight{Hash: "AB", Account: "alice", Sequence: 7, Until: 19, Expires: c.expires}
 				_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
 					InFlight: tx,
-					Offer: func(chain.Endpoint) (bool, error) {
+					Broadcast: func(chain.Endpoint) (bool, error) {
 						note("offer")
 						return !fault.Is(c.offer, fault.Chain), c.offer
 					},
-					Find: func(_ chain.Endpoint, height int64) (*chain.Fate, error) {
+					Find: func(_ chain.Endpoint, height int64) (*chain.TxResult, error) {
 						if !c.included {
 							return nil, nil
 						}
-						return &chain.Fate{Height: height}, nil
+						return &chain.TxResult{Height: height}, nil
 					},
 				}, chain.Origin{
 					Record: func(_ context.Context, got chain.InFlight) error {
@@ -70,11 +70,11 @@ func TestOutcomeByHash(t *testing.T) {
 	failed := fault.New(fault.Transient, "no index")
 	for name, c := range map[string]struct {
 		tx   chain.InFlight
-		fate *chain.Fate
+		fate *chain.TxResult
 		err  error
 		want chain.TxState // empty for an error
 	}{
-		"in a block":                           {tx: chain.InFlight{Until: 19}, fate: &chain.Fate{Height: 9}, want: chain.TxIncluded},
+		"in a block":                           {tx: chain.InFlight{Until: 19}, fate: &chain.TxResult{Height: 9}, want: chain.TxIncluded},
 		"below its timeout height":             {tx: chain.InFlight{Until: 19, Expires: true}, want: chain.TxPending},
 		"the index may lag":                    {tx: chain.InFlight{Until: 9, Expires: true}, want: chain.TxPending},
 		"above its timeout height":             {tx: chain.InFlight{Until: 5, Expires: true}, want: chain.TxExpired},
@@ -84,7 +84,7 @@ func TestOutcomeByHash(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			o, err := chain.OutcomeByHash(t.Context(), &ledger{idle: true}, c.tx, func(chain.Endpoint, int64) (*chain.Fate, error) { return c.fate, c.err })
+			o, err := chain.OutcomeByHash(t.Context(), &ledger{idle: true}, c.tx, func(chain.Endpoint, int64) (*chain.TxResult, error) { return c.fate, c.err })
 			if c.want == "" {
 				require.ErrorIs(t, err, failed)
 				return

@@ -89,9 +89,9 @@ func MedianInterval(commits []Commit) time.Duration {
 	return gaps[(len(gaps)-1)/2]
 }
 
-// Standstill detects a suspected halt (see halt.Suspected) from the heights that this process reads,
+// HaltDetector detects a suspected halt (see halt.Suspected) from the heights that this process reads,
 // and its own clock. The zero value counts from the first height.
-type Standstill struct {
+type HaltDetector struct {
 	first, height int64
 	since         time.Time // of the last sign that the chain works
 	interval      time.Duration
@@ -99,11 +99,11 @@ type Standstill struct {
 	idle          bool
 }
 
-// Since returns a Standstill that counts from now, also when no node ever answers.
-func Since(now time.Time) Standstill { return Standstill{since: now} }
+// NewHaltDetector returns a HaltDetector that counts from now, also when no node ever answers.
+func NewHaltDetector(now time.Time) HaltDetector { return HaltDetector{since: now} }
 
-// See takes a height that was read now.
-func (s *Standstill) See(height int64, now time.Time) {
+// Observe takes a height that was read now.
+func (s *HaltDetector) Observe(height int64, now time.Time) {
 	if s.first == 0 {
 		s.first = height
 	}
@@ -113,27 +113,27 @@ func (s *Standstill) See(height int64, now time.Time) {
 }
 
 // Height is the highest that was seen.
-func (s *Standstill) Height() int64 { return s.height }
+func (s *HaltDetector) Height() int64 { return s.height }
 
 // Blocks is how many blocks came since the first look.
-func (s *Standstill) Blocks() int64 { return s.height - s.first }
+func (s *HaltDetector) Blocks() int64 { return s.height - s.first }
 
 // Idle reports whether the chain stands because it waits for a transaction.
-func (s *Standstill) Idle() bool { return s.idle }
+func (s *HaltDetector) Idle() bool { return s.idle }
 
-// For is how long there has been no sign that the chain works.
-func (s *Standstill) For(now time.Time) time.Duration { return now.Sub(s.since) }
+// Waited is how long there has been no sign that the chain works.
+func (s *HaltDetector) Waited(now time.Time) time.Duration { return now.Sub(s.since) }
 
-// Stands reports whether no block is to be expected: for ten block times, and for least,
+// Halted reports whether no block is to be expected: for ten block times, and for least,
 // there was none, and no node was pausing before the next one. Then the chain has halted,
 // unless it is Idle. least is 0 for the shortest time that means anything. The node e,
 // which must not be catching up, is asked only when there was no block for so long.
-func (s *Standstill) Stands(ctx context.Context, o Observer, e Endpoint, least time.Duration) bool {
+func (s *HaltDetector) Halted(ctx context.Context, o Observer, e Endpoint, least time.Duration) bool {
 	phased, tells := o.(Phased)
 	if least == 0 {
 		least = halt.Suspected.Floor(tells)
 	}
-	if s.since.IsZero() || s.For(time.Now()) < least {
+	if s.since.IsZero() || s.Waited(time.Now()) < least {
 		return false
 	}
 	if tells {
@@ -152,5 +152,5 @@ func (s *Standstill) Stands(ctx context.Context, o Observer, e Endpoint, least t
 			s.asked = s.height
 		}
 	}
-	return s.For(time.Now()) >= halt.Suspected.Blocks(s.interval)
+	return s.Waited(time.Now()) >= halt.Suspected.Blocks(s.interval)
 }

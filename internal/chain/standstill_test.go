@@ -63,21 +63,21 @@ func TestAStandstillIsTenBlockTimesWithoutABlock(t *testing.T) {
 				if !c.unheard {
 					o = phased{paced(c.interval), new(chain.Phase)}
 				}
-				var s chain.Standstill
-				require.False(t, s.Stands(t.Context(), o, "", c.least), "nothing seen yet")
-				s.See(100, time.Now())
+				var s chain.HaltDetector
+				require.False(t, s.Halted(t.Context(), o, "", c.least), "nothing seen yet")
+				s.Observe(100, time.Now())
 				require.Zero(t, s.Blocks())
 				time.Sleep(c.from - time.Millisecond)
-				s.See(100, time.Now())
-				require.False(t, s.Stands(t.Context(), o, "", c.least), "%s", s.For(time.Now()))
+				s.Observe(100, time.Now())
+				require.False(t, s.Halted(t.Context(), o, "", c.least), "%s", s.Waited(time.Now()))
 				time.Sleep(time.Millisecond)
-				require.True(t, s.Stands(t.Context(), o, "", c.least))
-				s.See(101, time.Now())
+				require.True(t, s.Halted(t.Context(), o, "", c.least))
+				s.Observe(101, time.Now())
 				require.EqualValues(t, 1, s.Blocks())
-				require.False(t, s.Stands(t.Context(), o, "", c.least))
+				require.False(t, s.Halted(t.Context(), o, "", c.least))
 				time.Sleep(c.from)
-				s.See(99, time.Now()) // a node that lags says nothing
-				require.True(t, s.Stands(t.Context(), o, "", c.least))
+				s.Observe(99, time.Now()) // a node that lags says nothing
+				require.True(t, s.Halted(t.Context(), o, "", c.least))
 				require.False(t, s.Idle())
 			})
 		})
@@ -89,15 +89,15 @@ func TestAChainThatBecomesSlowDoesNotStand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := chain.Pausing
 		o := phased{paced(time.Second), &now} // as its last blocks were
-		var s chain.Standstill
-		s.See(100, time.Now())
+		var s chain.HaltDetector
+		s.Observe(100, time.Now())
 		for range 300 { // five minutes until the next block
 			time.Sleep(time.Second)
-			require.False(t, s.Stands(t.Context(), o, "", 0))
+			require.False(t, s.Halted(t.Context(), o, "", 0))
 		}
 		now = chain.Deciding // and that one doesn't come
 		time.Sleep(20 * time.Second)
-		require.True(t, s.Stands(t.Context(), o, "", 0))
+		require.True(t, s.Halted(t.Context(), o, "", 0))
 	})
 }
 
@@ -106,12 +106,12 @@ func TestAChainThatWaitsForATransactionIsIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := chain.Idle
 		o := phased{paced(time.Second), &now}
-		var s chain.Standstill
-		s.See(100, time.Now())
+		var s chain.HaltDetector
+		s.Observe(100, time.Now())
 		time.Sleep(10 * time.Second)
-		require.True(t, s.Stands(t.Context(), o, "", 0), "no block is to be expected")
+		require.True(t, s.Halted(t.Context(), o, "", 0), "no block is to be expected")
 		require.True(t, s.Idle())
-		s.See(101, time.Now())
+		s.Observe(101, time.Now())
 		require.False(t, s.Idle())
 	})
 }

@@ -30,11 +30,11 @@ func TestNodesThatTakeNoTransactionAreAskedOncePerBlock(t *testing.T) {
 		offers := map[time.Duration]string{} // by block
 		_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
 			InFlight: chain.InFlight{Hash: "AB", Until: 13, Expires: true},
-			Offer: func(e chain.Endpoint) (bool, error) {
+			Broadcast: func(e chain.Endpoint) (bool, error) {
 				offers[time.Since(began).Truncate(time.Second)] += string(e)
 				return false, fault.New(fault.Transient, "the mempool is full")
 			},
-			Find: func(chain.Endpoint, int64) (*chain.Fate, error) { return nil, nil },
+			Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
 		}, chain.Origin{})
 		require.Equal(t, map[time.Duration]string{0: "ab", time.Second: "ab", 2 * time.Second: "ab"}, offers)
 		require.Equal(t, fault.TimedOut, fault.CodeOf(err))
@@ -59,11 +59,11 @@ func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
 				var offers []int
 				_, err := chain.Deliver(t.Context(), &ledger{began: began}, chain.Delivery{
 					InFlight: chain.InFlight{Hash: "AB", Until: 19, Expires: true},
-					Offer: func(chain.Endpoint) (bool, error) {
+					Broadcast: func(chain.Endpoint) (bool, error) {
 						offers = append(offers, int(time.Since(began).Seconds()))
 						return true, nil
 					},
-					Find: func(chain.Endpoint, int64) (*chain.Fate, error) { return nil, nil },
+					Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
 				}, chain.Origin{Recheck: func(context.Context) error {
 					if c.refusals--; c.refusals >= 0 {
 						return refusal

@@ -79,7 +79,7 @@ type told struct {
 }
 
 func (p *Pulse) feel(ctx context.Context, a chain.Adapter) {
-	seen, nodes, last := chain.Since(time.Now()), a.Endpoints(), map[chain.Endpoint]told{}
+	seen, nodes, last := chain.NewHaltDetector(time.Now()), a.Endpoints(), map[chain.Endpoint]told{}
 	for i := 0; ctx.Err() == nil; {
 		start := time.Now()
 		e := nodes[i%len(nodes)]
@@ -88,11 +88,11 @@ func (p *Pulse) feel(ctx context.Context, a chain.Adapter) {
 			delete(last, e)
 			i++
 		default:
-			seen.See(n.Height, time.Now())
-			stands := seen.Stands(ctx, a, e, 0) // may ask the node
-			if stands && seen.Idle() && seen.For(time.Now()) < idleFor {
+			seen.Observe(n.Height, time.Now())
+			stands := seen.Halted(ctx, a, e, 0) // may ask the node
+			if stands && seen.Idle() && seen.Waited(time.Now()) < idleFor {
 				// Some chains make an empty block after a longer pause.
-				stands = seen.For(time.Now()) >= 2*chain.Interval(ctx, a, e, n.Height)
+				stands = seen.Waited(time.Now()) >= 2*chain.Interval(ctx, a, e, n.Height)
 			}
 			// Only a node's own word counts: another one may be just further ahead.
 			before, ok := last[e]
@@ -105,7 +105,7 @@ func (p *Pulse) feel(ctx context.Context, a chain.Adapter) {
 			p.mu.Lock()
 			p.stands, p.idle, p.heard = stands, seen.Idle(), time.Now()
 			p.mu.Unlock()
-			if seen.For(time.Now()) > max(passedWithin, 2*p.Interval()) {
+			if seen.Waited(time.Now()) > max(passedWithin, 2*p.Interval()) {
 				i++ // it may be the only one that stands still
 			}
 		}

@@ -119,13 +119,13 @@ func (c *comparison) run(ctx context.Context, out io.Writer) error {
 		if f.Differs {
 			note = "differs"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Name, cmp.Or(f.Says, "-"), cmp.Or(f.Told, "not reported"), note)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Name, cmp.Or(f.Configured, "-"), cmp.Or(f.Reported, "not reported"), note)
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "\nNodes do not report coinType or their start command. Each network sets its own block interval.")
-	if wrong := cosmos.Line(facts); wrong != "" {
+	if wrong := cosmos.Mismatches(facts); wrong != "" {
 		return fault.New(fault.Config, "the options do not match the node at %s", c.node).Because("%s", wrong)
 	}
 	return nil

@@ -109,7 +109,7 @@ func TestARealNode(t *testing.T) {
 
 	t.Run("a REST port isn't RPC", func(t *testing.T) {
 		_, err := c.Status(ctx, chain.Endpoint(n.REST(0)))
-		require.ErrorIs(t, err, comet.ErrGarbage)
+		require.ErrorIs(t, err, comet.ErrInvalidResponse)
 		require.True(t, fault.Is(err, fault.Chain))
 		require.ErrorContains(t, err, n.REST(0))
 	})

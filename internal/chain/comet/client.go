@@ -35,8 +35,8 @@ const (
 
 // Errors that callers decide on. They are always wrapped in a fault.Error.
 var (
-	// ErrGarbage means that the answer isn't one of CometBFT's.
-	ErrGarbage = fmt.Errorf("%w to a CometBFT RPC request", chain.ErrGarbage)
+	// ErrInvalidResponse means that the answer isn't one of CometBFT's.
+	ErrInvalidResponse = fmt.Errorf("%w to a CometBFT RPC request", chain.ErrInvalidResponse)
 	// ErrFutureHeight means that the node doesn't have the height yet.
 	ErrFutureHeight = errors.New("the node has not reached that height")
 	// ErrPruned means that the node doesn't have the height, or no longer.
@@ -253,7 +253,7 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 }
 
 func garbage(e fmt.Stringer, method string, why error, body []byte) *fault.Error {
-	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q", e, ErrGarbage, method, why, fault.Clip(string(body), quoted)).
+	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q", e, ErrInvalidResponse, method, why, fault.Clip(string(body), quoted)).
 		Hint("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
 }
 

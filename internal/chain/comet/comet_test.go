@@ -228,7 +228,7 @@ func TestEndlessAnswersAreCutOff(t *testing.T) {
 	}))
 	defer fake.Close()
 	_, err := New(WithTimeout(time.Minute)).Status(t.Context(), chain.Endpoint(fake.URL))
-	require.ErrorIs(t, err, ErrGarbage)
+	require.ErrorIs(t, err, ErrInvalidResponse)
 	require.ErrorContains(t, err, "more than 32 MiB")
 }
 
@@ -351,7 +351,7 @@ func TestCommits(t *testing.T) {
 		require.NotEqual(t, recorded(t, "validators"), lie)
 		f := newFakeNode(t, map[string]string{"commit": recorded(t, "commit"), "validators": lie})
 		_, err := New().Commits(t.Context(), f.Endpoint, height, height)
-		require.ErrorIs(t, err, ErrGarbage)
+		require.ErrorIs(t, err, ErrInvalidResponse)
 		require.ErrorContains(t, err, "hash")
 	})
 
@@ -367,7 +367,7 @@ func TestCommits(t *testing.T) {
 		swapped := strings.NewReplacer(`"validator_address":"`+x, `"validator_address":"`+y, `"validator_address":"`+y, `"validator_address":"`+x).Replace(recorded(t, "commit"))
 		f := newFakeNode(t, map[string]string{"commit": swapped, "validators": recorded(t, "validators")})
 		_, err := New().Commits(t.Context(), f.Endpoint, height, height)
-		require.ErrorIs(t, err, ErrGarbage)
+		require.ErrorIs(t, err, ErrInvalidResponse)
 		require.ErrorContains(t, err, "but the validator at that index is")
 	})
 
@@ -383,7 +383,7 @@ func TestCommits(t *testing.T) {
 			require.NotEqual(t, recorded(t, "commit"), forged, what)
 			f := newFakeNode(t, map[string]string{"commit": forged, "validators": recorded(t, "validators")})
 			_, err := New().Commits(t.Context(), f.Endpoint, height, height)
-			require.ErrorIs(t, err, ErrGarbage, what)
+			require.ErrorIs(t, err, ErrInvalidResponse, what)
 			require.ErrorContains(t, err, "is invalid", what)
 		}
 	})
@@ -400,9 +400,9 @@ func TestCommits(t *testing.T) {
 		t.Parallel()
 		f := newFakeNode(t, map[string]string{"commit": recorded(t, "commit"), "validators": recorded(t, "validators")})
 		_, err := New().Commits(t.Context(), f.Endpoint, height-1, height)
-		require.ErrorIs(t, err, ErrGarbage)
+		require.ErrorIs(t, err, ErrInvalidResponse)
 		_, err = New().Set(t.Context(), f.Endpoint, height+1)
-		require.ErrorIs(t, err, ErrGarbage)
+		require.ErrorIs(t, err, ErrInvalidResponse)
 	})
 
 	t.Run("heights that make no sense are a caller's mistake", func(t *testing.T) {
@@ -421,7 +421,7 @@ func TestPagesThatDoNotAddUp(t *testing.T) {
 	for total, says := range map[string]string{"3": "got 4 validators, but the total is 3", "8": "duplicate validator", "20000": "total"} {
 		f := newFakeNode(t, map[string]string{"validators": strings.Replace(recorded(t, "validators"), `"total":"4"`, `"total":"`+total+`"`, 1)})
 		_, err := New().Set(t.Context(), f.Endpoint, set.height)
-		require.ErrorIs(t, err, ErrGarbage, total)
+		require.ErrorIs(t, err, ErrInvalidResponse, total)
 		require.ErrorContains(t, err, says)
 	}
 }

@@ -32,9 +32,9 @@ type Nodes struct {
 	*Client
 	// Poll is the pause between two looks for a block or a transaction.
 	Poll time.Duration
-	// Still is how long the chain may stand still, at least, before a wait gives up;
-	// one that is slow has more time, see chain.Standstill.
-	Still time.Duration
+	// HaltAfter is how long the chain may stand still, at least, before a wait gives up;
+	// one that is slow has more time, see chain.HaltDetector.
+	HaltAfter time.Duration
 	// OnDemand says that the chain makes blocks only when there is a transaction, for
 	// nodes that don't tell it themselves.
 	OnDemand bool
@@ -64,7 +64,7 @@ func NewNodes(chainID string, endpoints []chain.Endpoint, still time.Duration, o
 	client := New(options...)
 	client.chainID = chainID
 	return &Nodes{
-		Client: client, Poll: 200 * time.Millisecond, Still: still,
+		Client: client, Poll: 200 * time.Millisecond, HaltAfter: still,
 		endpoints: slices.Clone(endpoints), verified: map[chain.Endpoint]time.Time{},
 	}, nil
 }
@@ -199,7 +199,7 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 		case err == nil:
 			n.preferred.Store(int64(at))
 			return nil
-		case ctx.Err() != nil || !chain.Elsewhere(err):
+		case ctx.Err() != nil || !chain.Retryable(err):
 			return err
 		}
 		if n.isWitness(e) { // a provider's refusal must not end a wait for the network's own node
@@ -211,8 +211,8 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 	return chain.NoAnswer(n.chainID, failures)
 }
 
-// Patience implements chain.Nodes.
-func (n *Nodes) Patience() (pause, still time.Duration) { return n.Poll, n.Still }
+// WaitTimings implements chain.Nodes.
+func (n *Nodes) WaitTimings() (poll, haltAfter time.Duration) { return n.Poll, n.HaltAfter }
 
 // Phase implements chain.Phased. Where nodes don't tell, the option counts.
 func (n *Nodes) Phase(ctx context.Context, e chain.Endpoint) (chain.Phase, error) {
@@ -228,9 +228,9 @@ func (n *Nodes) AwaitBlock(ctx context.Context, blocks int64, done func(ctx cont
 	return chain.AwaitBlock(ctx, n, blocks, done)
 }
 
-// Offer gives a transaction to a node, for a chain.Delivery. refusal is the error for an
+// Broadcast gives a transaction to a node, for a chain.Delivery. refusal is the error for an
 // application that says no, or nil if that means that the node has the transaction.
-func (n *Nodes) Offer(ctx context.Context, e chain.Endpoint, tx []byte, refusal func(CheckResult) error) (maybe bool, err error) {
+func (n *Nodes) Broadcast(ctx context.Context, e chain.Endpoint, tx []byte, refusal func(CheckResult) error) (maybe bool, err error) {
 	r, err := n.BroadcastTxSync(ctx, e, tx)
 	switch {
 	case errors.Is(err, ErrInCache):

@@ -151,7 +151,7 @@ func (c *Client) members(ctx context.Context, e chain.Endpoint, height int64) ([
 		// Both are at most 2^60, so the sum can't overflow before the check.
 		power += m.Power
 		if power > maxPower {
-			return nil, fault.New(fault.Chain, "%s %w (validators): more voting power than the protocol allows", e, ErrGarbage)
+			return nil, fault.New(fault.Chain, "%s %w (validators): more voting power than the protocol allows", e, ErrInvalidResponse)
 		}
 	}
 	return all, nil
@@ -253,18 +253,18 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 		return err
 	}
 	if len(members) != len(h.signatures) {
-		return fault.New(fault.Chain, "%s %w (commit %d): %d signatures for %d validators", e, ErrGarbage, height, len(h.signatures), len(members))
+		return fault.New(fault.Chain, "%s %w (commit %d): %d signatures for %d validators", e, ErrInvalidResponse, height, len(h.signatures), len(members))
 	}
 	votes := make(map[string]chain.Vote, len(members))
 	for i, s := range h.signatures {
 		if s.vote != chain.Absent && s.address != members[i].Address {
 			return fault.New(fault.Chain, "%s %w (commit %d): signature %d is from %s, but the validator at that index is %s",
-				e, ErrGarbage, height, i, s.address, members[i].Address)
+				e, ErrInvalidResponse, height, i, s.address, members[i].Address)
 		}
 		votes[members[i].Address] = s.vote
 	}
 	if address, found := h.invalidSignature(members); found {
-		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrGarbage, height, address)
+		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrInvalidResponse, height, address)
 	}
 	*into = chain.Commit{Height: height, Time: h.time, Votes: votes}
 	c.commits.put(commitOf{e, height}, *into)
@@ -287,7 +287,7 @@ func (c *Client) membersFor(ctx context.Context, e chain.Endpoint, h signedHeade
 	}
 	if hash != h.validatorsHash {
 		return nil, fault.New(fault.Chain, "%s %w (validators %d): the set's hash is %s, but the block header has %s",
-			e, ErrGarbage, h.height, hash, h.validatorsHash)
+			e, ErrInvalidResponse, h.height, hash, h.validatorsHash)
 	}
 	c.sets.put(hash, m)
 	return m, nil

@@ -66,7 +66,7 @@ func TestLargeBlocksAreSearchedInLittleMemory(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, -1, i)
 	_, err = c.Index(t.Context(), e, 8, Hash(tx))
-	require.ErrorIs(t, err, ErrGarbage)
+	require.ErrorIs(t, err, ErrInvalidResponse)
 	require.ErrorContains(t, err, "requested height 8, got 9")
 }
 
@@ -113,14 +113,14 @@ func TestSearchesTellWhatIsNoBlock(t *testing.T) {
 	}{
 		"pruned":                  {500, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"height 9 is not available, lowest height is 51"}}`, ErrPruned, fault.Chain},
 		"no results kept":         {500, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"node is not persisting abci responses"}}`, ErrNoResults, fault.Chain},
-		"a web page":              {200, "<html>", ErrGarbage, fault.Chain},
-		"nothing":                 {200, "", ErrGarbage, fault.Chain},
-		"half an answer":          {200, `{"jsonrpc":"2.0","id":1,"result":{"block":{"header":{"height":"9"},"data":{"txs":["YQ==",`, ErrGarbage, fault.Chain},
-		"no transaction":          {200, `{"jsonrpc":"2.0","id":1,"result":{"block":{"header":{"height":"9"},"data":{"txs":["%%"]}}}}`, ErrGarbage, fault.Chain},
-		"no result":               {200, `{"jsonrpc":"2.0","id":1}`, ErrGarbage, fault.Chain},
-		"endless nesting":         {200, `{"result":` + strings.Repeat("[", 100000), ErrGarbage, fault.Chain},
+		"a web page":              {200, "<html>", ErrInvalidResponse, fault.Chain},
+		"nothing":                 {200, "", ErrInvalidResponse, fault.Chain},
+		"half an answer":          {200, `{"jsonrpc":"2.0","id":1,"result":{"block":{"header":{"height":"9"},"data":{"txs":["YQ==",`, ErrInvalidResponse, fault.Chain},
+		"no transaction":          {200, `{"jsonrpc":"2.0","id":1,"result":{"block":{"header":{"height":"9"},"data":{"txs":["%%"]}}}}`, ErrInvalidResponse, fault.Chain},
+		"no result":               {200, `{"jsonrpc":"2.0","id":1}`, ErrInvalidResponse, fault.Chain},
+		"endless nesting":         {200, `{"result":` + strings.Repeat("[", 100000), ErrInvalidResponse, fault.Chain},
 		"a proxy without a node":  {502, "Bad Gateway", nil, fault.Transient},
-		"a proxy that wants more": {403, "Forbidden", ErrGarbage, fault.Chain},
+		"a proxy that wants more": {403, "Forbidden", ErrInvalidResponse, fault.Chain},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -90,14 +90,14 @@ func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin c
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: sent, Find: a.finder(ctx, sent),
-		Offer: func(e chain.Endpoint) (bool, error) { return a.Offer(ctx, e, tx, refusal) },
+		Broadcast: func(e chain.Endpoint) (bool, error) { return a.Broadcast(ctx, e, tx, refusal) },
 	}, origin)
 }
 
 // finder returns the Find of a transaction's chain.Delivery.
-func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endpoint, int64) (*chain.Fate, error) {
+func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	scanned := tx.From
-	return func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+	return func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
 		result, err := a.FindTx(ctx, e, tx.Hash, &scanned, height)
 		switch {
 		case result == nil:
@@ -105,7 +105,7 @@ func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endp
 		case result.Code != 0:
 			err = fault.New(fault.Chain, "transaction %s failed in block %d: code %d %s", tx.Hash, result.Height, result.Code, result.Log)
 		}
-		return &chain.Fate{Height: result.Height, Err: err}, nil
+		return &chain.TxResult{Height: result.Height, Err: err}, nil
 	}
 }
 

@@ -683,7 +683,7 @@ func TestNodesThatFail(t *testing.T) {
 
 	t.Run("a halted chain ends the wait and says so", func(t *testing.T) {
 		halted := l.with(nil)
-		halted.Still = 5 * time.Second
+		halted.HaltAfter = 5 * time.Second
 		request := l.unstakeRequest(5)
 		request.Origin.Sending = func(string) {
 			for i := 1; i < 4; i++ {

@@ -229,7 +229,7 @@ func TestAChainThatMakesBlocksOnDemand(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	a := adapterWith(t, map[string]string{"gasPrice": "0stake", "createEmptyBlocks": "false"}, f)
-	a.Still = time.Minute
+	a.HaltAfter = time.Minute
 	f.onDemand = true
 	f.broadcasts = []reply{{}} // the node that took it forgets it
 	r, err := unstake(t, a)

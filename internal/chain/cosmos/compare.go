@@ -17,9 +17,9 @@ import (
 // Fact is something that is said of a chain, beside what a node tells of it.
 type Fact struct {
 	Name string
-	// Says is what the options say; empty where they leave it to the chain. Told is what the
+	// Configured is what the options say; empty where they leave it to the chain. Reported is what the
 	// node tells; empty where it doesn't.
-	Says, Told string
+	Configured, Reported string
 	// Differs means that a validator with these options would fail, or be another one.
 	Differs bool
 }
@@ -111,22 +111,22 @@ func (a *Adapter) usedKey(ctx context.Context, e chain.Endpoint, records []valid
 func (a *Adapter) comparePrice(ctx context.Context, e chain.Endpoint) (Fact, error) {
 	f := Fact{Name: "gasPrice"}
 	if a.gasPrice != nil {
-		f.Says = a.gasPrice.String()
+		f.Configured = a.gasPrice.String()
 	}
 	m, err := a.market(ctx, e, markets)
 	if err != nil {
 		return f, err
 	}
-	if f.Told = m.String(); f.Told != "" {
+	if f.Reported = m.String(); f.Reported != "" {
 		f.Differs = a.gasPrice != nil && m.fits(*a.gasPrice) != ""
 		return f, nil
 	}
-	f.Told, _, err = ask(ctx, a, e, pathNodeConfig, nil, 0, textAt(1))
+	f.Reported, _, err = ask(ctx, a, e, pathNodeConfig, nil, 0, textAt(1))
 	if err != nil && !fault.Is(err, fault.Chain) {
 		return f, err
 	}
 	if a.gasPrice != nil {
-		asked := choosePrice(f.Told, price{amount: new(big.Rat), denom: a.gasPrice.denom})
+		asked := choosePrice(f.Reported, price{amount: new(big.Rat), denom: a.gasPrice.denom})
 		f.Differs = asked.amount.Sign() > 0 && (asked.denom != a.gasPrice.denom || a.gasPrice.amount.Cmp(asked.amount) < 0)
 	}
 	return f, nil
@@ -136,7 +136,7 @@ func (a *Adapter) comparePrice(ctx context.Context, e chain.Endpoint) (Fact, err
 func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described, height int64, all []Fact) ([]Fact, error) {
 	pause := Fact{Name: "time between blocks"}
 	if d.Pause > 0 {
-		pause.Says = d.Pause.String()
+		pause.Configured = d.Pause.String()
 	}
 	const blocks = 10
 	if first := max(2, height-blocks); first < height-1 { // block 1 has the time of the genesis
@@ -149,7 +149,7 @@ func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described
 			return nil, failed
 		}
 		if err == nil {
-			pause.Told = (to.Sub(from) / time.Duration(height-1-first)).Round(time.Millisecond).String()
+			pause.Reported = (to.Sub(from) / time.Duration(height-1-first)).Round(time.Millisecond).String()
 		}
 	}
 	index, err := a.TxIndex(ctx, e)
@@ -160,9 +160,9 @@ func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described
 	if err != nil {
 		return nil, err
 	}
-	return append(all, pause, Fact{Name: "transaction index", Told: index},
+	return append(all, pause, Fact{Name: "transaction index", Reported: index},
 		Fact{"binary", d.Program, program.name, d.Program != "" && program.name != "" && d.Program != program.name},
-		Fact{Name: "version", Told: program.version}), nil
+		Fact{Name: "version", Reported: program.version}), nil
 }
 
 const pathNodeInfo = "/cosmos.base.tendermint.v1beta1.Service/GetNodeInfo"
@@ -195,12 +195,12 @@ func decText(r *big.Rat) string {
 	return strings.TrimSuffix(text, ".")
 }
 
-// Line says in one line what must change; empty if nothing.
-func Line(all []Fact) string {
+// Mismatches says in one line what must change; empty if nothing.
+func Mismatches(all []Fact) string {
 	var must []string
 	for _, f := range all {
 		if f.Differs {
-			must = append(must, fmt.Sprintf("%s is %s, not %s", f.Name, f.Told, f.Says))
+			must = append(must, fmt.Sprintf("%s is %s, not %s", f.Name, f.Reported, f.Configured))
 		}
 	}
 	return strings.Join(must, "; ")

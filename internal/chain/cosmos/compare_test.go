@@ -61,7 +61,7 @@ func TestWhatANodeTellsBesideTheOptions(t *testing.T) {
 				}
 			}, c.options, c.d)
 			require.True(t, all[name].Differs)
-			require.Equal(t, c.says, Line([]Fact{all["version"], all[name]}))
+			require.Equal(t, c.says, Mismatches([]Fact{all["version"], all[name]}))
 		})
 	}
 }

@@ -58,7 +58,7 @@ func ask[T any](ctx context.Context, a *Adapter, e chain.Endpoint, path string, 
 	}
 	v, err := parse(raw)
 	if err != nil {
-		return v, at, fault.New(fault.Chain, "%s %w (%s): %w", e, comet.ErrGarbage, path, err).
+		return v, at, fault.New(fault.Chain, "%s %w (%s): %w", e, comet.ErrInvalidResponse, path, err).
 			Hint(otherApplicationHint)
 	}
 	return v, at, nil

@@ -131,9 +131,9 @@ func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (
 		return no.fault()
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		InFlight: chain.InFlight{Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence, From: max(scanned, 0), Until: tx.timeout, Expires: !tx.lasting},
-		Offer:    func(e chain.Endpoint) (bool, error) { return a.Offer(ctx, e, tx.raw, refusal) },
-		Find: func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+		InFlight:  chain.InFlight{Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence, From: max(scanned, 0), Until: tx.timeout, Expires: !tx.lasting},
+		Broadcast: func(e chain.Endpoint) (bool, error) { return a.Broadcast(ctx, e, tx.raw, refusal) },
+		Find: func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
 			acc, err := a.account(ctx, e, tx.signer)
 			if err != nil {
 				return nil, err
@@ -143,11 +143,11 @@ func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (
 			case err != nil || result == nil && acc.sequence <= tx.sequence:
 				return nil, err
 			case result != nil:
-				return &chain.Fate{Height: result.Height}, nil
+				return &chain.TxResult{Height: result.Height}, nil
 			case taken == 0:
 				taken = height
 			case height >= taken+settle:
-				return &chain.Fate{Err: refusal(comet.CheckResult{
+				return &chain.TxResult{Err: refusal(comet.CheckResult{
 					Codespace: spaceSDK, Code: codeSequence,
 					Log: fmt.Sprintf("account sequence was used by another transaction: expected %d, got %d", acc.sequence, tx.sequence),
 				})}, nil

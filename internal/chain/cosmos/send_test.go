@@ -113,7 +113,7 @@ func TestSending(t *testing.T) {
 			var announced []string
 			a := adapterFor(t, f)
 			if f.still { // the other cases must not time out on a busy machine
-				a.Still = 300 * time.Millisecond
+				a.HaltAfter = 300 * time.Millisecond
 			}
 			r, err := unstake(t, a, func(o *chain.Origin) {
 				o.Sending = func(hash string) { announced = append(announced, hash) }
@@ -220,7 +220,7 @@ func TestEndpoints(t *testing.T) {
 		_, err = unstake(t, a)
 		require.True(t, fault.Is(err, fault.Chain), "one of them did answer: %v", err)
 		require.ErrorContains(t, err, "127.0.0.1:1")
-		require.ErrorContains(t, err, comet.ErrGarbage.Error())
+		require.ErrorContains(t, err, comet.ErrInvalidResponse.Error())
 		a.askOnly(t, "http://127.0.0.1:1")
 		_, err = unstake(t, a)
 		require.True(t, fault.Is(err, fault.Transient), "%v", err)

@@ -69,8 +69,10 @@ func pattern(expression string) *regexp.Regexp {
 // ChainID implements chain.Nodes.
 func (a *Adapter) ChainID() string { return a.chainID }
 
-// Patience implements chain.Nodes.
-func (a *Adapter) Patience() (pause, still time.Duration) { return pollEvery, a.HaltAfter.Duration }
+// WaitTimings implements chain.Nodes.
+func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) {
+	return pollEvery, a.HaltAfter.Duration
+}
 
 // Endpoints implements chain.Adapter.
 func (a *Adapter) Endpoints() []chain.Endpoint { return slices.Clone(a.endpoints) }
@@ -341,7 +343,7 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 				return fmt.Errorf("derive an address from the key in %s: %w", k.Source, err)
 			}
 			if *part.to = strings.TrimSpace(string(r.text)); *part.to == "" || len(*part.to) > 200 || strings.ContainsAny(*part.to, " \n") {
-				return fault.New(fault.Chain, "%s %w: %q is not an address", r.what, chain.ErrGarbage, clip(redact(*part.to, k.Operator, "")))
+				return fault.New(fault.Chain, "%s %w: %q is not an address", r.what, chain.ErrInvalidResponse, clip(redact(*part.to, k.Operator, "")))
 			}
 		}
 		a.mu.Lock()

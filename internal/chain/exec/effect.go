@@ -176,7 +176,7 @@ func (a *Adapter) sign(ctx context.Context, d Data, id chain.Identity, secret ke
 		}
 		raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(r.text)))
 		if err != nil || len(raw) == 0 {
-			return fault.New(fault.Chain, "%s %w: the output is not base64", r.what, chain.ErrGarbage)
+			return fault.New(fault.Chain, "%s %w: the output is not base64", r.what, chain.ErrInvalidResponse)
 		}
 		d.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
 		tx.data = d
@@ -201,7 +201,7 @@ func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, expir
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: chain.InFlight{Hash: d.Hash, From: d.Height, Until: d.TimeoutHeight, Expires: expires},
 		Find:     a.finder(ctx, d, secret),
-		Offer: func(e chain.Endpoint) (bool, error) {
+		Broadcast: func(e chain.Endpoint) (bool, error) {
 			d.Node = string(e)
 			r, err := a.call(ctx, &a.Broadcast, d, secret)
 			if err != nil { // the tool may have sent it before it failed
@@ -220,8 +220,8 @@ func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, expir
 }
 
 // finder returns the Find of a transaction's chain.Delivery.
-func (a *Adapter) finder(ctx context.Context, d Data, secret keys.Secret) func(chain.Endpoint, int64) (*chain.Fate, error) {
-	return func(e chain.Endpoint, _ int64) (*chain.Fate, error) {
+func (a *Adapter) finder(ctx context.Context, d Data, secret keys.Secret) func(chain.Endpoint, int64) (*chain.TxResult, error) {
+	return func(e chain.Endpoint, _ int64) (*chain.TxResult, error) {
 		d.Node = string(e)
 		r, err := a.call(ctx, &a.Tx, d, secret)
 		if errors.Is(err, errNotFound) {
@@ -241,7 +241,7 @@ func (a *Adapter) finder(ctx context.Context, d Data, secret keys.Secret) func(c
 		case no != "":
 			err = a.refusal(fault.New(fault.Chain, "transaction %s failed in block %d: %s", d.Hash, height, no))
 		}
-		return &chain.Fate{Height: height, Err: err}, nil
+		return &chain.TxResult{Height: height, Err: err}, nil
 	}
 }
 

@@ -143,7 +143,7 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 		return out, nil
 	}
 	if err := decode(&out); err != nil {
-		return answer{}, fault.New(fault.Chain, "%s %w: the output is not JSON and begins with %q", what, chain.ErrGarbage, clip(clean(&stdout)))
+		return answer{}, fault.New(fault.Chain, "%s %w: the output is not JSON and begins with %q", what, chain.ErrInvalidResponse, clip(clean(&stdout)))
 	}
 	return out, nil
 }
@@ -215,7 +215,7 @@ func (a answer) number(name string, needed bool) (int64, error) {
 }
 
 func (a answer) garbage(result string, why error) error {
-	return fault.New(fault.Chain, "%s %w (%s): %w", a.what, chain.ErrGarbage, result, why)
+	return fault.New(fault.Chain, "%s %w (%s): %w", a.what, chain.ErrInvalidResponse, result, why)
 }
 
 // redact takes a secret out of a text, and each of its words: a tool may well say

@@ -81,8 +81,8 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 // ChainID implements chain.Nodes.
 func (a *Adapter) ChainID() string { return a.chainID }
 
-// Patience implements chain.Nodes.
-func (a *Adapter) Patience() (pause, still time.Duration) { return pollEvery, a.still }
+// WaitTimings implements chain.Nodes.
+func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) { return pollEvery, a.still }
 
 // Endpoints implements chain.Adapter.
 func (a *Adapter) Endpoints() []chain.Endpoint { return slices.Clone(a.endpoints) }

@@ -30,7 +30,7 @@ const (
 
 // Errors that callers decide on, always wrapped in a fault.Error.
 var (
-	errGarbage   = fmt.Errorf("%w to a Pocket RPC request", chain.ErrGarbage)
+	errGarbage   = fmt.Errorf("%w to a Pocket RPC request", chain.ErrInvalidResponse)
 	errNoRecord  = errors.New("no such validator")
 	errCommitted = errors.New("the transaction is already in a block")
 )

@@ -191,7 +191,7 @@ func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.
 	sent := chain.InFlight{Hash: strings.ToUpper(hash(c.tx)), From: max(c.height-a.blocks, 0), Until: c.height + a.blocks}
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: sent, Find: a.finder(ctx, sent),
-		Offer: func(e chain.Endpoint) (bool, error) {
+		Broadcast: func(e chain.Endpoint) (bool, error) {
 			err := a.call(ctx, e, http.MethodPost, "/v1/client/broadcast_tx_sync", request, nil)
 			if errors.Is(err, errCommitted) {
 				return true, nil
@@ -202,9 +202,9 @@ func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.
 }
 
 // finder returns the Find of a transaction's chain.Delivery.
-func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.Endpoint, int64) (*chain.Fate, error) {
+func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	h, scanned := strings.ToLower(sent.Hash), sent.From
-	return func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+	return func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
 		for ; scanned < height; scanned++ {
 			b, err := a.block(ctx, e, scanned+1)
 			if err != nil {
@@ -214,9 +214,9 @@ func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.En
 				switch {
 				case tx.Tx.Hash != h:
 				case tx.ResultCode != 0:
-					return &chain.Fate{Err: fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
+					return &chain.TxResult{Err: fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
 				default:
-					return &chain.Fate{Height: scanned + 1}, nil
+					return &chain.TxResult{Height: scanned + 1}, nil
 				}
 			}
 		}
@@ -229,7 +229,7 @@ func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.En
 // record shows its effect.
 func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
 	find := a.finder(ctx, tx)
-	return chain.OutcomeByHash(ctx, a, tx, func(e chain.Endpoint, height int64) (*chain.Fate, error) {
+	return chain.OutcomeByHash(ctx, a, tx, func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
 		return find(e, min(height, tx.Until+a.blocks))
 	})
 }

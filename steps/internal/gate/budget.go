@@ -44,7 +44,7 @@ func readBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 		return -1, nil
 	}
 	blocks, err := longestOutage(ctx, a, c, v.Identity)
-	switch unanswered := chain.Elsewhere(err) || fault.Is(err, fault.TimedOut); {
+	switch unanswered := chain.Retryable(err) || fault.Is(err, fault.TimedOut); {
 	case err == nil:
 		return blocks, nil
 	case unanswered && required:

@@ -83,8 +83,8 @@ func (a *Adapter) Ask(ctx context.Context, f func(chain.Endpoint, chain.Node) er
 	return chain.Ask(ctx, steered{a}, f)
 }
 
-// Patience implements chain.Nodes.
-func (a *Adapter) Patience() (pause, still time.Duration) { return a.Poll, 30 * time.Second }
+// WaitTimings implements chain.Nodes.
+func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) { return a.Poll, 30 * time.Second }
 
 // Node implements chain.Observer.
 func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
@@ -264,19 +264,19 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: chain.InFlight{Hash: tx.Hash, Account: tx.Operator, Sequence: uint64(tx.Sequence), From: before.Node.Height, Until: until, Expires: tx.Timeout > 0},
-		Offer: func(e chain.Endpoint) (bool, error) {
+		Broadcast: func(e chain.Endpoint) (bool, error) {
 			r, err := a.query(ctx, e, Query{Method: MethodBroadcast, Tx: tx})
 			if r.Loser != "" {
 				return false, refuseFullSet(Tx{}, r.Loser, nil)
 			}
 			return true, err
 		},
-		Find: func(e chain.Endpoint, _ int64) (*chain.Fate, error) {
+		Find: func(e chain.Endpoint, _ int64) (*chain.TxResult, error) {
 			r, err := a.query(ctx, e, Query{Method: methodResult, Tx: tx})
 			if err != nil || r.Result.Height == 0 {
 				return nil, err
 			}
-			fate := &chain.Fate{Height: r.Result.Height}
+			fate := &chain.TxResult{Height: r.Result.Height}
 			if r.Result.Failure != "" {
 				fate.Err = fault.New(fault.Chain, "transaction %s failed: %s", tx.Hash, r.Result.Failure)
 			}
