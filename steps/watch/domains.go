@@ -1,8 +1,6 @@
 package watch
 
 import (
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
@@ -14,8 +12,9 @@ var (
 )
 
 // collectDomains exports the voting power by failure domain.
-func (s *sample) collectDomains(gauge func(*prometheus.Desc, float64, ...string)) {
-	for _, spread := range s.Placement().Spreads(s.survive) {
+func (s *sample) collectDomains(gauge emitGauge) {
+	survive := s.network.Spec.Safety.Survive
+	for _, spread := range s.Placement().Spreads(survive) {
 		kind := string(spread.Kind)
 		gauge(domainUnlocated, float64(spread.Unlocated.Power), kind)
 		for _, d := range spread.Domains {
@@ -24,7 +23,7 @@ func (s *sample) collectDomains(gauge func(*prometheus.Desc, float64, ...string)
 				gauge(domainHalts, one(d.IfLost == domains.Halts), kind, d.Name)
 			}
 		}
-		if spread.Kind == s.survive {
+		if spread.Kind == survive {
 			gauge(surviveMet, one(spread.IfLost == domains.Continues), kind)
 		}
 	}

@@ -30,7 +30,9 @@ func TestAnUnknownOutcomeIsNoMetric(t *testing.T) {
 	}
 	names := map[*prometheus.Desc]string{domainPower: "power", domainHalts: "halts", domainUnlocated: "unknown", surviveMet: "met"}
 	values := map[string]float64{}
-	(&sample{Census: c, survive: v1alpha1.DomainZone}).collectDomains(func(d *prometheus.Desc, value float64, labels ...string) {
+	n := &v1alpha1.ValidatorNetwork{}
+	n.Spec.Safety.Survive = v1alpha1.DomainZone
+	(&sample{Census: c, network: n}).collectDomains(func(d *prometheus.Desc, value float64, labels ...string) {
 		values[names[d]+" "+strings.Join(labels, " ")] = value
 	})
 	require.Subset(t, values, map[string]float64{"power zone a": 2, "halts zone a": 1, "halts node n0": 0, "unknown zone": 1, "unknown node": 0, "met zone": 0})

@@ -1,8 +1,6 @@
 package watch
 
 import (
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/rollcall-dev/rollcall/internal/census"
 )
 
@@ -11,7 +9,7 @@ var (
 	followerLag = describe("follower_lag_blocks", "Blocks by which the follower is behind the chain.", "follower")
 )
 
-func (s *sample) collectFollowers(gauge func(d *prometheus.Desc, value float64, labels ...string)) {
+func (s *sample) collectFollowers(gauge emitGauge) {
 	for _, v := range s.Followers() {
 		name := s.Units.Order.Name(v.Ordinal)
 		gauge(followerUp, one(s.Health(v).State != census.Down), name)

@@ -7,35 +7,48 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
-	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// exported are the names of the metrics that /metrics shows.
-func exported(t *testing.T, m *metrics) (names []string) {
+// scrape returns the value of each gauge and counter, by its name and its label values.
+func scrape(t *testing.T, m *metrics) map[string]float64 {
 	t.Helper()
 	families, err := m.registry.Gather()
 	require.NoError(t, err)
+	values := map[string]float64{}
 	for _, f := range families {
-		names = append(names, f.GetName())
+		for _, metric := range f.GetMetric() {
+			name := f.GetName()
+			for _, l := range metric.GetLabel() {
+				name += " " + l.GetValue()
+			}
+			values[name] = metric.GetGauge().GetValue() + metric.GetCounter().GetValue()
+		}
 	}
-	return names
+	return values
 }
 
-func TestOnlyALeaderThatHasLookedTellsOfTheNetwork(t *testing.T) {
+func TestOnlyALeaderThatHasComparedExportsTheDrift(t *testing.T) {
 	t.Parallel()
-	const faults = "rollcall_consensus_faults_tolerated"
+	const differences = "rollcall_drift_differences Jailed"
 	m := newMetrics()
-	require.NotContains(t, exported(t, m), faults, "a standby")
-	require.Contains(t, exported(t, m), "rollcall_watch_leader")
+	require.NotContains(t, scrape(t, m), differences, "a standby")
+	require.Contains(t, scrape(t, m), "rollcall_watch_leader")
 	m.lead(true)
-	require.NotContains(t, exported(t, m), faults, "a leader that hasn't looked yet")
+	require.NotContains(t, scrape(t, m), differences, "before the first reconciliation")
 	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
-	require.NotContains(t, exported(t, m), faults, "a run was at work")
-	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.AsWanted, Report: drift.Report{Faults: 1}}}, time.Second)
-	require.Contains(t, exported(t, m), faults)
+	require.NotContains(t, scrape(t, m), differences, "a run was in progress")
+	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.AsWanted}}, time.Second)
+	require.Contains(t, scrape(t, m), differences)
 	m.lead(false)
-	require.NotContains(t, exported(t, m), faults, "another one leads: what this one knows gets old")
+	require.NotContains(t, scrape(t, m), differences, "another replica leads")
+}
+
+func TestCountersStartAtZero(t *testing.T) {
+	t.Parallel()
+	require.Subset(t, scrape(t, newMetrics()), map[string]float64{
+		"rollcall_watch_repairs_total failed scale-up": 0, "rollcall_watch_repairs_total repaired roll": 0, "rollcall_watch_looks_total error": 0,
+	})
 }
 
 func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
@@ -54,26 +67,18 @@ func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
 func gaugeAfter(t *testing.T, m *metrics, r result, name string) int {
 	t.Helper()
 	m.seen(r, time.Second)
-	families, err := m.registry.Gather()
-	require.NoError(t, err)
-	for _, f := range families {
-		if f.GetName() == name {
-			return int(f.GetMetric()[0].GetGauge().GetValue())
-		}
-	}
-	require.Fail(t, "there is no such metric", name)
-	return 0
+	values := scrape(t, m)
+	require.Contains(t, values, name)
+	return int(values[name])
 }
 
-func TestAHaltAndAnUnpreparedUpgradeAreInTheMetrics(t *testing.T) {
+func TestAnUnpreparedUpgradeAndAReturnedKeyAreInTheMetrics(t *testing.T) {
 	t.Parallel()
-	const halted, unprepared = "rollcall_chain_halted", "rollcall_upgrade_unprepared"
+	const unprepared, returned = "rollcall_upgrade_unprepared", "rollcall_key_returned"
 	m := newMetrics()
-	healthy := reconciler.Outcome{Ending: reconciler.AsWanted, Report: drift.Report{Height: 9}}
-	stopped := reconciler.Outcome{Ending: reconciler.Reported, Report: drift.Report{Height: 9, Differences: []drift.Difference{{Kind: drift.Halted}}}}
-	require.Equal(t, 1, gaugeAfter(t, m, result{err: census.ErrNoWitness}, halted), "no node has responded since the start")
-	require.Zero(t, gaugeAfter(t, m, result{Outcome: healthy}, halted))
-	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: stopped}, halted))
-	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: healthy, unprepared: true}, unprepared))
-	require.Zero(t, gaugeAfter(t, m, result{Outcome: healthy}, unprepared))
+	busy := reconciler.Outcome{Ending: reconciler.Busy}
+	require.Equal(t, 1, gaugeAfter(t, m, result{Outcome: busy, unprepared: true}, unprepared))
+	require.Zero(t, gaugeAfter(t, m, result{Outcome: busy}, unprepared))
+	require.Equal(t, 1, gaugeAfter(t, m, result{err: census.ErrNoWitness, returned: true}, returned))
+	require.Zero(t, gaugeAfter(t, m, result{Outcome: busy}, returned))
 }

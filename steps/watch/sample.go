@@ -2,13 +2,16 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -19,17 +22,25 @@ const (
 	// Prometheus gives up after ten seconds by default.
 	sampleTimeout = 30 * time.Second
 	scrapeWait    = 5 * time.Second
-	// sampleLife is the age from which a sample is no longer exported.
-	sampleLife = 2 * time.Minute
 	// downtimeQueries bounds the queries for missed blocks that are in flight.
 	downtimeQueries = 8
 )
 
-// sample is the state of the validators at one moment.
+// sample is the state of a network at one moment.
 type sample struct {
-	*census.Census
-	downtime map[int]chain.Downtime // by ordinal, where the chain reports it
-	survive  v1alpha1.DomainKind
+	*census.Census // nil if no node reports the chain's state
+	network        *v1alpha1.ValidatorNetwork
+	verdict        verdict.Verdict
+	downtime       map[int]chain.Downtime // by ordinal, where the chain reports it
+	taken          time.Time
+}
+
+func newSample(n *v1alpha1.ValidatorNetwork, c *census.Census) *sample {
+	s := &sample{Census: c, network: n, verdict: network.Verdict(n, c, verdict.Options{}), taken: time.Now()}
+	if c != nil {
+		s.taken = c.Taken
+	}
+	return s
 }
 
 // sampler takes samples on demand. It is independent of reconciliation, which takes no census
@@ -44,8 +55,9 @@ type sampler struct {
 	running chan struct{} // closed when that attempt has ended
 }
 
-// newSampler returns a sampler with a session of its own, which it opens for the first sample.
-func newSampler(ctx context.Context, s *step.Session) *sampler {
+// newSampler returns a sampler with a session of its own, which it opens for the first sample. It passes
+// each new sample to sampled.
+func newSampler(ctx context.Context, s *step.Session, sampled func(*sample)) *sampler {
 	common, config, namespace, log := s.Common, s.Config, s.Clients.Namespace, s.LogOf(s.Step)
 	var own *step.Session
 	return &sampler{log: log, take: func() (_ *sample, err error) {
@@ -61,7 +73,11 @@ func newSampler(ctx context.Context, s *step.Session) *sampler {
 				return nil, err
 			}
 		}
-		return takeSample(ctx, own)
+		found, err := takeSample(ctx, own)
+		if err == nil {
+			sampled(found)
+		}
+		return found, err
 	}}
 }
 
@@ -71,11 +87,15 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 		return nil, err
 	}
 	c, err := s.Taker.Take(ctx, census.Options{})
+	if errors.Is(err, census.ErrNoWitness) {
+		return newSample(s.Network, nil), nil
+	}
 	if err != nil {
 		return nil, err
 	}
 	s.ReadZones(ctx, c)
-	found := &sample{Census: c, downtime: map[int]chain.Downtime{}, survive: s.Network.Spec.Safety.Survive}
+	found := newSample(s.Network, c)
+	found.downtime = map[int]chain.Downtime{}
 	reporter, ok := s.Adapter.(chain.DowntimeReporter)
 	if !ok {
 		return found, nil
@@ -109,7 +129,7 @@ func (s *sampler) current() *sample {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last == nil || time.Since(s.last.Taken) > sampleLife {
+	if s.last == nil || time.Since(s.last.taken) > verdict.MaxAge {
 		return nil
 	}
 	return s.last

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -37,23 +38,12 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 		c.Further = append(c.Further, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: &corev1.Pod{}, Node: &chain.Node{Height: height, Peers: 1}})
 	}
 	m := newMetrics()
-	m.validators.current = func() *sample {
-		return &sample{Census: c, downtime: map[int]chain.Downtime{0: {Missed: 40, Allowed: 50}}}
-	}
-	require.NotContains(t, exported(t, m), "rollcall_validator_signing", "a standby")
+	s := newSample(n, c)
+	s.downtime = map[int]chain.Downtime{0: {Missed: 40, Allowed: 50}}
+	m.live.current = func() *sample { return s }
+	require.NotContains(t, scrape(t, m), "rollcall_validator_signing validator-0", "a standby")
 	m.lead(true)
-	families, err := m.registry.Gather()
-	require.NoError(t, err)
-	values := map[string]float64{}
-	for _, f := range families {
-		for _, metric := range f.GetMetric() {
-			name := f.GetName()
-			for _, l := range metric.GetLabel() {
-				name += " " + l.GetValue()
-			}
-			values[name] = metric.GetGauge().GetValue()
-		}
-	}
+	values := scrape(t, m)
 	require.Subset(t, values, map[string]float64{
 		"rollcall_validator_signing validator-0": 0, "rollcall_validator_missed_blocks validator-0": 40, "rollcall_validator_blocks_until_jail validator-0": 10,
 		"rollcall_validator_lag_blocks validator-0": 40, "rollcall_validator_node_stuck validator-0": 1,
@@ -70,9 +60,9 @@ func TestScrapesShareASampleAndNeverGetAnOldOne(t *testing.T) {
 		var failing atomic.Bool
 		s := &sampler{log: slog.New(slog.DiscardHandler), take: func() (*sample, error) {
 			if taken.Add(1); failing.Load() {
-				return nil, errors.New("no node responds")
+				return nil, errors.New("the API server does not respond")
 			}
-			return &sample{Census: &census.Census{Taken: time.Now()}}, nil
+			return &sample{taken: time.Now()}, nil
 		}}
 		first := s.current()
 		require.Same(t, first, s.current())
@@ -81,7 +71,7 @@ func TestScrapesShareASampleAndNeverGetAnOldOne(t *testing.T) {
 		time.Sleep(sampleEvery)
 		require.Same(t, first, s.current(), "one failure leaves no gap")
 		require.EqualValues(t, 2, taken.Load())
-		time.Sleep(sampleLife)
+		time.Sleep(verdict.MaxAge)
 		require.Nil(t, s.current())
 	})
 }

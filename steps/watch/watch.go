@@ -63,7 +63,8 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	w := newWatcher(s, c, func(ctx context.Context, o reconciler.Options) (reconciler.Outcome, error) {
 		return reconciler.Once(ctx, s, o, run.Operate)
 	})
-	w.metrics.validators.current = newSampler(ctx, s).current
+	w.metrics.live.current = newSampler(ctx, s, w.metrics.sampled).current
+	w.metrics.live.lastRead = w.network.Load
 	stop, err := w.serve(ctx)
 	if err != nil {
 		return step.Result{}, err
@@ -72,6 +73,7 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if err := w.await(ctx); err != nil || ctx.Err() != nil {
 		return step.Result{Message: "stopped"}, err
 	}
+	w.metrics.found(s.Store.Name())
 	if c.Board != "" {
 		if err := board.Beside(ctx, s, c.Board); err != nil {
 			return step.Result{}, err
@@ -97,6 +99,7 @@ func (w *watcher) await(ctx context.Context) error {
 		}
 		if !said {
 			w.ready.Store(true)
+			w.metrics.waiting.Set(1)
 			w.s.Log.Info("waiting: for a network", "for", "a ValidatorNetwork in namespace "+w.s.Clients.Namespace)
 		}
 		if !pause(ctx, awaitEvery) {
