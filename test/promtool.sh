@@ -12,9 +12,10 @@ if [ ! -x "$dir/promtool" ]; then
 	work=$(mktemp -d)
 	trap 'rm -rf "$work"' EXIT
 	cd "$work"
-	# Before Debian 13, the package prometheus contains it.
-	if ! { apt-get download promtool 2>/dev/null || apt-get download prometheus; } >&2; then
-		echo "error: promtool is missing; run apt-get update, or put promtool on the PATH" >&2
+	# Before Debian 13, the package prometheus contains it. A new host has no package lists.
+	download() { apt-get download -qq promtool 2>/dev/null || apt-get download -qq prometheus; }
+	if ! { download || { apt-get update -qq && download; }; } >&2; then
+		echo "error: promtool could not be downloaded with apt-get; put promtool on the PATH" >&2
 		exit 1
 	fi
 	dpkg-deb --extract ./*.deb files

@@ -236,7 +236,7 @@ func publicChainScenarios() []scenario.Group {
 			row("unreliable-witnesses", extended, "public-chain keys", unreliableWitnesses).Needs(signerBuild)),
 		on(oneNode, publicChain(liveOptions{name: "frozen", jailAfter: 270}),
 			row("frozen-sole-validator", extended, "public-chain alerts transcripts", frozenSoleValidator)),
-		on(noCluster, noNetwork, row("alert-rules", gate, "alerts", alertRules)),
+		on(noCluster, noNetwork, row("alert-rules", landing, "alerts", alertRules)),
 	}
 }
 

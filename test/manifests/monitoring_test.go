@@ -1,7 +1,6 @@
 package manifests
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -49,44 +48,27 @@ func TestMetricsAreTheOnesThatThereAre(t *testing.T) {
 	}
 	require.Greater(t, len(known), 15)
 
-	var alerts struct {
-		Groups []struct {
-			Rules []struct {
-				Alert, Expr string
-				Annotations map[string]string
-			}
-		}
-	}
-	require.NoError(t, yaml.Unmarshal(read("manifests", "components", "monitoring", "alerts.yaml"), &alerts))
-	var board struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ Expr string }
-		}
-	}
-	require.NoError(t, json.Unmarshal(read("manifests", "components", "monitoring", "dashboard.json"), &board))
 	var used []string
-	for _, g := range alerts.Groups {
-		for _, r := range g.Rules {
-			require.NotEmpty(t, r.Annotations["summary"], r.Alert)
-			require.NotEmpty(t, r.Annotations["runbook"], r.Alert)
-			used = append(used, r.Expr)
-		}
+	for _, r := range shippedRules(t) {
+		used = append(used, r.Expr)
 	}
-	require.Len(t, used, 22)
-	for _, p := range board.Panels {
+	for _, p := range dashboardPanels(t) {
 		require.NotEmpty(t, p.Targets, p.Title)
 		for _, target := range p.Targets {
 			used = append(used, target.Expr)
 		}
 	}
-	name := regexp.MustCompile(`(?:argo_workflows_)?rollcall_\w+`)
+	name := regexp.MustCompile(`(?:argo_workflows_)?rollcall[_:]\w+`)
+	recorded := map[string]bool{}
+	for _, r := range shippedRules(t) {
+		recorded[r.Record] = true
+	}
 	for _, expr := range used {
 		found := name.FindAllString(expr, -1)
 		require.NotEmpty(t, found, expr)
 		for _, n := range found {
 			n = regexp.MustCompile(`_(bucket|sum|count)$`).ReplaceAllString(n, "")
-			require.True(t, known[n], "no metric %s for %s", n, expr)
+			require.True(t, known[n] || recorded[n], "no metric %s for %s", n, expr)
 		}
 	}
 	docs := string(read("docs", "reference", "metrics.md"))

@@ -1,6 +1,6 @@
-# Monitoring for Rollcall: Prometheus alert rules, a Grafana dashboard, and the kube-state-metrics
+# Monitoring for Rollcall: Prometheus alert rules, a Grafana dashboard, and an optional kube-state-metrics
 # configuration for the custom resources. Each is a ConfigMap for your monitoring stack to load; see
-# docs/reference/metrics.md.
+# docs/guides/monitoring.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 configMapGenerator:

@@ -6,184 +6,354 @@ metadata:
   labels: {app.kubernetes.io/name: rollcall}
 spec:
   groups:
-    - name: rollcall-record
+    - name: rollcall
       rules:
-        - alert: RollcallDrifted
-          # A template or an upgrade may be pending on purpose, for example until the upgrade height.
-          expr: max by (namespace, network, reason) (rollcall_network_condition{type="Drifted",reason!~"TemplateWaits|UpgradePending"}) == 1
-          for: 15m
-          labels: {severity: warning}
-          annotations:
-            summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has drifted ({{ $labels.reason }}) and has not been repaired."
-            runbook: kubectl rollcall status; docs/concepts/drift.md
-        - alert: RollcallStalled
-          expr: max by (namespace, network, reason) (rollcall_network_condition{type="Stalled"}) == 1
-          for: 10m
-          labels: {severity: warning}
-          annotations:
-            summary: "The last run on network {{ $labels.namespace }}/{{ $labels.network }} failed ({{ $labels.reason }})."
-            runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
-        - alert: RollcallValidatorJailed
-          expr: rollcall_network_validators_jailed > 0
-          for: 5m
-          labels: {severity: critical}
-          annotations:
-            summary: "{{ $value }} validators of network {{ $labels.namespace }}/{{ $labels.network }} are jailed."
-            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        - alert: RollcallLockHeldTooLong
-          expr: time() - rollcall_lock_acquired_timestamp_seconds > 3600
-          for: 5m
-          labels: {severity: warning}
-          annotations:
-            summary: "Lock {{ $labels.namespace }}/{{ $labels.lock }} has been held for {{ $value | humanizeDuration }}."
-            runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
-    - name: rollcall-watcher
-      rules:
-        - alert: RollcallQuorumMarginLow
-          expr: rollcall_consensus_faults_tolerated < 1
+        # The network of each watcher. A watcher of an earlier release reports none.
+        - record: rollcall:watcher
+          expr: >-
+            group by (namespace, instance, network) (rollcall_watch_info)
+            or on (namespace, instance) group by (namespace, instance) (rollcall_watch_leader)
+  
+        # The namespaces that should have a watcher: its pod is a target, its Deployment exists, or a network that it
+        # has watched exists. The five minutes cover the replacement of a pod.
+        - record: rollcall:watcher_expected
+          expr: >-
+            group by (namespace) (
+            last_over_time(up{pod=~"rollcall-watch-.+"}[5m])
+            or (last_over_time(up[5m]) and on (namespace, job, instance) last_over_time(rollcall_watch_leader[7d]))
+            or label_replace(kube_deployment_spec_replicas{deployment="rollcall-watch"}, "namespace", "$1", "exported_namespace", "(.+)")
+            or (label_replace(rollcall_network_condition, "namespace", "$1", "exported_namespace", "(.+)")
+            and on (namespace) last_over_time(rollcall_watch_leader[7d])))
+  
+        # The metrics that the alerts read, with the name in the label metric. It adds the network, and drops the pod,
+        # which would give an alert a new identity at each restart. One query reads them all, so they are of one scrape.
+        - record: rollcall:state
+          expr: >-
+            max by (namespace, network, metric, validator, follower, witness, kind, type, reason, state, lock) (
+            label_replace(
+            {__name__=~"rollcall_(chain|consensus|validator|follower|witness|survive|drains|key|upgrade|run)_.+|rollcall_(condition|validators|watch_leader)"},
+            "metric", "$1", "__name__", "(.+)")
+            * on (namespace, instance) group_left (network) rollcall:watcher
+            or label_replace(label_replace(
+            {__name__=~"rollcall_(network|lock)_.+"},
+            "metric", "$1", "__name__", "(.+)"), "namespace", "$1", "exported_namespace", "(.+)"))
+  
+        - record: rollcall:condition
+          expr: max by (namespace, network, type, reason) (rollcall:state{metric=~"rollcall_condition|rollcall_network_condition"})
+  
+        # kube-state-metrics reports the stored status, which is outdated during a run. It counts only without a watcher.
+        - record: rollcall:halted
+          expr: >-
+            max by (namespace, network) (rollcall:state{metric="rollcall_chain_halted"})
+            or max by (namespace, network) (
+            (rollcall:state{metric="rollcall_network_condition",type="Ready",reason=~"ChainHalted|ChainUnreachable"} == bool 0
+            or rollcall:state{metric="rollcall_network_condition",type="Ready"} * 0)
+            unless on (namespace, network) last_over_time(rollcall:state{metric="rollcall_chain_halted"}[5m])
+            unless on (namespace) last_over_time(rollcall:state{metric="rollcall_chain_halted",network=""}[5m]))
+  
+        - record: rollcall:jailed
+          expr: >-
+            max by (namespace, network) (
+            rollcall:state{metric="rollcall_validators",state="jailed"}
+            or (rollcall:state{metric="rollcall_network_validators_jailed"}
+            unless on (namespace, network) last_over_time(rollcall:state{metric="rollcall_validators"}[5m])))
+  
+        # The networks whose watcher sees new blocks. Only blocks show whether a validator works.
+        - record: rollcall:producing
+          expr: group by (namespace, network) (rollcall:state{metric="rollcall_chain_halted"} == 0)
+  
+        # The alerts of the previous evaluation, with the value -1. An alert below continues until there is evidence of a
+        # recovery, because missing data is no such evidence. A firing alert ends 15 minutes after its network has
+        # disappeared, unless RollcallWatcherGone fires. A pending alert keeps its timer for one minute without data.
+        - record: rollcall:active
+          expr: >-
+            -group by (alert, namespace, network, validator, follower, witness, kind, lock) (label_replace(
+            (ALERTS{alertname=~"Rollcall.+",alertstate="firing"}
+            and on (namespace, network) last_over_time(rollcall:state{metric=~"rollcall_watch_leader|rollcall_network_condition"}[15m]))
+            or (ALERTS{alertname=~"Rollcall.+",alertstate="firing"}
+            and on (namespace) ALERTS{alertname="RollcallWatcherGone",alertstate="firing"})
+            or (ALERTS{alertname=~"Rollcall.+",alertstate="pending"}
+            and on (namespace, network) last_over_time(rollcall:state{metric="rollcall_chain_halted"}[1m])
+            and on (namespace) up{pod=~"rollcall-watch-.+"}
+            unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"}),
+            "alert", "$1", "alertname", "(.+)"))
+  
+        - alert: RollcallChainHalted
+          expr: >-
+            max by (namespace, network) (
+            rollcall:halted == 1
+            or rollcall:active{alert="RollcallChainHalted"} unless on (namespace, network) rollcall:halted)
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: The chain will halt if one more validator fails.
-            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        - alert: RollcallSurviveNotMet
-          # A restart or a change of the members may break the rule for a while.
-          expr: rollcall_survive_met == 0
-          for: 30m
+            summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} is halted, or none of its nodes responds."
+            runbook: "kubectl rollcall doctor -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/halted-chain.md
+  
+        - alert: RollcallLastBlockOld
+          expr: >-
+            max by (namespace, network) (
+            rollcall:state{metric="rollcall_chain_last_block_age_seconds"}
+            > on (namespace, network) 60 + 11 * rollcall:state{metric="rollcall_chain_block_interval_seconds"}
+            unless on (namespace, network) rollcall:state{metric="rollcall_chain_idle"} == 1
+            or rollcall:active{alert="RollcallLastBlockOld"} unless on (namespace, network) rollcall:producing)
+          for: 2m
           labels: {severity: warning}
           annotations:
-            summary: "The chain may halt if one {{ $labels.kind }} is lost, contrary to spec.safety.survive."
-            runbook: kubectl rollcall doctor; docs/guides/failure-domains.md
-        - alert: RollcallBlind
-          # Time since the last reconciliation, or since startup if there was none. Standby replicas do not
-          # reconcile.
+            summary: "The last known block of network {{ $labels.namespace }}/{{ $labels.network }} is overdue by more than a minute."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/halted-chain.md
+  
+        - alert: RollcallQuorumMarginLow
+          # It does not begin during a run, because a roll uses the margin on purpose.
           expr: >-
-            time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900
-            and on (instance) rollcall_watch_leader == 1
+            max by (namespace, network) (
+            rollcall:state{metric="rollcall_consensus_faults_tolerated"} < 1
+            and on (namespace, network) rollcall:producing
+            unless on (namespace, network) rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0
+            or rollcall:active{alert="RollcallQuorumMarginLow"} unless on (namespace, network) rollcall:state{metric="rollcall_consensus_faults_tolerated"} >= 1)
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} cannot tolerate the failure of another validator."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallValidatorNotSigning
+          expr: >-
+            max by (namespace, network, validator) (
+            rollcall:state{metric="rollcall_validator_signing"} == 0 and on (namespace, network) rollcall:producing
+            or rollcall:active{alert="RollcallValidatorNotSigning"} unless on (namespace, network) rollcall:producing)
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} is not signing."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallValidatorNearJail
+          # The validator is silent, and at the current pace the chain jails it within half an hour.
+          # The range covers a failed query for its missed blocks.
+          expr: >-
+            max by (namespace, network, validator) (
+            last_over_time(rollcall:state{metric="rollcall_validator_blocks_until_jail"}[1m])
+            < on (namespace, network) group_left 1800 / rollcall:state{metric="rollcall_chain_block_interval_seconds"}
+            and on (namespace, network, validator) rollcall:state{metric="rollcall_validator_signing"} == 0
+            and on (namespace, network) rollcall:producing
+            unless on (namespace, network, validator) rollcall:state{metric="rollcall_validator_jailed"} == 1
+            or rollcall:active{alert="RollcallValidatorNearJail"} unless on (namespace, network) rollcall:producing)
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} will be jailed {{ if ge $value 0.0 }}if it misses {{ $value }} more blocks{{ else }}unless it signs again{{ end }}."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallValidatorJailed
+          # It does not wait, because RollcallValidatorNearJail ends at the jailing.
+          expr: >-
+            max by (namespace, network) (
+            rollcall:jailed > 0
+            or rollcall:active{alert="RollcallValidatorJailed"} unless on (namespace, network) rollcall:jailed)
+          labels: {severity: critical}
+          annotations:
+            summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has {{ if gt $value 1.0 }}{{ $value }} jailed validators{{ else }}a jailed validator{{ end }}."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallValidatorMissesBlocks
+          expr: >-
+            max by (namespace, network, validator) (
+            last_over_time(rollcall:state{metric="rollcall_validator_missed_blocks"}[1m])
+            > on (namespace, network, validator) last_over_time(rollcall:state{metric="rollcall_validator_blocks_until_jail"}[1m])
+            or rollcall:active{alert="RollcallValidatorMissesBlocks"} unless on (namespace, network) rollcall:producing)
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The watcher has been unable to check the network for {{ $value | humanizeDuration }}."
-            runbook: kubectl logs deployment/rollcall-watch
-        - alert: RollcallWatcherGone
-          # The first part finds a namespace that has lost its leader. The second part finds a watcher that
-          # was never scraped, unless kube-state-metrics serves an installation without a watcher.
+            summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} has missed over half of the blocks that the chain allows. Postpone its restarts."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallNodeStuck
           expr: >-
-            (max by (namespace) (last_over_time(rollcall_watch_leader[7d])) unless on (namespace) rollcall_watch_leader == 1)
-            or on () (absent(rollcall_watch_leader) unless on () rollcall_network_condition)
+            max by (namespace, network, validator) (
+            rollcall:state{metric="rollcall_validator_node_stuck"} == 1
+            or rollcall:active{alert="RollcallNodeStuck"} unless on (namespace, network) rollcall:producing)
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: "The node of {{ $labels.validator }} in network {{ $labels.namespace }}/{{ $labels.network }} is stuck, while the chain continues."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallNodeLagging
+          expr: >-
+            max by (namespace, network, validator) (
+            rollcall:state{metric="rollcall_validator_lag_blocks"} > 10
+            unless on (namespace, network, validator) rollcall:state{metric="rollcall_validator_node_stuck"} == 1
+            or rollcall:active{alert="RollcallNodeLagging"} unless on (namespace, network) rollcall:producing)
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The node of {{ $labels.validator }} in network {{ $labels.namespace }}/{{ $labels.network }} is over 10 blocks behind the chain. Check its peers, CPU and disk."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+  
+        - alert: RollcallFollowerDown
+          # The loss of a validator's last sentry raises a critical alert on the validator or the chain.
+          expr: >-
+            max by (namespace, network, follower) (
+            rollcall:state{metric="rollcall_follower_up"} == 0
+            or rollcall:active{alert="RollcallFollowerDown"} unless on (namespace, network) rollcall:producing)
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "Follower {{ $labels.follower }} of network {{ $labels.namespace }}/{{ $labels.network }} does not follow the chain."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/followers.md#if-a-follower-fails
+  
+        - alert: RollcallWitnessDown
+          expr: >-
+            max by (namespace, network, witness) (
+            rollcall:state{metric="rollcall_witness_up"} == 0
+            or rollcall:active{alert="RollcallWitnessDown"} unless on (namespace, network) rollcall:producing)
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "Witness {{ $labels.witness }} in spec.chain.witnesses of network {{ $labels.namespace }}/{{ $labels.network }} does not follow the chain."
+            runbook: "kubectl rollcall doctor -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/witnesses.md#if-a-witness-fails
+  
+        - alert: RollcallSurviveNotMet
+          # A restart or a change of the members may break the rule for a while.
+          expr: >-
+            max by (namespace, network, kind) (
+            rollcall:state{metric="rollcall_survive_met"} == 0
+            or rollcall:active{alert="RollcallSurviveNotMet"} unless on (namespace, network) rollcall:producing)
+          for: 30m
+          labels: {severity: warning}
+          annotations:
+            summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} may halt if one {{ $labels.kind }} is lost, contrary to spec.safety.survive."
+            runbook: "kubectl rollcall doctor -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/failure-domains.md
+  
+        - alert: RollcallKeyReturned
+          # It does not wait, because one double signature tombstones a validator.
+          expr: >-
+            max by (namespace, network) (
+            rollcall:condition{type="KeyReturned"} == 1
+            or on (namespace) rollcall:state{metric="rollcall_key_returned"} == 1
+            or rollcall:active{alert="RollcallKeyReturned"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_key_returned"}))
+          labels: {severity: critical}
+          annotations:
+            summary: "A Secret of network {{ $labels.namespace }}/{{ $labels.network }} holds a consensus key that has moved, so a validator could double-sign."
+            runbook: "kubectl rollcall doctor -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/move-a-key.md#if-the-key-returns
+  
+        - alert: RollcallUpgradeUnprepared
+          expr: >-
+            max by (namespace, network) (
+            rollcall:condition{type="UpgradeUnprepared"} == 1
+            or on (namespace) rollcall:state{metric="rollcall_upgrade_unprepared"} == 1
+            or rollcall:active{alert="RollcallUpgradeUnprepared"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_upgrade_unprepared"}))
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/chain-upgrade.md
+  
+        - alert: RollcallDrifted
+          # A template or an upgrade may be pending on purpose, for example until the upgrade height.
+          expr: >-
+            max by (namespace, network) (
+            rollcall:condition{type="Drifted",reason!~"TemplateWaits|UpgradePending"} == 1
+            or rollcall:active{alert="RollcallDrifted"} unless on (namespace, network) rollcall:condition)
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has drifted, and has not been repaired."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/concepts/drift.md
+  
+        - alert: RollcallStalled
+          # A new run clears the condition when it starts, but only its success ends the alert.
+          expr: >-
+            max by (namespace, network) (
+            rollcall:condition{type="Stalled"} == 1
+            or rollcall:active{alert="RollcallStalled"} unless on (namespace, network) rollcall:condition{type="Stalled",reason!~"Operation|Retrying"})
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "Network {{ $labels.namespace }}/{{ $labels.network }} is stalled: a run has failed, or a change is blocked."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
+  
+        - alert: RollcallLockHeldTooLong
+          # kube-state-metrics reports only the lock's name, which is the network's name by default.
+          expr: >-
+            max by (namespace, network, lock) (
+            time() - (rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0) > 3600
+            or on (namespace, lock) label_replace(time() - rollcall:state{metric="rollcall_lock_acquired_timestamp_seconds"} > 3600, "network", "$1", "lock", "(.+)")
+            or rollcall:active{alert="RollcallLockHeldTooLong"} unless on (namespace, lock) rollcall:state{metric=~"rollcall_run_start_timestamp_seconds|rollcall_lock_token"})
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "A run has held the lock of network {{ $labels.namespace }}/{{ $labels.network }} for over an hour."
+            runbook: "kubectl rollcall lock -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
+  
+        - alert: RollcallRepairsFail
+          expr: >-
+            sum by (namespace, network, operation) (
+            increase(rollcall_watch_repairs_total{ending="failed"}[30m])
+            * on (namespace, instance) group_left (network) topk by (namespace, instance) (1, last_over_time(rollcall:watcher{network!=""}[30m]))
+            or on (namespace, instance, operation) increase(rollcall_watch_repairs_total{ending="failed"}[30m])) >= 3
+          labels: {severity: warning}
+          annotations:
+            summary: "Repairs ({{ $labels.operation }}) of network {{ $labels.namespace }}/{{ $labels.network }} are failing repeatedly."
+            runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
+  
+        - alert: RollcallDrainsWait
+          expr: >-
+            max by (namespace, network) (
+            time() - (rollcall:state{metric="rollcall_drains_wait_timestamp_seconds"} > 0) > 1800
+            or rollcall:active{alert="RollcallDrainsWait"} unless on (namespace, network) rollcall:state{metric="rollcall_drains_wait_timestamp_seconds"})
+          labels: {severity: warning}
+          annotations:
+            summary: "The validators of network {{ $labels.namespace }}/{{ $labels.network }} have blocked node drains for over 30 minutes."
+            runbook: "kubectl get pdb -n {{ $labels.namespace }} -o yaml"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/node-drains.md#if-a-drain-is-blocked
+  
+        - alert: RollcallBlind
+          # The leader has not reconciled for 15 minutes, counted from its start if it never has, or does not know the state of the chain.
+          expr: >-
+            max by (namespace, network) (
+            (time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900
+            and on (namespace, instance) rollcall_watch_leader == 1)
+            * on (namespace, instance) group_left (network) rollcall:watcher
+            or rollcall:state{metric="rollcall_watch_leader"} == 1 unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"}
+            or rollcall:active{alert="RollcallBlind"} unless on (namespace) (rollcall_watch_last_look_timestamp_seconds > 0 and on (namespace, instance) rollcall_watch_leader == 1))
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The watcher is unable to check network {{ $labels.namespace }}/{{ $labels.network }}."
+            runbook: "kubectl logs -n {{ $labels.namespace }} -l rollcall.dev/component=watch --tail=50"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#if-the-watcher-fails
+  
+        - alert: RollcallWatcherGone
+          # The second part finds that no watcher was ever scraped, unless kube-state-metrics serves an installation without a watcher.
+          expr: >-
+            rollcall:watcher_expected unless on (namespace) (rollcall_watch_leader == 1 or rollcall_watch_waiting == 1)
+            or on () (absent_over_time(rollcall_watch_leader[7d]) unless on () last_over_time(rollcall:state{metric="rollcall_network_condition"}[7d]))
           for: 10m
           labels: {severity: critical}
           annotations:
             summary: "No watcher reports metrics{{ with $labels.namespace }} in namespace {{ . }}{{ end }}, so the alerts on validators cannot fire."
-            runbook: kubectl describe deployment/rollcall-watch; kubectl rollcall doctor
-        - alert: RollcallRepairsFail
-          expr: increase(rollcall_watch_repairs_total{ending="failed"}[30m]) >= 3
-          labels: {severity: warning}
-          annotations:
-            summary: "Repairs ({{ $labels.operation }}) are failing repeatedly."
-            runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
-        - alert: RollcallDrainsWait
-          expr: time() - (rollcall_drains_wait_timestamp_seconds > 0) > 1800
-          labels: {severity: warning}
-          annotations:
-            summary: "Node drains have been blocked by the validators for {{ $value | humanizeDuration }}."
-            runbook: kubectl get pdb -o yaml shows the cause; docs/guides/node-drains.md
-    - name: rollcall-validators
-      rules:
-        - alert: RollcallValidatorNotSigning
-          expr: rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
-          for: 2m
-          labels: {severity: critical}
-          annotations:
-            summary: "Validator {{ $labels.validator }} is not signing."
-            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        - alert: RollcallValidatorNearJail
-          # The validator is silent, and at the current pace the chain jails it within half an hour.
-          expr: >-
-            rollcall_validator_blocks_until_jail
-            and rollcall_validator_blocks_until_jail * ignoring (validator) group_left rollcall_chain_block_interval_seconds < 1800
-            and rollcall_validator_signing == 0
-            unless ignoring (validator) rollcall_chain_halted == 1
-          for: 1m
-          labels: {severity: critical}
-          annotations:
-            summary: "Validator {{ $labels.validator }} is jailed if it misses {{ $value }} more blocks."
-            runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        - alert: RollcallValidatorMissesBlocks
-          expr: rollcall_validator_missed_blocks > rollcall_validator_blocks_until_jail
-          for: 5m
-          labels: {severity: warning}
-          annotations:
-            summary: "Validator {{ $labels.validator }} has missed {{ $value }} blocks, over half of what the chain allows."
-            runbook: kubectl rollcall board; postpone restarts until the count falls
-        - alert: RollcallNodeStuck
-          expr: rollcall_validator_node_stuck == 1
-          for: 1m
-          labels: {severity: critical}
-          annotations:
-            summary: "The node of {{ $labels.validator }} is stuck, while the chain continues."
-            runbook: kubectl logs shows the cause; docs/guides/witnesses.md
-        - alert: RollcallNodeLagging
-          expr: rollcall_validator_lag_blocks > 10 unless rollcall_validator_node_stuck == 1
-          for: 10m
-          labels: {severity: warning}
-          annotations:
-            summary: "The node of {{ $labels.validator }} is {{ $value }} blocks behind the chain."
-            runbook: check the node's peers, CPU and disk
-        - alert: RollcallLastBlockOld
-          # Unlike RollcallChainHalted, this also fires while a run holds the lock.
-          expr: >-
-            rollcall_chain_last_block_age_seconds > 60 + 11 * rollcall_chain_block_interval_seconds
-            unless rollcall_chain_idle == 1
-          for: 2m
-          labels: {severity: warning}
-          annotations:
-            summary: "The last known block is {{ $value | humanizeDuration }} old."
-            runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
-        - alert: RollcallFollowerDown
-          # The loss of a validator's last sentry raises a critical alert on the validator or the chain.
-          expr: rollcall_follower_up == 0
-          for: 10m
-          labels: {severity: warning}
-          annotations:
-            summary: "Follower {{ $labels.follower }} does not follow the chain."
-            runbook: kubectl rollcall status; docs/guides/followers.md
-        - alert: RollcallWitnessDown
-          expr: rollcall_witness_up == 0
-          for: 15m
-          labels: {severity: warning}
-          annotations:
-            summary: "Witness {{ $labels.witness }} of spec.chain.witnesses does not follow the chain."
-            runbook: kubectl rollcall doctor; docs/guides/witnesses.md
-    - name: rollcall-chain
-      rules:
-        - alert: RollcallChainHalted
-          expr: >-
-            max by (namespace, network) (rollcall_network_condition{type="Ready",reason=~"ChainHalted|ChainUnreachable"}) == 0
-            or on (namespace) rollcall_chain_halted == 1
-          for: 2m
-          labels: {severity: critical}
-          annotations:
-            summary: "The chain in namespace {{ $labels.namespace }} is halted, or none of its nodes responds."
-            runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
-        - alert: RollcallUpgradeUnprepared
-          expr: >-
-            max by (namespace, network) (rollcall_network_condition{type="UpgradeUnprepared"}) == 1
-            or on (namespace) rollcall_upgrade_unprepared == 1
-          for: 5m
-          labels: {severity: warning}
-          annotations:
-            summary: "The chain in namespace {{ $labels.namespace }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height."
-            runbook: kubectl rollcall status shows the cause and the next command; docs/guides/chain-upgrade.md
-        - alert: RollcallKeyReturned
-          # It does not wait, because one double signature tombstones a validator.
-          expr: >-
-            max by (namespace, network) (rollcall_network_condition{type="KeyReturned"}) == 1
-            or on (namespace) rollcall_key_returned == 1
-          labels: {severity: critical}
-          annotations:
-            summary: "A Secret in namespace {{ $labels.namespace }} holds a consensus key that has moved, so a validator could double-sign."
-            runbook: kubectl rollcall doctor; docs/guides/move-a-key.md
+            runbook: "kubectl describe deployment,pod {{ with $labels.namespace }}-n {{ . }}{{ else }}-A{{ end }} -l app.kubernetes.io/name=rollcall"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#if-the-watcher-fails
+  
         - alert: RollcallVolumeFillingUp
           # It needs the kubelet's metrics. The trend counts only above 60% of the capacity, because a sync fills a new volume quickly.
           expr: >-
@@ -191,9 +361,10 @@ spec:
             kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.1
             or (kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.4
             and predict_linear(kubelet_volume_stats_available_bytes[3h], 48 * 3600) < 0))
-            and on (namespace) (rollcall_watch_leader or rollcall_network_condition)
+            and on (namespace) (rollcall:watcher_expected or rollcall:state{metric=~"rollcall_watch_leader|rollcall_network_condition"})
           for: 15m
           labels: {severity: warning}
           annotations:
             summary: "Volume {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} is filling up: {{ $value | humanizePercentage }} is free."
-            runbook: expand the claim, or prune the node; docs/guides/monitoring.md
+            runbook: "kubectl describe pvc -n {{ $labels.namespace }} {{ $labels.persistentvolumeclaim }}"
+            runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#volumes

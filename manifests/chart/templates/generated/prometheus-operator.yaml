@@ -30,184 +30,215 @@ metadata:
   namespace: {{ .Release.Namespace | toJson }}
 spec:
   groups:
-  - name: rollcall-record
+  - name: rollcall
     rules:
-    - alert: RollcallDrifted
+    - expr: group by (namespace, instance, network) (rollcall_watch_info) or on (namespace, instance) group by (namespace, instance) (rollcall_watch_leader)
+      record: rollcall:watcher
+    - expr: group by (namespace) ( last_over_time(up{pod=~"rollcall-watch-.+"}[5m]) or (last_over_time(up[5m]) and on (namespace, job, instance) last_over_time(rollcall_watch_leader[7d])) or label_replace(kube_deployment_spec_replicas{deployment="rollcall-watch"}, "namespace", "$1", "exported_namespace", "(.+)") or (label_replace(rollcall_network_condition, "namespace", "$1", "exported_namespace", "(.+)") and on (namespace) last_over_time(rollcall_watch_leader[7d])))
+      record: rollcall:watcher_expected
+    - expr: max by (namespace, network, metric, validator, follower, witness, kind, type, reason, state, lock) ( label_replace( {__name__=~"rollcall_(chain|consensus|validator|follower|witness|survive|drains|key|upgrade|run)_.+|rollcall_(condition|validators|watch_leader)"}, "metric", "$1", "__name__", "(.+)") * on (namespace, instance) group_left (network) rollcall:watcher or label_replace(label_replace( {__name__=~"rollcall_(network|lock)_.+"}, "metric", "$1", "__name__", "(.+)"), "namespace", "$1", "exported_namespace", "(.+)"))
+      record: rollcall:state
+    - expr: max by (namespace, network, type, reason) (rollcall:state{metric=~"rollcall_condition|rollcall_network_condition"})
+      record: rollcall:condition
+    - expr: max by (namespace, network) (rollcall:state{metric="rollcall_chain_halted"}) or max by (namespace, network) ( (rollcall:state{metric="rollcall_network_condition",type="Ready",reason=~"ChainHalted|ChainUnreachable"} == bool 0 or rollcall:state{metric="rollcall_network_condition",type="Ready"} * 0) unless on (namespace, network) last_over_time(rollcall:state{metric="rollcall_chain_halted"}[5m]) unless on (namespace) last_over_time(rollcall:state{metric="rollcall_chain_halted",network=""}[5m]))
+      record: rollcall:halted
+    - expr: max by (namespace, network) ( rollcall:state{metric="rollcall_validators",state="jailed"} or (rollcall:state{metric="rollcall_network_validators_jailed"} unless on (namespace, network) last_over_time(rollcall:state{metric="rollcall_validators"}[5m])))
+      record: rollcall:jailed
+    - expr: group by (namespace, network) (rollcall:state{metric="rollcall_chain_halted"} == 0)
+      record: rollcall:producing
+    - expr: -group by (alert, namespace, network, validator, follower, witness, kind, lock) (label_replace( (ALERTS{alertname=~"Rollcall.+",alertstate="firing"} and on (namespace, network) last_over_time(rollcall:state{metric=~"rollcall_watch_leader|rollcall_network_condition"}[15m])) or (ALERTS{alertname=~"Rollcall.+",alertstate="firing"} and on (namespace) ALERTS{alertname="RollcallWatcherGone",alertstate="firing"}) or (ALERTS{alertname=~"Rollcall.+",alertstate="pending"} and on (namespace, network) last_over_time(rollcall:state{metric="rollcall_chain_halted"}[1m]) and on (namespace) up{pod=~"rollcall-watch-.+"} unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"}), "alert", "$1", "alertname", "(.+)"))
+      record: rollcall:active
+    - alert: RollcallChainHalted
       annotations:
-        runbook: kubectl rollcall status; docs/concepts/drift.md
-        summary: Network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} has drifted ({{"{{"}} $labels.reason }}) and has not been repaired.
-      expr: max by (namespace, network, reason) (rollcall_network_condition{type="Drifted",reason!~"TemplateWaits|UpgradePending"}) == 1
-      for: 15m
-      labels:
-        severity: warning
-    - alert: RollcallStalled
-      annotations:
-        runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
-        summary: The last run on network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} failed ({{"{{"}} $labels.reason }}).
-      expr: max by (namespace, network, reason) (rollcall_network_condition{type="Stalled"}) == 1
-      for: 10m
-      labels:
-        severity: warning
-    - alert: RollcallValidatorJailed
-      annotations:
-        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        summary: '{{"{{"}} $value }} validators of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} are jailed.'
-      expr: rollcall_network_validators_jailed > 0
-      for: 5m
-      labels:
-        severity: critical
-    - alert: RollcallLockHeldTooLong
-      annotations:
-        runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
-        summary: Lock {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.lock }} has been held for {{"{{"}} $value | humanizeDuration }}.
-      expr: time() - rollcall_lock_acquired_timestamp_seconds > 3600
-      for: 5m
-      labels:
-        severity: warning
-  - name: rollcall-watcher
-    rules:
-    - alert: RollcallQuorumMarginLow
-      annotations:
-        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        summary: The chain will halt if one more validator fails.
-      expr: rollcall_consensus_faults_tolerated < 1
+        runbook: kubectl rollcall doctor -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/halted-chain.md
+        summary: The chain of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} is halted, or none of its nodes responds.
+      expr: max by (namespace, network) ( rollcall:halted == 1 or rollcall:active{alert="RollcallChainHalted"} unless on (namespace, network) rollcall:halted)
       for: 2m
       labels:
         severity: critical
-    - alert: RollcallSurviveNotMet
+    - alert: RollcallLastBlockOld
       annotations:
-        runbook: kubectl rollcall doctor; docs/guides/failure-domains.md
-        summary: The chain may halt if one {{"{{"}} $labels.kind }} is lost, contrary to spec.safety.survive.
-      expr: rollcall_survive_met == 0
-      for: 30m
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/halted-chain.md
+        summary: The last known block of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} is overdue by more than a minute.
+      expr: max by (namespace, network) ( rollcall:state{metric="rollcall_chain_last_block_age_seconds"} > on (namespace, network) 60 + 11 * rollcall:state{metric="rollcall_chain_block_interval_seconds"} unless on (namespace, network) rollcall:state{metric="rollcall_chain_idle"} == 1 or rollcall:active{alert="RollcallLastBlockOld"} unless on (namespace, network) rollcall:producing)
+      for: 2m
       labels:
         severity: warning
-    - alert: RollcallBlind
+    - alert: RollcallQuorumMarginLow
       annotations:
-        runbook: kubectl logs deployment/rollcall-watch
-        summary: The watcher has been unable to check the network for {{"{{"}} $value | humanizeDuration }}.
-      expr: time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900 and on (instance) rollcall_watch_leader == 1
-      for: 5m
-      labels:
-        severity: warning
-    - alert: RollcallWatcherGone
-      annotations:
-        runbook: kubectl describe deployment/rollcall-watch; kubectl rollcall doctor
-        summary: No watcher reports metrics{{"{{"}} with $labels.namespace }} in namespace {{"{{"}} . }}{{"{{"}} end }}, so the alerts on validators cannot fire.
-      expr: (max by (namespace) (last_over_time(rollcall_watch_leader[7d])) unless on (namespace) rollcall_watch_leader == 1) or on () (absent(rollcall_watch_leader) unless on () rollcall_network_condition)
-      for: 10m
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: The chain of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} cannot tolerate the failure of another validator.
+      expr: max by (namespace, network) ( rollcall:state{metric="rollcall_consensus_faults_tolerated"} < 1 and on (namespace, network) rollcall:producing unless on (namespace, network) rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0 or rollcall:active{alert="RollcallQuorumMarginLow"} unless on (namespace, network) rollcall:state{metric="rollcall_consensus_faults_tolerated"} >= 1)
+      for: 2m
       labels:
         severity: critical
-    - alert: RollcallRepairsFail
-      annotations:
-        runbook: kubectl rollcall status; docs/runbooks/stuck-run.md
-        summary: Repairs ({{"{{"}} $labels.operation }}) are failing repeatedly.
-      expr: increase(rollcall_watch_repairs_total{ending="failed"}[30m]) >= 3
-      labels:
-        severity: warning
-    - alert: RollcallDrainsWait
-      annotations:
-        runbook: kubectl get pdb -o yaml shows the cause; docs/guides/node-drains.md
-        summary: Node drains have been blocked by the validators for {{"{{"}} $value | humanizeDuration }}.
-      expr: time() - (rollcall_drains_wait_timestamp_seconds > 0) > 1800
-      labels:
-        severity: warning
-  - name: rollcall-validators
-    rules:
     - alert: RollcallValidatorNotSigning
       annotations:
-        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        summary: Validator {{"{{"}} $labels.validator }} is not signing.
-      expr: rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: Validator {{"{{"}} $labels.validator }} of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} is not signing.
+      expr: max by (namespace, network, validator) ( rollcall:state{metric="rollcall_validator_signing"} == 0 and on (namespace, network) rollcall:producing or rollcall:active{alert="RollcallValidatorNotSigning"} unless on (namespace, network) rollcall:producing)
       for: 2m
       labels:
         severity: critical
     - alert: RollcallValidatorNearJail
       annotations:
-        runbook: kubectl rollcall status; docs/runbooks/jailed-validator.md
-        summary: Validator {{"{{"}} $labels.validator }} is jailed if it misses {{"{{"}} $value }} more blocks.
-      expr: rollcall_validator_blocks_until_jail and rollcall_validator_blocks_until_jail * ignoring (validator) group_left rollcall_chain_block_interval_seconds < 1800 and rollcall_validator_signing == 0 unless ignoring (validator) rollcall_chain_halted == 1
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: Validator {{"{{"}} $labels.validator }} of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} will be jailed {{"{{"}} if ge $value 0.0 }}if it misses {{"{{"}} $value }} more blocks{{"{{"}} else }}unless it signs again{{"{{"}} end }}.
+      expr: max by (namespace, network, validator) ( last_over_time(rollcall:state{metric="rollcall_validator_blocks_until_jail"}[1m]) < on (namespace, network) group_left 1800 / rollcall:state{metric="rollcall_chain_block_interval_seconds"} and on (namespace, network, validator) rollcall:state{metric="rollcall_validator_signing"} == 0 and on (namespace, network) rollcall:producing unless on (namespace, network, validator) rollcall:state{metric="rollcall_validator_jailed"} == 1 or rollcall:active{alert="RollcallValidatorNearJail"} unless on (namespace, network) rollcall:producing)
       for: 1m
+      labels:
+        severity: critical
+    - alert: RollcallValidatorJailed
+      annotations:
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: Network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} has {{"{{"}} if gt $value 1.0 }}{{"{{"}} $value }} jailed validators{{"{{"}} else }}a jailed validator{{"{{"}} end }}.
+      expr: max by (namespace, network) ( rollcall:jailed > 0 or rollcall:active{alert="RollcallValidatorJailed"} unless on (namespace, network) rollcall:jailed)
       labels:
         severity: critical
     - alert: RollcallValidatorMissesBlocks
       annotations:
-        runbook: kubectl rollcall board; postpone restarts until the count falls
-        summary: Validator {{"{{"}} $labels.validator }} has missed {{"{{"}} $value }} blocks, over half of what the chain allows.
-      expr: rollcall_validator_missed_blocks > rollcall_validator_blocks_until_jail
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: Validator {{"{{"}} $labels.validator }} of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} has missed over half of the blocks that the chain allows. Postpone its restarts.
+      expr: max by (namespace, network, validator) ( last_over_time(rollcall:state{metric="rollcall_validator_missed_blocks"}[1m]) > on (namespace, network, validator) last_over_time(rollcall:state{metric="rollcall_validator_blocks_until_jail"}[1m]) or rollcall:active{alert="RollcallValidatorMissesBlocks"} unless on (namespace, network) rollcall:producing)
       for: 5m
       labels:
         severity: warning
     - alert: RollcallNodeStuck
       annotations:
-        runbook: kubectl logs shows the cause; docs/guides/witnesses.md
-        summary: The node of {{"{{"}} $labels.validator }} is stuck, while the chain continues.
-      expr: rollcall_validator_node_stuck == 1
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: The node of {{"{{"}} $labels.validator }} in network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} is stuck, while the chain continues.
+      expr: max by (namespace, network, validator) ( rollcall:state{metric="rollcall_validator_node_stuck"} == 1 or rollcall:active{alert="RollcallNodeStuck"} unless on (namespace, network) rollcall:producing)
       for: 1m
       labels:
         severity: critical
     - alert: RollcallNodeLagging
       annotations:
-        runbook: check the node's peers, CPU and disk
-        summary: The node of {{"{{"}} $labels.validator }} is {{"{{"}} $value }} blocks behind the chain.
-      expr: rollcall_validator_lag_blocks > 10 unless rollcall_validator_node_stuck == 1
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
+        summary: The node of {{"{{"}} $labels.validator }} in network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} is over 10 blocks behind the chain. Check its peers, CPU and disk.
+      expr: max by (namespace, network, validator) ( rollcall:state{metric="rollcall_validator_lag_blocks"} > 10 unless on (namespace, network, validator) rollcall:state{metric="rollcall_validator_node_stuck"} == 1 or rollcall:active{alert="RollcallNodeLagging"} unless on (namespace, network) rollcall:producing)
       for: 10m
-      labels:
-        severity: warning
-    - alert: RollcallLastBlockOld
-      annotations:
-        runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
-        summary: The last known block is {{"{{"}} $value | humanizeDuration }} old.
-      expr: rollcall_chain_last_block_age_seconds > 60 + 11 * rollcall_chain_block_interval_seconds unless rollcall_chain_idle == 1
-      for: 2m
       labels:
         severity: warning
     - alert: RollcallFollowerDown
       annotations:
-        runbook: kubectl rollcall status; docs/guides/followers.md
-        summary: Follower {{"{{"}} $labels.follower }} does not follow the chain.
-      expr: rollcall_follower_up == 0
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/followers.md#if-a-follower-fails
+        summary: Follower {{"{{"}} $labels.follower }} of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} does not follow the chain.
+      expr: max by (namespace, network, follower) ( rollcall:state{metric="rollcall_follower_up"} == 0 or rollcall:active{alert="RollcallFollowerDown"} unless on (namespace, network) rollcall:producing)
       for: 10m
       labels:
         severity: warning
     - alert: RollcallWitnessDown
       annotations:
-        runbook: kubectl rollcall doctor; docs/guides/witnesses.md
-        summary: Witness {{"{{"}} $labels.witness }} of spec.chain.witnesses does not follow the chain.
-      expr: rollcall_witness_up == 0
+        runbook: kubectl rollcall doctor -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/witnesses.md#if-a-witness-fails
+        summary: Witness {{"{{"}} $labels.witness }} in spec.chain.witnesses of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} does not follow the chain.
+      expr: max by (namespace, network, witness) ( rollcall:state{metric="rollcall_witness_up"} == 0 or rollcall:active{alert="RollcallWitnessDown"} unless on (namespace, network) rollcall:producing)
       for: 15m
       labels:
         severity: warning
-  - name: rollcall-chain
-    rules:
-    - alert: RollcallChainHalted
+    - alert: RollcallSurviveNotMet
       annotations:
-        runbook: kubectl rollcall status; docs/runbooks/halted-chain.md
-        summary: The chain in namespace {{"{{"}} $labels.namespace }} is halted, or none of its nodes responds.
-      expr: max by (namespace, network) (rollcall_network_condition{type="Ready",reason=~"ChainHalted|ChainUnreachable"}) == 0 or on (namespace) rollcall_chain_halted == 1
-      for: 2m
-      labels:
-        severity: critical
-    - alert: RollcallUpgradeUnprepared
-      annotations:
-        runbook: kubectl rollcall status shows the cause and the next command; docs/guides/chain-upgrade.md
-        summary: The chain in namespace {{"{{"}} $labels.namespace }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height.
-      expr: max by (namespace, network) (rollcall_network_condition{type="UpgradeUnprepared"}) == 1 or on (namespace) rollcall_upgrade_unprepared == 1
-      for: 5m
+        runbook: kubectl rollcall doctor -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/failure-domains.md
+        summary: The chain of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} may halt if one {{"{{"}} $labels.kind }} is lost, contrary to spec.safety.survive.
+      expr: max by (namespace, network, kind) ( rollcall:state{metric="rollcall_survive_met"} == 0 or rollcall:active{alert="RollcallSurviveNotMet"} unless on (namespace, network) rollcall:producing)
+      for: 30m
       labels:
         severity: warning
     - alert: RollcallKeyReturned
       annotations:
-        runbook: kubectl rollcall doctor; docs/guides/move-a-key.md
-        summary: A Secret in namespace {{"{{"}} $labels.namespace }} holds a consensus key that has moved, so a validator could double-sign.
-      expr: max by (namespace, network) (rollcall_network_condition{type="KeyReturned"}) == 1 or on (namespace) rollcall_key_returned == 1
+        runbook: kubectl rollcall doctor -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/move-a-key.md#if-the-key-returns
+        summary: A Secret of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} holds a consensus key that has moved, so a validator could double-sign.
+      expr: max by (namespace, network) ( rollcall:condition{type="KeyReturned"} == 1 or on (namespace) rollcall:state{metric="rollcall_key_returned"} == 1 or rollcall:active{alert="RollcallKeyReturned"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_key_returned"}))
+      labels:
+        severity: critical
+    - alert: RollcallUpgradeUnprepared
+      annotations:
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/chain-upgrade.md
+        summary: The chain of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height.
+      expr: max by (namespace, network) ( rollcall:condition{type="UpgradeUnprepared"} == 1 or on (namespace) rollcall:state{metric="rollcall_upgrade_unprepared"} == 1 or rollcall:active{alert="RollcallUpgradeUnprepared"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_upgrade_unprepared"}))
+      for: 5m
+      labels:
+        severity: warning
+    - alert: RollcallDrifted
+      annotations:
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/concepts/drift.md
+        summary: Network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} has drifted, and has not been repaired.
+      expr: max by (namespace, network) ( rollcall:condition{type="Drifted",reason!~"TemplateWaits|UpgradePending"} == 1 or rollcall:active{alert="RollcallDrifted"} unless on (namespace, network) rollcall:condition)
+      for: 15m
+      labels:
+        severity: warning
+    - alert: RollcallStalled
+      annotations:
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
+        summary: 'Network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} is stalled: a run has failed, or a change is blocked.'
+      expr: max by (namespace, network) ( rollcall:condition{type="Stalled"} == 1 or rollcall:active{alert="RollcallStalled"} unless on (namespace, network) rollcall:condition{type="Stalled",reason!~"Operation|Retrying"})
+      for: 10m
+      labels:
+        severity: warning
+    - alert: RollcallLockHeldTooLong
+      annotations:
+        runbook: kubectl rollcall lock -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
+        summary: A run has held the lock of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} for over an hour.
+      expr: max by (namespace, network, lock) ( time() - (rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0) > 3600 or on (namespace, lock) label_replace(time() - rollcall:state{metric="rollcall_lock_acquired_timestamp_seconds"} > 3600, "network", "$1", "lock", "(.+)") or rollcall:active{alert="RollcallLockHeldTooLong"} unless on (namespace, lock) rollcall:state{metric=~"rollcall_run_start_timestamp_seconds|rollcall_lock_token"})
+      for: 5m
+      labels:
+        severity: warning
+    - alert: RollcallRepairsFail
+      annotations:
+        runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
+        summary: Repairs ({{"{{"}} $labels.operation }}) of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} are failing repeatedly.
+      expr: sum by (namespace, network, operation) ( increase(rollcall_watch_repairs_total{ending="failed"}[30m]) * on (namespace, instance) group_left (network) topk by (namespace, instance) (1, last_over_time(rollcall:watcher{network!=""}[30m])) or on (namespace, instance, operation) increase(rollcall_watch_repairs_total{ending="failed"}[30m])) >= 3
+      labels:
+        severity: warning
+    - alert: RollcallDrainsWait
+      annotations:
+        runbook: kubectl get pdb -n {{"{{"}} $labels.namespace }} -o yaml
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/node-drains.md#if-a-drain-is-blocked
+        summary: The validators of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} have blocked node drains for over 30 minutes.
+      expr: max by (namespace, network) ( time() - (rollcall:state{metric="rollcall_drains_wait_timestamp_seconds"} > 0) > 1800 or rollcall:active{alert="RollcallDrainsWait"} unless on (namespace, network) rollcall:state{metric="rollcall_drains_wait_timestamp_seconds"})
+      labels:
+        severity: warning
+    - alert: RollcallBlind
+      annotations:
+        runbook: kubectl logs -n {{"{{"}} $labels.namespace }} -l rollcall.dev/component=watch --tail=50
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#if-the-watcher-fails
+        summary: The watcher is unable to check network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }}.
+      expr: max by (namespace, network) ( (time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900 and on (namespace, instance) rollcall_watch_leader == 1) * on (namespace, instance) group_left (network) rollcall:watcher or rollcall:state{metric="rollcall_watch_leader"} == 1 unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"} or rollcall:active{alert="RollcallBlind"} unless on (namespace) (rollcall_watch_last_look_timestamp_seconds > 0 and on (namespace, instance) rollcall_watch_leader == 1))
+      for: 5m
+      labels:
+        severity: warning
+    - alert: RollcallWatcherGone
+      annotations:
+        runbook: kubectl describe deployment,pod {{"{{"}} with $labels.namespace }}-n {{"{{"}} . }}{{"{{"}} else }}-A{{"{{"}} end }} -l app.kubernetes.io/name=rollcall
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#if-the-watcher-fails
+        summary: No watcher reports metrics{{"{{"}} with $labels.namespace }} in namespace {{"{{"}} . }}{{"{{"}} end }}, so the alerts on validators cannot fire.
+      expr: rollcall:watcher_expected unless on (namespace) (rollcall_watch_leader == 1 or rollcall_watch_waiting == 1) or on () (absent_over_time(rollcall_watch_leader[7d]) unless on () last_over_time(rollcall:state{metric="rollcall_network_condition"}[7d]))
+      for: 10m
       labels:
         severity: critical
     - alert: RollcallVolumeFillingUp
       annotations:
-        runbook: expand the claim, or prune the node; docs/guides/monitoring.md
+        runbook: kubectl describe pvc -n {{"{{"}} $labels.namespace }} {{"{{"}} $labels.persistentvolumeclaim }}
+        runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#volumes
         summary: 'Volume {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.persistentvolumeclaim }} is filling up: {{"{{"}} $value | humanizePercentage }} is free.'
-      expr: min by (namespace, persistentvolumeclaim) ( kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.1 or (kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.4 and predict_linear(kubelet_volume_stats_available_bytes[3h], 48 * 3600) < 0)) and on (namespace) (rollcall_watch_leader or rollcall_network_condition)
+      expr: min by (namespace, persistentvolumeclaim) ( kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.1 or (kubelet_volume_stats_available_bytes / kubelet_volume_stats_capacity_bytes < 0.4 and predict_linear(kubelet_volume_stats_available_bytes[3h], 48 * 3600) < 0)) and on (namespace) (rollcall:watcher_expected or rollcall:state{metric=~"rollcall_watch_leader|rollcall_network_condition"})
       for: 15m
       labels:
         severity: warning
