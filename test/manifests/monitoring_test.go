@@ -59,7 +59,7 @@ func TestMetricsAreTheOnesThatThereAre(t *testing.T) {
 		}
 	}
 	name := regexp.MustCompile(`(?:argo_workflows_)?rollcall[_:]\w+`)
-	recorded := map[string]bool{}
+	recorded := map[string]bool{"rollcall:installed": true} // by the user
 	for _, r := range shippedRules(t) {
 		recorded[r.Record] = true
 	}

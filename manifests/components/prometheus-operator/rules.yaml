@@ -14,13 +14,14 @@ spec:
             group by (namespace, instance, network) (rollcall_watch_info)
             or on (namespace, instance) group by (namespace, instance) (rollcall_watch_leader)
   
-        # The namespaces that should have a watcher: its pod is a target, its Deployment exists, or a network that it
-        # has watched exists. The five minutes cover the replacement of a pod.
+        # The namespaces that should have a watcher: its pod is a target, its Deployment exists, a network that it
+        # has watched exists, or the user records rollcall:installed. The five minutes cover the replacement of a pod.
         - record: rollcall:watcher_expected
           expr: >-
             group by (namespace) (
             last_over_time(up{pod=~"rollcall-watch-.+"}[5m])
             or (last_over_time(up[5m]) and on (namespace, job, instance) last_over_time(rollcall_watch_leader[7d]))
+            or rollcall:installed
             or label_replace(kube_deployment_spec_replicas{deployment="rollcall-watch"}, "namespace", "$1", "exported_namespace", "(.+)")
             or (label_replace(rollcall_network_condition, "namespace", "$1", "exported_namespace", "(.+)")
             and on (namespace) last_over_time(rollcall_watch_leader[7d])))

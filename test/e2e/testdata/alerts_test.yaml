@@ -502,6 +502,7 @@ tests:
       - {series: 'rollcall_watch_leader{namespace="n",instance="a"}', values: 1x99}
       - {series: 'rollcall_watch_info{namespace="n",instance="a",network="net"}', values: 1x99}
       - {series: 'rollcall_chain_halted{namespace="n",instance="a"}', values: 0x99}
+      - {series: 'rollcall:installed{namespace="declared"}', values: 1x99}
       - {series: 'up{namespace="no-image",instance="a",pod="rollcall-watch-a"}', values: 0x99}
       - {series: 'kube_deployment_spec_replicas{namespace="no-pod",deployment="rollcall-watch"}', values: 1x99}
       - {series: 'rollcall_watch_leader{namespace="standby",instance="a"}', values: 0x99}
@@ -514,6 +515,7 @@ tests:
       - eval_time: 14m
         expr: *minutes
         exp_samples:
+          - {labels: '{alertname="RollcallWatcherGone",namespace="declared"}', value: 5}
           - {labels: '{alertname="RollcallWatcherGone",namespace="no-image"}', value: 5}
           - {labels: '{alertname="RollcallWatcherGone",namespace="no-pod"}', value: 5}
           - {labels: '{alertname="RollcallWatcherGone",namespace="standby"}', value: 5}
