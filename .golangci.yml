@@ -180,7 +180,7 @@ linters:
       # The model's types are what the checker hands back: a panic fails the test.
       - path: test/lock/model\.go
         linters: [forcetypeassert]
-      # missing() gets its pairs from the lines right above.
+      # requireFields() gets its pairs from the lines right above.
       - path: internal/chain/comet/parse\.go
         linters: [forcetypeassert]
       # A test is a list of cases, whose length is no complexity.

@@ -24,47 +24,51 @@ import (
 const (
 	// DefaultTimeout is the deadline of one request.
 	DefaultTimeout = 5 * time.Second
-	// maxAnswer bounds an answer that is held whole. Blocks and their results, which
-	// can be larger, are read piece by piece: see search.go.
-	maxAnswer = 32 << 20
-	// quoted is how much of an answer that makes no sense an error shows.
-	quoted = 80
-	// methodNotFound is an error code of JSON-RPC.
+	// maxResponse limits a response that is read into memory. Blocks and block results can be
+	// larger, and are streamed: see search.go.
+	maxResponse = 32 << 20
+	// maxQuoted is how much of an invalid response an error message quotes.
+	maxQuoted = 80
+
+	// Error codes of JSON-RPC 2.0.
+	parseError     = -32700
+	invalidRequest = -32600
 	methodNotFound = -32601
+	invalidParams  = -32602
 )
 
-// Errors that callers decide on. They are always wrapped in a fault.Error.
+// Errors that callers test with errors.Is. They are always wrapped in a fault.Error.
 var (
-	// ErrInvalidResponse means that the answer isn't one of CometBFT's.
+	// ErrInvalidResponse means that the response is not a valid CometBFT response.
 	ErrInvalidResponse = fmt.Errorf("%w to a CometBFT RPC request", chain.ErrInvalidResponse)
 	// ErrFutureHeight means that the node doesn't have the height yet.
 	ErrFutureHeight = errors.New("the node has not reached that height")
 	// ErrPruned means that the node doesn't have the height, or no longer.
 	ErrPruned = chain.ErrPruned
-	// ErrNoTx means that no block the node has indexed holds the transaction.
+	// ErrNoTx means that the transaction is not in the node's index.
 	ErrNoTx = errors.New("transaction not found")
 	// ErrNoIndex means that the node can't look transactions up by hash.
 	ErrNoIndex = errors.New("the node does not index transactions")
-	// ErrNoResults means that the node doesn't keep what came of a block's transactions.
+	// ErrNoResults means that the node discards transaction results (discard_abci_responses).
 	ErrNoResults = errors.New("the node does not store block results")
-	// ErrInCache means that the node has seen exactly this transaction lately:
-	// it waits in the mempool, or is in a block, or was refused.
+	// ErrInCache means that the transaction is in the node's mempool cache. It may be in the mempool,
+	// in a block, or rejected.
 	ErrInCache = errors.New("the node has already seen this transaction")
 	// ErrInternal means that a method has failed otherwise, as abci_query does if the application returns an error.
 	ErrInternal = errors.New("internal error")
 )
 
-// Client speaks to any number of nodes.
+// Client is a CometBFT RPC client. Each call takes the endpoint of the node to query.
 type Client struct {
-	http    *http.Client
-	timeout time.Duration
-	// witnesses are as in Witnesses. chainID, if set, is the only chain whose commits they may return.
-	witnesses []chain.Endpoint
-	followers []chain.Endpoint
-	chainID   string
-	sets      *cache[string, []member]                // by their Merkle root, which no two sets share
-	commits   *cache[commitOf, chain.Commit]          // canonical ones, as their node told them
-	proven    *cache[[sha256.Size]byte, chain.Commit] // the same by the hash of the whole answer
+	http      *http.Client
+	timeout   time.Duration
+	witnesses []chain.Endpoint // nodes that third parties may operate; see Witnesses
+	followers []chain.Endpoint // the network's full nodes without a validator; see Followers
+	chainID   string           // if set, a witness's commits must be from this chain
+
+	sets            *cache[string, []member]                // validator sets by validators_hash
+	commits         *cache[commitKey, chain.Commit]         // verified commits by node and height
+	commitsByDigest *cache[[sha256.Size]byte, chain.Commit] // verified commits by the hash of the RPC result
 }
 
 // Option changes a Client.
@@ -73,21 +77,23 @@ type Option func(*Client)
 // WithTimeout sets the deadline of one request; DefaultTimeout otherwise.
 func WithTimeout(d time.Duration) Option { return func(c *Client) { c.timeout = d } }
 
-// Through makes requests go another way than straight to a node's address.
-func Through(way http.RoundTripper) Option { return func(c *Client) { c.http.Transport = way } }
+// Through sends requests through a custom transport, such as a port-forward, instead of dialing the nodes.
+func Through(transport http.RoundTripper) Option {
+	return func(c *Client) { c.http.Transport = transport }
+}
 
 // New returns a Client.
 func New(options ...Option) *Client {
 	transport := proxy.Transport()
 	transport.MaxIdleConnsPerHost = parallelCommits
 	c := &Client{
-		timeout: DefaultTimeout,
-		sets:    newCache[string, []member](maxSets),
-		commits: newCache[commitOf, chain.Commit](maxCachedCommits),
-		proven:  newCache[[sha256.Size]byte, chain.Commit](maxCachedCommits),
+		timeout:         DefaultTimeout,
+		sets:            newCache[string, []member](maxSets),
+		commits:         newCache[commitKey, chain.Commit](maxCachedCommits),
+		commitsByDigest: newCache[[sha256.Size]byte, chain.Commit](maxCachedCommits),
 		http: &http.Client{
 			Transport: transport,
-			// A redirect can only lead away from the node that was asked.
+			// A redirect would return another node's data.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
@@ -97,8 +103,8 @@ func New(options ...Option) *Client {
 	return c
 }
 
-// URL returns the endpoint's address for requests. It takes http, https, and
-// tcp, which is how CometBFT's own tools write it.
+// URL parses an endpoint. It accepts the schemes http, https and tcp. CometBFT's own tools
+// write tcp for http.
 func URL(e chain.Endpoint) (*url.URL, error) {
 	if strings.Contains(string(e), chain.Password) {
 		return nil, fault.New(fault.Config, "the RPC address requires a password, but none is set").
@@ -131,13 +137,13 @@ func (e rpcError) text() string {
 	return fault.Clip(e.Data, 400)
 }
 
-// call asks one node and hands a successful result to parse, whose error means
-// that the result makes no sense.
+// call sends a request to one node, and passes a successful result to parse. An error from parse
+// marks the response as invalid.
 func (c *Client) call(ctx context.Context, e chain.Endpoint, method string, params map[string]any, parse func([]byte) error) error {
-	if strings.HasPrefix(method, "broadcast") { // the lock is checked before each broadcast
+	if strings.HasPrefix(method, "broadcast") { // never retried here: the caller must check its lock before each broadcast
 		return c.callOnce(ctx, e, method, params, parse)
 	}
-	return c.retrying(ctx, e, ErrRateLimited, func() error { return c.callOnce(ctx, e, method, params, parse) })
+	return c.retryIfWitness(ctx, e, ErrRateLimited, func() error { return c.callOnce(ctx, e, method, params, parse) })
 }
 
 func (c *Client) callOnce(ctx context.Context, e chain.Endpoint, method string, params map[string]any, parse func([]byte) error) error {
@@ -156,33 +162,33 @@ func (c *Client) callOnce(ctx context.Context, e chain.Endpoint, method string, 
 	if err != nil {
 		return err
 	}
-	result, refusal, err := parseEnvelope(body)
+	result, rpcErr, err := parseEnvelope(body)
 	switch {
 	case err != nil && status != http.StatusOK, status == http.StatusTooManyRequests:
 		return proxy.Explain(statusError(e, method, status, err, body), u)
 	case err != nil:
-		return proxy.Explain(garbage(e, method, err, body), u)
-	case refusal != nil && refusal.Code == methodNotFound && c.isWitness(e): // another node may serve it
+		return proxy.Explain(invalidResponse(e, method, err, body), u)
+	case rpcErr != nil && rpcErr.Code == methodNotFound && c.isWitness(e): // another node may serve it
 		return fault.New(fault.Transient, "%s does not serve the RPC method %s", e, method)
-	case refusal != nil:
-		return refused(e, method, *refusal)
+	case rpcErr != nil:
+		return classifyRPCError(e, method, *rpcErr)
 	}
 	if err := parse(result); err != nil {
-		return garbage(e, method, err, body)
+		return invalidResponse(e, method, err, body)
 	}
 	return nil
 }
 
-// statusError is the error of an answer that isn't a node's and has an HTTP status that
-// tells why: mostly it is of a proxy in front of the node.
+// statusError returns the error for an HTTP error status without a JSON-RPC body. Such a response
+// usually comes from a proxy in front of the node.
 func statusError(e fmt.Stringer, method string, status int, why error, body []byte) *fault.Error {
 	if status == http.StatusTooManyRequests {
 		return fault.New(fault.Transient, "query %s for %s", e, method).Wrap(ErrRateLimited)
 	}
-	if passing(status) {
+	if isTransientStatus(status) {
 		return fault.New(fault.Transient, "query %s for %s: HTTP status %d", e, method, status)
 	}
-	err := garbage(e, method, fmt.Errorf("HTTP status %d %s, %w", status, http.StatusText(status), why), body)
+	err := invalidResponse(e, method, fmt.Errorf("HTTP status %d %s, %w", status, http.StatusText(status), why), body)
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
 		return err.Hint("check the user name, password or API key in the RPC address")
@@ -192,8 +198,8 @@ func statusError(e fmt.Stringer, method string, status int, why error, body []by
 	return err
 }
 
-// passing reports whether an HTTP status tells of a proxy's trouble, which may pass.
-func passing(status int) bool {
+// isTransientStatus reports whether an HTTP status indicates a temporary failure of a server or proxy.
+func isTransientStatus(status int) bool {
 	switch status {
 	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
@@ -201,32 +207,35 @@ func passing(status int) bool {
 	return false
 }
 
-// post returns a whole answer.
+// post sends a request, and reads the whole response.
 func (c *Client) post(ctx context.Context, u *url.URL, method string, request []byte) (body []byte, status int, err error) {
-	err = c.exchange(ctx, u, method, request, c.timeout, func(answer io.Reader, s int) (err error) {
+	err = c.exchange(ctx, u, method, request, c.timeout, func(response io.Reader, s int) (err error) {
 		status = s
-		body, err = io.ReadAll(io.LimitReader(answer, maxAnswer+1))
+		body, err = io.ReadAll(io.LimitReader(response, maxResponse+1))
 		return err
 	})
-	if err == nil && len(body) > maxAnswer {
-		err = garbage(address(u), method, fmt.Errorf("more than %d MiB", maxAnswer>>20), body)
+	if err == nil && len(body) > maxResponse {
+		err = invalidResponse(address(u), method, fmt.Errorf("more than %d MiB", maxResponse>>20), body)
 	}
 	return body, status, err
 }
 
-// address is the text of an endpoint that was parsed.
+// address converts a URL to an Endpoint, which hides credentials when it is printed.
 func address(u *url.URL) chain.Endpoint { return chain.Endpoint(u.String()) }
 
-// exchange sends a request and hands the answer to read, whose errors are those of the
-// connection.
-func (c *Client) exchange(ctx context.Context, u *url.URL, method string, request []byte, timeout time.Duration, read func(answer io.Reader, status int) error) error {
+// exchange sends a request, and passes the response body to read. It treats an error from read as a
+// connection error.
+func (c *Client) exchange(
+	ctx context.Context, u *url.URL, method string, request []byte, timeout time.Duration,
+	read func(response io.Reader, status int) error,
+) error {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	fail := func(err error) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("query %s for %s: %w", address(u), method, context.Cause(ctx))
 		}
-		if limited.Err() != nil && !errors.As(err, new(*fault.Error)) { // a route may know the cause
+		if limited.Err() != nil && !errors.As(err, new(*fault.Error)) { // a custom transport may report a more specific cause
 			return proxy.Explain(fault.New(fault.Transient, "query %s for %s: no response within %s", address(u), method, timeout), u)
 		}
 		// url.Error repeats method and URL.
@@ -252,16 +261,16 @@ func (c *Client) exchange(ctx context.Context, u *url.URL, method string, reques
 	return nil
 }
 
-func garbage(e fmt.Stringer, method string, why error, body []byte) *fault.Error {
-	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q", e, ErrInvalidResponse, method, why, fault.Clip(string(body), quoted)).
+func invalidResponse(e fmt.Stringer, method string, why error, body []byte) *fault.Error {
+	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q", e, ErrInvalidResponse, method, why, fault.Clip(string(body), maxQuoted)).
 		Hint("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
 }
 
-var lowestForm = regexp.MustCompile(`is not available, lowest height is ([0-9]{1,18})`)
+var lowestHeightPattern = regexp.MustCompile(`is not available, lowest height is ([0-9]{1,18})`)
 
-// refused gives a node's error object its meaning. CometBFT has one code for
-// everything (-32603), so it is known by its text.
-func refused(e fmt.Stringer, method string, r rpcError) error {
+// classifyRPCError converts a JSON-RPC error to one of this package's errors. CometBFT uses the code
+// -32603 for every failure of a method, so only the text distinguishes them.
+func classifyRPCError(e fmt.Stringer, method string, r rpcError) error {
 	text := r.text()
 	known := func(code fault.Code, sentinel error) error {
 		return fault.New(code, "query %s for %s: %w (%s)", e, method, sentinel, text)
@@ -269,8 +278,8 @@ func refused(e fmt.Stringer, method string, r rpcError) error {
 	switch {
 	case strings.Contains(text, "must be less than or equal to the current blockchain height"):
 		return known(fault.Transient, ErrFutureHeight)
-	case lowestForm.MatchString(text):
-		lowest, _ := strconv.ParseInt(lowestForm.FindStringSubmatch(text)[1], 10, 64)
+	case lowestHeightPattern.MatchString(text):
+		lowest, _ := strconv.ParseInt(lowestHeightPattern.FindStringSubmatch(text)[1], 10, 64)
 		return known(fault.Chain, chain.Pruned{Lowest: lowest})
 	case strings.Contains(text, "could not find validator set for height"),
 		strings.Contains(text, "could not find results for height"),
@@ -284,14 +293,14 @@ func refused(e fmt.Stringer, method string, r rpcError) error {
 	// "abci responses" before CometBFT 0.38, "finalize block responses" since.
 	case strings.Contains(text, "node is not persisting "):
 		return known(fault.Chain, ErrNoResults)
-	// The second is what the mempool of type "app" says, from CometBFT 0.40 on.
+		// The second text is from the mempool of type "app", in CometBFT 0.40 and later.
 	case strings.Contains(text, "tx already exists in cache"), strings.Contains(text, "tx already seen"):
 		return known(fault.Chain, ErrInCache)
-	case strings.Contains(text, "ool is full"):
+	case strings.Contains(text, "ool is full"): // matches "mempool is full" and similar texts
 		return fault.New(fault.Transient, "query %s for %s: %s", e, method, text)
 	case strings.Contains(text, "Tx too large"):
 		return fault.New(fault.Chain, "query %s for %s: %s", e, method, text)
-	case r.Code == methodNotFound || r.Code == -32602 || r.Code == -32600 || r.Code == -32700:
+	case r.Code == methodNotFound, r.Code == invalidParams, r.Code == invalidRequest, r.Code == parseError:
 		return fault.New(fault.Chain, "%s rejected the RPC method %s: %s (%d)", e, method, text, r.Code).
 			Hint("check that the endpoint is a CometBFT node that serves this method")
 	}

@@ -172,7 +172,7 @@ func TestWhatIsNoCometBFTNode(t *testing.T) {
 		"an unknown method":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32601,"message":"Method not found"}}`, fault.Chain, "rejected the RPC method status"},
 		"an internal error":           {200, `{"jsonrpc":"2.0","id":1,"error":{"code":-32603,"message":"Internal error","data":"boom"}}`, fault.Transient, "boom"},
 		"half an answer":              {200, `{"jsonrpc":"2.0","id":1,"resu`, fault.Chain, "returned an invalid response to a CometBFT RPC request"},
-		"a long page is quoted short": {200, strings.Repeat("x", 5000), fault.Chain, `"` + strings.Repeat("x", quoted) + `..."`},
+		"a long page is quoted short": {200, strings.Repeat("x", 5000), fault.Chain, `"` + strings.Repeat("x", maxQuoted) + `..."`},
 		"bytes":                       {200, "\xff\xfe\x00", fault.Chain, "returned an invalid response to a CometBFT RPC request"},
 		"a proxy without its server":  {502, "Bad Gateway", fault.Transient, "HTTP status 502"},
 		"too many requests":           {429, "slow down", fault.Transient, "HTTP status 429"},
@@ -300,7 +300,7 @@ func TestNodesRefusalsAreKnownByTheirText(t *testing.T) {
 		"Tx too large. Max size is 1048576, but got 2000000":                           {"broadcast_tx_sync", nil, fault.Chain},
 		"something that nobody has thought of " + strings.Repeat("and so on ", 100000): {"status", nil, fault.Transient},
 	} {
-		err := refused(u, c.method, rpcError{Code: -32603, Message: "Internal error", Data: text})
+		err := classifyRPCError(u, c.method, rpcError{Code: -32603, Message: "Internal error", Data: text})
 		require.Equal(t, c.code, fault.CodeOf(err), fault.Clip(text, 60))
 		if c.is != nil {
 			require.ErrorIs(t, err, c.is)
@@ -308,15 +308,15 @@ func TestNodesRefusalsAreKnownByTheirText(t *testing.T) {
 		require.Less(t, len(err.Error()), 600)
 	}
 	var pruned chain.Pruned
-	require.ErrorAs(t, refused(u, "commit", rpcError{Data: "height 1 is not available, lowest height is 51"}), &pruned)
+	require.ErrorAs(t, classifyRPCError(u, "commit", rpcError{Data: "height 1 is not available, lowest height is 51"}), &pruned)
 	require.EqualValues(t, 51, pruned.Lowest)
 	var refusal rpcError
 	require.NoError(t, json.Unmarshal([]byte(`{"code":-32603,"message":"Internal error"}`), &refusal))
-	require.ErrorContains(t, refused(u, "status", refusal), "Internal error")
+	require.ErrorContains(t, classifyRPCError(u, "status", refusal), "Internal error")
 	for name, want := range map[string]error{"future": ErrFutureHeight, "no_tx": ErrNoTx} {
 		_, r, err := parseEnvelope([]byte(recorded(t, name)))
 		require.NoError(t, err)
-		require.ErrorIs(t, refused(u, map[string]string{"future": "commit", "no_tx": "tx"}[name], *r), want, "a real node's words")
+		require.ErrorIs(t, classifyRPCError(u, map[string]string{"future": "commit", "no_tx": "tx"}[name], *r), want, "a real node's words")
 	}
 }
 
@@ -453,7 +453,7 @@ func FuzzParsers(f *testing.F) {
 		raw, refusal, err := parseEnvelope(body)
 		if refusal != nil {
 			u, _ := URL("http://127.0.0.1:1")
-			if refused(u, "tx", *refusal) == nil {
+			if classifyRPCError(u, "tx", *refusal) == nil {
 				t.Fatal("a refusal without error")
 			}
 		}

@@ -17,10 +17,9 @@
 //
 // Everything else is taken on trust. A header is not checked against the signed block ID, so a node
 // can misreport which set decides a block, or report a validator as absent. Query several nodes
-// that you operate. A Client retries only requests to Witnesses.
+// that you operate. A Client retries only requests to third-party nodes; see Witnesses.
 package comet
 
-// ChangeDelay is how many blocks after its cause a change of the consensus set
-// takes effect: updates returned for block H decide block H+2 (CometBFT's ABCI
-// specification, validator updates).
+// ChangeDelay is the number of blocks after which a validator update takes effect. Updates that the
+// application returns for block H apply to block H+2 (CometBFT's ABCI specification).
 const ChangeDelay = 2

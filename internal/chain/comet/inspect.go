@@ -20,7 +20,7 @@ func (c *Client) Inspect(ctx context.Context, e chain.Endpoint) (in chain.Inspec
 	if err != nil {
 		return in, err
 	}
-	// Many nodes disable this method, which only makes a diagnosis more specific.
+	// The error is ignored: many nodes disable this method, and its result only refines a diagnosis.
 	_ = c.call(ctx, e, "consensus_state", nil, func(raw []byte) (err error) {
 		in.Round, in.Stuck, err = parseRound(raw)
 		return err
@@ -42,7 +42,7 @@ func (c *Client) AppHashAfter(ctx context.Context, e chain.Endpoint, height int6
 			return err
 		}
 		found := r.SignedHeader.Header.AppHash
-		if err := missing("signed_header.header.app_hash", found != nil && isHex(*found)); err != nil {
+		if err := requireFields("signed_header.header.app_hash", found != nil && isHex(*found)); err != nil {
 			return err
 		}
 		hash = strings.ToUpper(*found)
@@ -60,12 +60,15 @@ func parseInfo(raw []byte) (chain.Inspection, error) {
 		} `json:"response"`
 	}
 	err := decode(raw, &r)
-	return chain.Inspection{Height: int64(r.Response.Height), AppHash: fmt.Sprintf("%X", r.Response.AppHash), Version: r.Response.Version}, err
+	return chain.Inspection{
+		Height: int64(r.Response.Height), AppHash: fmt.Sprintf("%X", r.Response.AppHash), Version: r.Response.Version,
+	}, err
 }
 
 // stepPrevote is CometBFT's RoundStepPrevote.
 const stepPrevote = 4
 
+// parseRound reads the current round from consensus_state. For stuck, see chain.Inspection.Stuck.
 func parseRound(raw []byte) (round int, stuck bool, err error) {
 	var r struct {
 		State struct {

@@ -25,8 +25,8 @@ func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, erro
 
 // connection is an entry of net_info.
 type connection struct {
-	Node peer   `json:"node_info"`
-	IP   string `json:"remote_ip"`
+	Node nodeInfo `json:"node_info"`
+	IP   string   `json:"remote_ip"`
 }
 
 func parsePeers(raw []byte) (peers []chain.Peer, err error) {
@@ -43,5 +43,5 @@ func parsePeers(raw []byte) (peers []chain.Peer, err error) {
 		}
 	}
 	// A proxy that removes the list must not make the node seem to have no peers.
-	return peers, missing("peers", r.Count != nil && len(peers) == int(*r.Count))
+	return peers, requireFields("peers", r.Count != nil && len(peers) == int(*r.Count))
 }

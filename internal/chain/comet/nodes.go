@@ -16,40 +16,39 @@ import (
 )
 
 const (
-	// trustFor is how long an endpoint's proof of its chain id lasts: an address
-	// in a cluster can become another pod's.
-	trustFor = 30 * time.Second
-	// rounds and roundPause bound how often all endpoints are tried for one
-	// question before it counts as unanswered.
+	// verifiedFor is how long a check of an endpoint's chain ID stays valid. It expires because
+	// Kubernetes can assign an address to another pod.
+	verifiedFor = 30 * time.Second
+	// Use tries all endpoints this many times, with a pause in between, before it fails.
 	rounds     = 2
 	roundPause = 500 * time.Millisecond
 )
 
-// Nodes are the nodes of one chain: a question goes to the one that answered
-// last, and to the others when it doesn't any more. Each proves its chain id
-// before it is believed. It may be used by several goroutines.
+// Nodes is a client for all nodes of one chain. A query goes to the node that responded last, and
+// fails over to the others. Each node's chain ID is verified before its responses are used.
+// Nodes is safe for concurrent use.
 type Nodes struct {
 	*Client
-	// Poll is the pause between two looks for a block or a transaction.
+	// Poll is the poll interval of a wait for a block or a transaction.
 	Poll time.Duration
-	// HaltAfter is how long the chain may stand still, at least, before a wait gives up;
-	// one that is slow has more time, see chain.HaltDetector.
+	// HaltAfter is the minimum time without a block after which a wait fails. A slow chain gets
+	// more time; see chain.HaltDetector.
 	HaltAfter time.Duration
-	// OnDemand says that the chain makes blocks only when there is a transaction, for
-	// nodes that don't tell it themselves.
+	// OnDemand is true if the chain produces blocks only for transactions (create_empty_blocks = false).
+	// Phase relies on it when a node does not report its consensus state.
 	OnDemand bool
 
 	endpoints []chain.Endpoint
 	preferred atomic.Int64 // index of the endpoint that answered last
 	mu        sync.Mutex
-	verified  map[chain.Endpoint]time.Time
-	outdated  []chain.Endpoint // as of steered
-	steered   time.Time
+	verified  map[chain.Endpoint]time.Time // when each endpoint's chain ID was verified
+	outdated  []chain.Endpoint             // nodes that Steer has reported as behind the chain
+	steeredAt time.Time                    // time of that call
 }
 
-// NewNodes returns the nodes of the chain chainID. Nothing is asked of them; the
-// error is a fault.Config.
-func NewNodes(chainID string, endpoints []chain.Endpoint, still time.Duration, options ...Option) (*Nodes, error) {
+// NewNodes returns a client for the nodes of the chain chainID. It sends no request. Any error
+// is a fault.Config.
+func NewNodes(chainID string, endpoints []chain.Endpoint, haltAfter time.Duration, options ...Option) (*Nodes, error) {
 	if chainID == "" {
 		return nil, fault.New(fault.Config, "no chain ID")
 	}
@@ -64,7 +63,7 @@ func NewNodes(chainID string, endpoints []chain.Endpoint, still time.Duration, o
 	client := New(options...)
 	client.chainID = chainID
 	return &Nodes{
-		Client: client, Poll: 200 * time.Millisecond, HaltAfter: still,
+		Client: client, Poll: 200 * time.Millisecond, HaltAfter: haltAfter,
 		endpoints: slices.Clone(endpoints), verified: map[chain.Endpoint]time.Time{},
 	}, nil
 }
@@ -81,7 +80,7 @@ func (n *Nodes) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) 
 	if err != nil {
 		return node, err
 	}
-	return node, n.trust(e, node)
+	return node, n.checkStatus(e, node)
 }
 
 // Set implements chain.Observer.
@@ -100,41 +99,41 @@ func (n *Nodes) Commits(ctx context.Context, e chain.Endpoint, from, to int64) (
 	return n.Client.Commits(ctx, e, from, to)
 }
 
-func (n *Nodes) sameChain(e chain.Endpoint, node chain.Node) error {
+func (n *Nodes) checkChainID(e chain.Endpoint, node chain.Node) error {
 	if node.ChainID != n.chainID {
 		return chain.OtherID(e, node.ChainID, n.chainID)
 	}
 	return nil
 }
 
-// verify asks an endpoint for its chain id, unless it has told lately. With
-// synced it also demands that the node isn't catching up.
-func (n *Nodes) verify(ctx context.Context, e chain.Endpoint, synced bool) error {
+// verify checks an endpoint's chain ID, unless a recent check is still valid. With requireSynced,
+// a node that is catching up is an error.
+func (n *Nodes) verify(ctx context.Context, e chain.Endpoint, requireSynced bool) error {
 	n.mu.Lock()
 	at, ok := n.verified[e]
 	n.mu.Unlock()
-	if ok && time.Since(at) < trustFor {
+	if ok && time.Since(at) < verifiedFor {
 		return nil
 	}
 	node, err := n.Status(ctx, e)
 	if err != nil {
 		return err
 	}
-	if err := n.trust(e, node); err != nil {
+	if err := n.checkStatus(e, node); err != nil {
 		return err
 	}
-	if synced && catchesUp(node) {
+	if requireSynced && isCatchingUp(node) {
 		return fault.New(fault.Transient, "%s is still catching up (height %d)", e, node.Height)
 	}
 	return nil
 }
 
-func catchesUp(node chain.Node) bool { return node.CatchingUp || node.Height == 0 }
+func isCatchingUp(node chain.Node) bool { return node.CatchingUp || node.Height == 0 }
 
-// trust checks the chain ID in a node's status, and remembers whether the node is fit for every query.
-func (n *Nodes) trust(e chain.Endpoint, node chain.Node) error {
-	if err := n.sameChain(e, node); err != nil || catchesUp(node) {
-		n.distrust(e)
+// checkStatus checks the chain ID in a node's status. It marks the node as verified only if the node is also synced.
+func (n *Nodes) checkStatus(e chain.Endpoint, node chain.Node) error {
+	if err := n.checkChainID(e, node); err != nil || isCatchingUp(node) {
+		n.clearVerified(e)
 		return err
 	}
 	n.mu.Lock()
@@ -143,25 +142,25 @@ func (n *Nodes) trust(e chain.Endpoint, node chain.Node) error {
 	return nil
 }
 
-func (n *Nodes) distrust(e chain.Endpoint) {
+func (n *Nodes) clearVerified(e chain.Endpoint) {
 	n.mu.Lock()
 	delete(n.verified, e)
 	n.mu.Unlock()
 }
 
-// Use runs f with the endpoint that answered last, and with the others if it
-// doesn't any more. f must be harmless to repeat.
+// Use calls f with the endpoint that responded last. After a chain.Retryable error it tries the
+// other endpoints. f must be safe to repeat.
 func (n *Nodes) Use(ctx context.Context, f func(ctx context.Context, e chain.Endpoint) error) error {
 	backoff := retry.WithMaxRetries(rounds-1, retry.NewConstant(roundPause))
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
-		err := n.round(ctx, f)
+		err := n.tryEach(ctx, f)
 		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
 		return err
 	})
 	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		// The cause tells more, for example that the lock was lost.
+		// The context's cause is more specific, for example that the lock was lost.
 		return fmt.Errorf("query chain %s: %w", n.chainID, context.Cause(ctx))
 	}
 	return err
@@ -169,7 +168,7 @@ func (n *Nodes) Use(ctx context.Context, f func(ctx context.Context, e chain.End
 
 // Ask implements chain.Nodes.
 func (n *Nodes) Ask(ctx context.Context, f func(e chain.Endpoint, node chain.Node) error) error {
-	return n.round(ctx, func(ctx context.Context, e chain.Endpoint) error {
+	return n.tryEach(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		node, err := n.Status(ctx, e)
 		if err != nil {
 			return err
@@ -178,8 +177,8 @@ func (n *Nodes) Ask(ctx context.Context, f func(e chain.Endpoint, node chain.Nod
 	})
 }
 
-// round tries each endpoint once.
-func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.Endpoint) error) error {
+// tryEach tries each endpoint once, starting with the preferred one, until f succeeds.
+func (n *Nodes) tryEach(ctx context.Context, f func(ctx context.Context, e chain.Endpoint) error) error {
 	var failures []error
 	first := int(n.preferred.Load())
 	for i := range n.endpoints {
@@ -193,6 +192,7 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 		if err == nil {
 			err = f(ctx, e)
 		} else if slices.Contains(n.followers, e) {
+			// A follower that fails verification, even with another chain ID, is only skipped.
 			err = fault.New(fault.Transient, "%w", err)
 		}
 		switch {
@@ -202,10 +202,10 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 		case ctx.Err() != nil || !chain.Retryable(err):
 			return err
 		}
-		if n.isWitness(e) { // a provider's refusal must not end a wait for the network's own node
+		if n.isWitness(e) { // a third party's rejection must not end a wait for the network's own nodes
 			err = fault.New(fault.Transient, "%w", err)
 		}
-		n.distrust(e)
+		n.clearVerified(e)
 		failures = append(failures, err)
 	}
 	return chain.NoAnswer(n.chainID, failures)
@@ -214,7 +214,7 @@ func (n *Nodes) round(ctx context.Context, f func(ctx context.Context, e chain.E
 // WaitTimings implements chain.Nodes.
 func (n *Nodes) WaitTimings() (poll, haltAfter time.Duration) { return n.Poll, n.HaltAfter }
 
-// Phase implements chain.Phased. Where nodes don't tell, the option counts.
+// Phase implements chain.Phased. If the query fails and OnDemand is set, the chain counts as idle.
 func (n *Nodes) Phase(ctx context.Context, e chain.Endpoint) (chain.Phase, error) {
 	p, err := n.Client.Phase(ctx, e)
 	if err != nil && n.OnDemand {
@@ -223,14 +223,17 @@ func (n *Nodes) Phase(ctx context.Context, e chain.Endpoint) (chain.Phase, error
 	return p, err
 }
 
-// AwaitBlock is chain.AwaitBlock of these nodes.
+// AwaitBlock calls chain.AwaitBlock with these nodes.
 func (n *Nodes) AwaitBlock(ctx context.Context, blocks int64, done func(ctx context.Context, e chain.Endpoint) (bool, error)) error {
 	return chain.AwaitBlock(ctx, n, blocks, done)
 }
 
-// Broadcast gives a transaction to a node, for a chain.Delivery. refusal is the error for an
-// application that says no, or nil if that means that the node has the transaction.
-func (n *Nodes) Broadcast(ctx context.Context, e chain.Endpoint, tx []byte, refusal func(CheckResult) error) (maybe bool, err error) {
+// Broadcast sends a transaction to a node, with the contract of chain.Delivery.Broadcast. rejection converts
+// a CheckTx result with a nonzero code to an error. It returns nil if the code means that the node already
+// has the transaction.
+func (n *Nodes) Broadcast(
+	ctx context.Context, e chain.Endpoint, tx []byte, rejection func(CheckResult) error,
+) (mayHaveSent bool, err error) {
 	r, err := n.BroadcastTxSync(ctx, e, tx)
 	switch {
 	case errors.Is(err, ErrInCache):
@@ -240,13 +243,14 @@ func (n *Nodes) Broadcast(ctx context.Context, e chain.Endpoint, tx []byte, refu
 	case r.Code == 0:
 		return true, nil
 	}
-	return false, refusal(r)
+	return false, rejection(r)
 }
 
-// FindTx returns the result of a transaction from a block up to height, or nil.
-// scanned is how far a search block by block got, for nodes without an index. If
-// a block holds the transaction and no node has kept what came of it, the result
-// is Unknown: the state must say whether it had its effect.
+// FindTx returns a transaction's result, or nil if no block up to height includes the transaction.
+//
+// On a node without a transaction index, FindTx scans the blocks after *scanned, and advances *scanned.
+// If a block includes the transaction but no node has stored its result, TxResult.Unknown is set. The
+// caller must then read the chain's state to learn whether the transaction succeeded.
 func (n *Nodes) FindTx(ctx context.Context, e chain.Endpoint, hash string, scanned *int64, height int64) (*TxResult, error) {
 	result, err := n.Tx(ctx, e, hash)
 	switch {
@@ -263,19 +267,18 @@ func (n *Nodes) FindTx(ctx context.Context, e chain.Endpoint, hash string, scann
 			return nil, err
 		}
 		if i >= 0 {
-			return n.outcome(ctx, e, h, i, hash, h == height)
+			return n.resultAt(ctx, e, h, i, hash, h == height)
 		}
 		*scanned = h
 	}
 	return nil, nil
 }
 
-// outcome returns the result of the transaction at a place of a block: from the node that
-// found it, or from another one if that keeps no results. fresh is a block whose results
-// may not be stored yet.
-func (n *Nodes) outcome(ctx context.Context, e chain.Endpoint, height int64, index int, hash string, fresh bool) (*TxResult, error) {
+// resultAt returns the result of the transaction at an index of a block. It queries the node e, and the
+// other nodes if e discards results. latest is true for e's latest block, whose results may not be stored yet.
+func (n *Nodes) resultAt(ctx context.Context, e chain.Endpoint, height int64, index int, hash string, latest bool) (*TxResult, error) {
 	result, err := n.Outcome(ctx, e, height, index)
-	if errors.Is(err, ErrNoTx) || fresh && errors.Is(err, ErrPruned) {
+	if errors.Is(err, ErrNoTx) || latest && errors.Is(err, ErrPruned) {
 		return nil, fault.New(fault.Transient, "%s has no results for block %d yet", e, height)
 	}
 	for _, other := range n.endpoints {

@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	// perPage is the most that CometBFT gives in one page.
+	// perPage is CometBFT's maximum page size.
 	perPage = 100
-	// parallelCommits is how many commits are asked for at the same time.
+	// parallelCommits is the maximum number of concurrent requests for commits.
 	parallelCommits = 8
-	// parallelSignatures lowers that for a large set: a commit takes about 1 KiB of memory for each
-	// signature until it is verified.
+	// parallelSignatures limits the signatures in those requests, which lowers the concurrency for a large set.
+	// A commit takes about 1 KiB of memory for each signature until it is verified.
 	parallelSignatures = 2000
-	// maxCommits bounds one call of Commits: a day of 1 s blocks is not what it
-	// is for.
+	// maxCommits limits the range of one call of Commits, which is meant for recent blocks.
 	maxCommits = 10000
 )
 
@@ -29,8 +28,7 @@ var (
 	_ chain.Phased   = (*Client)(nil)
 )
 
-// Status returns what the node says of itself, without the number of peers: one
-// request instead of the two of Node.
+// Status returns a node's status. Unlike Node, it omits the peers, and so needs only one request.
 func (c *Client) Status(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
 	err = c.call(ctx, e, "status", nil, func(raw []byte) error {
 		n, err = parseStatus(raw)
@@ -41,7 +39,7 @@ func (c *Client) Status(ctx context.Context, e chain.Endpoint) (n chain.Node, er
 
 // Node implements chain.Observer.
 func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
-	if c.isWitness(e) { // providers often block net_info
+	if c.isWitness(e) { // third-party RPC providers often block net_info
 		return c.Status(ctx, e)
 	}
 	var (
@@ -66,7 +64,8 @@ func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 	if err == nil {
 		err = peersErr
 	}
-	if n.Peers, n.Links = peers, links; links != nil {
+	n.Peers, n.Links = peers, links
+	if links != nil {
 		links.Head = n.Head()
 		links.ID = n.NodeID
 	}
@@ -82,20 +81,21 @@ func (c *Client) Phase(ctx context.Context, e chain.Endpoint) (p chain.Phase, er
 	return p, err
 }
 
-// Set implements chain.Observer. A node knows the set of the block after its
-// latest one, too; of anything later the error is ErrFutureHeight.
+// Set implements chain.Observer. A node also has the set of the block after its latest block.
+// For a later height, the error is ErrFutureHeight.
 func (c *Client) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
 	if height == 0 {
 		n, err := c.Status(ctx, e)
 		if err != nil {
 			return chain.Set{}, err
 		}
-		if height = n.Height; height == 0 {
+		height = n.Height
+		if height == 0 {
 			return chain.Set{}, fault.New(fault.Transient, "query %s for the validator set: the node has no block yet", e)
 		}
 	}
 	var members []member
-	err := c.retrying(ctx, e, ErrFutureHeight, func() (err error) {
+	err := c.retryIfWitness(ctx, e, ErrFutureHeight, func() (err error) {
 		members, err = c.members(ctx, e, height)
 		return err
 	})
@@ -171,15 +171,15 @@ func (c *Client) commit(ctx context.Context, e chain.Endpoint, height int64) (h 
 	return h, err
 }
 
-// Commits implements chain.Observer. The error for a height that is the node's
-// latest, whose commit isn't canonical yet, is ErrFutureHeight as well.
+// Commits implements chain.Observer. The node's latest height also gives ErrFutureHeight, because
+// its commit is not canonical yet.
 func (c *Client) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from >= maxCommits {
 		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
 	}
 	out := make([]chain.Commit, to-from+1)
-	// The last one first: if it isn't there yet nothing else needs asking, and
-	// usually it fills the cache with the set of all of them.
+	// Read the last commit first. If it is missing, no other request is needed. Otherwise it caches
+	// its validator set, which the other commits usually share.
 	if err := c.commitInto(ctx, e, to, &out[to-from]); err != nil {
 		return nil, err
 	}
@@ -217,19 +217,20 @@ feed:
 	return out, nil
 }
 
-// commitOf names a commit and the node that tells it.
-type commitOf struct {
+// commitKey identifies a commit as one node has returned it.
+type commitKey struct {
 	node   chain.Endpoint
 	height int64
 }
 
 func (c *Client) commitInto(ctx context.Context, e chain.Endpoint, height int64, into *chain.Commit) error {
-	return c.retrying(ctx, e, ErrFutureHeight, func() error { return c.readCommit(ctx, e, height, into) })
+	return c.retryIfWitness(ctx, e, ErrFutureHeight, func() error { return c.readCommit(ctx, e, height, into) })
 }
 
+// readCommit reads a canonical commit, and verifies its signatures against the validator set.
 func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64, into *chain.Commit) error {
-	var known bool
-	if *into, known = c.commits.get(commitOf{e, height}); known {
+	if cached, ok := c.commits.get(commitKey{e, height}); ok {
+		*into = cached
 		return nil
 	}
 	h, err := c.commit(ctx, e, height)
@@ -240,9 +241,10 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 	if c.isWitness(e) && c.chainID != "" && h.chainID != c.chainID {
 		return chain.OtherID(e, h.chainID, c.chainID)
 	}
-	// A second node that says the very same needs no second look.
-	if *into, known = c.proven.get(h.digest); known {
-		c.commits.put(commitOf{e, height}, *into)
+	// An identical response from another node is already verified.
+	if cached, ok := c.commitsByDigest.get(h.digest); ok {
+		*into = cached
+		c.commits.put(commitKey{e, height}, cached)
 		return nil
 	}
 	if !h.canonical {
@@ -253,7 +255,8 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 		return err
 	}
 	if len(members) != len(h.signatures) {
-		return fault.New(fault.Chain, "%s %w (commit %d): %d signatures for %d validators", e, ErrInvalidResponse, height, len(h.signatures), len(members))
+		return fault.New(fault.Chain, "%s %w (commit %d): %d signatures for %d validators",
+			e, ErrInvalidResponse, height, len(h.signatures), len(members))
 	}
 	votes := make(map[string]chain.Vote, len(members))
 	for i, s := range h.signatures {
@@ -267,8 +270,8 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrInvalidResponse, height, address)
 	}
 	*into = chain.Commit{Height: height, Time: h.time, Votes: votes}
-	c.commits.put(commitOf{e, height}, *into)
-	c.proven.put(h.digest, *into)
+	c.commits.put(commitKey{e, height}, *into)
+	c.commitsByDigest.put(h.digest, *into)
 	return nil
 }
 

@@ -29,11 +29,10 @@ const (
 	addressLen = 20
 )
 
-// natural is a number that CometBFT writes as a string, or at some places as a
-// number, and that is never negative.
+// natural is a non-negative integer. CometBFT encodes it as a JSON string, or in some responses as a number.
 type natural int64
 
-// UnmarshalJSON takes a string or a number.
+// UnmarshalJSON accepts a string or a number.
 func (n *natural) UnmarshalJSON(b []byte) error {
 	s := string(b)
 	if len(s) >= 2 && s[0] == '"' && s[len(s)-1] == '"' {
@@ -48,10 +47,10 @@ func (n *natural) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// gas differs from natural in that -1 stands for "no limit".
+// gas is like natural, but also allows -1, which means no limit.
 type gas int64
 
-// UnmarshalJSON takes -1 besides what natural takes.
+// UnmarshalJSON accepts -1 or a natural.
 func (g *gas) UnmarshalJSON(b []byte) error {
 	if s := strings.Trim(string(b), `"`); s == "-1" {
 		*g = -1
@@ -71,8 +70,9 @@ func (h *hexBytes) UnmarshalText(text []byte) (err error) {
 	return nil
 }
 
-// missing returns an error that names the fields whose flag is false.
-func missing(fields ...any) error {
+// requireFields takes pairs of a field name and a bool that is true if the field is valid. Its error
+// names the invalid fields.
+func requireFields(fields ...any) error {
 	var names []string
 	for i := 0; i+1 < len(fields); i += 2 {
 		if !fields[i+1].(bool) {
@@ -108,7 +108,7 @@ func parseEnvelope(body []byte) (json.RawMessage, *rpcError, error) {
 
 func decode(raw []byte, into any) error {
 	err := json.Unmarshal(raw, into)
-	// The decoder's own text spells out the whole type.
+	// The decoder's error would print the whole anonymous struct type.
 	var mismatch *json.UnmarshalTypeError
 	if errors.As(err, &mismatch) {
 		return fmt.Errorf("the result has an unexpected %s (%s)", mismatch.Value, mismatch.Field)
@@ -153,7 +153,7 @@ func parseStatus(raw []byte) (chain.Node, error) {
 		return chain.Node{}, err
 	}
 	s := r.SyncInfo
-	if err := missing(
+	if err := requireFields(
 		"node_info.id", r.NodeInfo.ID != "",
 		"node_info.network", r.NodeInfo.Network != "" && len(r.NodeInfo.Network) <= maxChainID,
 		"sync_info.latest_app_hash", s.AppHash != nil && isHex(*s.AppHash),
@@ -167,21 +167,21 @@ func parseStatus(raw []byte) (chain.Node, error) {
 	}
 	return chain.Node{
 		ChainID: r.NodeInfo.Network, Version: r.NodeInfo.Version, NodeID: r.NodeInfo.ID,
-		Height: int64(*s.Height), Earliest: int64(s.Earliest), BlockTime: *s.Time, AppHash: strings.ToUpper(*s.AppHash), CatchingUp: *s.CatchingUp,
+		Height: int64(*s.Height), Earliest: int64(s.Earliest), BlockTime: *s.Time,
+		AppHash: strings.ToUpper(*s.AppHash), CatchingUp: *s.CatchingUp,
 		Address: r.Validator.Address, VotingPower: int64(*r.Validator.Power),
 	}, nil
 }
 
-// Steps of CometBFT's consensus/types: the pause after a block, the beginning of a
-// round, and the last one.
+// Values of CometBFT's RoundStepType. stepNewHeight is the wait for timeout_commit, and stepCommit is the last step.
 const (
 	stepNewHeight = 1
 	stepNewRound  = 2
 	stepCommit    = 8
 )
 
-// parsePhase reads where a node stands between two blocks from its consensus state. The
-// beginning of a round lasts only in the first one, where blocks wait for transactions.
+// parsePhase derives a node's phase from consensus_state. A node stays in stepNewRound only in round 0,
+// and only while it waits for transactions.
 func parsePhase(raw []byte) (chain.Phase, error) {
 	var r struct {
 		State struct {
@@ -191,10 +191,10 @@ func parsePhase(raw []byte) (chain.Phase, error) {
 	if err := decode(raw, &r); err != nil {
 		return 0, err
 	}
-	// The height tells nothing: it is the one that is decided on.
 	parts := strings.Split(r.State.At, "/")
 	step, err := strconv.Atoi(parts[len(parts)-1])
-	if err := missing("round_state.height/round/step", len(parts) == 3 && err == nil && step >= stepNewHeight && step <= stepCommit); err != nil {
+	validStep := err == nil && step >= stepNewHeight && step <= stepCommit
+	if err := requireFields("round_state.height/round/step", len(parts) == 3 && validStep); err != nil {
 		return 0, err
 	}
 	switch {
@@ -213,7 +213,7 @@ func parseNetInfo(raw []byte) (int, error) {
 	if err := decode(raw, &r); err != nil {
 		return 0, err
 	}
-	if err := missing("n_peers", r.Peers != nil && *r.Peers <= 1<<20); err != nil {
+	if err := requireFields("n_peers", r.Peers != nil && *r.Peers <= 1<<20); err != nil {
 		return 0, err
 	}
 	return int(*r.Peers), nil
@@ -247,7 +247,7 @@ func parseValidators(raw []byte) (page, error) {
 	if err := decode(raw, &r); err != nil {
 		return page{}, err
 	}
-	if err := missing(
+	if err := requireFields(
 		"block_height", r.Height != nil,
 		"total", r.Total != nil && *r.Total <= maxValidators,
 		"count", r.Count != nil && int(*r.Count) == len(r.Validators),
@@ -257,7 +257,7 @@ func parseValidators(raw []byte) (page, error) {
 	}
 	p := page{height: int64(*r.Height), total: int(*r.Total)}
 	for i, v := range r.Validators {
-		if err := missing(
+		if err := requireFields(
 			"address", isAddress(v.Address),
 			"pub_key", len(v.PubKey.Value) > 0 && (v.PubKey.Type != keyEd25519 || addressOf(v.PubKey.Value) == v.Address),
 			"voting_power", v.Power != nil && *v.Power > 0 && *v.Power <= maxPower,
@@ -301,7 +301,7 @@ type signedHeader struct {
 	validatorsHash string
 	signatures     []signature
 	canonical      bool
-	digest         [sha256.Size]byte // of the whole answer
+	digest         [sha256.Size]byte // hash of the whole RPC result
 }
 
 func parseCommit(raw []byte) (signedHeader, error) {
@@ -337,7 +337,7 @@ func parseCommit(raw []byte) (signedHeader, error) {
 		return signedHeader{}, err
 	}
 	h, c := r.SignedHeader.Header, r.SignedHeader.Commit
-	if err := missing(
+	if err := requireFields(
 		"header.chain_id", h.ChainID != "" && len(h.ChainID) <= maxChainID,
 		"header.height", h.Height != nil && *h.Height > 0,
 		"header.time", h.Time != nil,
@@ -363,20 +363,21 @@ func parseCommit(raw []byte) (signedHeader, error) {
 		case s.Flag == chain.Absent && s.Address == "":
 		case (s.Flag == chain.ForBlock || s.Flag == chain.ForNil) && isAddress(s.Address):
 		default:
-			return signedHeader{}, fmt.Errorf("signature %d has block_id_flag %d and address %q", i, s.Flag, fault.Clip(s.Address, 2*addressLen))
+			return signedHeader{}, fmt.Errorf("signature %d has block_id_flag %d and address %q",
+				i, s.Flag, fault.Clip(s.Address, 2*addressLen))
 		}
 		out.signatures = append(out.signatures, signature{vote: s.Flag, address: s.Address, time: s.Time, bytes: s.Signature})
 	}
 	return out, nil
 }
 
-// QueryResult is an application's answer to a query.
+// QueryResult is the application's response to an ABCI query.
 type QueryResult struct {
 	Code      uint32
 	Codespace string
 	Log       string
 	Value     []byte
-	Height    int64 // 0 when the application doesn't say
+	Height    int64 // 0 if the application does not report it
 }
 
 func parseQuery(raw []byte) (QueryResult, error) {
@@ -393,9 +394,9 @@ func parseQuery(raw []byte) (QueryResult, error) {
 		return QueryResult{}, err
 	}
 	if r.Response == nil {
-		return QueryResult{}, missing("response", false)
+		return QueryResult{}, requireFields("response", false)
 	}
-	if err := missing("response.code", r.Response.Code != nil, "response.height", r.Response.Height != nil); err != nil {
+	if err := requireFields("response.code", r.Response.Code != nil, "response.height", r.Response.Height != nil); err != nil {
 		return QueryResult{}, err
 	}
 	return QueryResult{
@@ -412,11 +413,10 @@ func parseUnconfirmed(raw []byte) ([][]byte, error) {
 	if err := decode(raw, &r); err != nil {
 		return nil, err
 	}
-	return r.Txs, missing("total", r.Total != nil)
+	return r.Txs, requireFields("total", r.Total != nil)
 }
 
-// CheckResult is a node's first look at a transaction. Code 0 means that it
-// waits in the node's mempool, nothing more.
+// CheckResult is the result of CheckTx. Code 0 means only that the transaction is in the node's mempool.
 type CheckResult struct {
 	Code      uint32
 	Codespace string
@@ -434,13 +434,13 @@ func parseBroadcast(raw []byte) (CheckResult, error) {
 	if err := decode(raw, &r); err != nil {
 		return CheckResult{}, err
 	}
-	if err := missing("code", r.Code != nil, "hash", len(r.Hash) == 2*sha256.Size && isHex(r.Hash)); err != nil {
+	if err := requireFields("code", r.Code != nil, "hash", len(r.Hash) == 2*sha256.Size && isHex(r.Hash)); err != nil {
 		return CheckResult{}, err
 	}
 	return CheckResult{Code: *r.Code, Codespace: r.Codespace, Log: r.Log, Hash: strings.ToUpper(r.Hash)}, nil
 }
 
-// TxResult is what became of a transaction in a block.
+// TxResult is the result of a transaction that a block includes.
 type TxResult struct {
 	Hash      string // uppercase hex
 	Height    int64
@@ -449,8 +449,7 @@ type TxResult struct {
 	Log       string
 	GasWanted int64 // -1 for no limit
 	GasUsed   int64
-	// Unknown means that the block holds it, and that nobody tells more: Code is no
-	// result then.
+	// Unknown is true if the block includes the transaction, but no node has stored its result. Code is invalid then.
 	Unknown bool
 }
 
@@ -464,9 +463,9 @@ type execResult struct {
 
 func (r *execResult) result(hash string, height int64) (TxResult, error) {
 	if r == nil {
-		return TxResult{}, missing("transaction result", false)
+		return TxResult{}, requireFields("transaction result", false)
 	}
-	if err := missing("code", r.Code != nil, "gas_wanted", r.GasWanted != nil, "gas_used", r.GasUsed != nil); err != nil {
+	if err := requireFields("code", r.Code != nil, "gas_wanted", r.GasWanted != nil, "gas_used", r.GasUsed != nil); err != nil {
 		return TxResult{}, err
 	}
 	return TxResult{
@@ -484,7 +483,7 @@ func parseTx(raw []byte) (TxResult, error) {
 	if err := decode(raw, &r); err != nil {
 		return TxResult{}, err
 	}
-	if err := missing("hash", len(r.Hash) == 2*sha256.Size && isHex(r.Hash), "height", r.Height != nil && *r.Height > 0); err != nil {
+	if err := requireFields("hash", len(r.Hash) == 2*sha256.Size && isHex(r.Hash), "height", r.Height != nil && *r.Height > 0); err != nil {
 		return TxResult{}, err
 	}
 	return r.Result.result(strings.ToUpper(r.Hash), int64(*r.Height))
@@ -503,11 +502,11 @@ func parseTxSearch(raw []byte) (all []FoundTx, err error) {
 	if err := decode(raw, &r); err != nil {
 		return nil, err
 	}
-	if err := missing("total_count", r.Total != nil); err != nil {
+	if err := requireFields("total_count", r.Total != nil); err != nil {
 		return nil, err
 	}
 	for i, t := range r.Txs {
-		if err := missing("height", t.Height != nil && *t.Height > 0, "hash", strings.EqualFold(Hash(t.Tx), t.Hash)); err != nil {
+		if err := requireFields("height", t.Height != nil && *t.Height > 0, "hash", strings.EqualFold(Hash(t.Tx), t.Hash)); err != nil {
 			return nil, fmt.Errorf("transaction %d: %w", i, err)
 		}
 		result, err := t.Result.result(strings.ToUpper(t.Hash), int64(*t.Height))

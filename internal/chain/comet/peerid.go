@@ -31,8 +31,8 @@ func nodeID(peer string) string {
 	return strings.ToLower(keys.Address(raw[len(raw)-ed25519.PublicKeySize:]))
 }
 
-// requireComparable returns an error if a peer's ID has another form than the node's own. That peer would pass
-// for an external node which stays up, even if it is the node that a run is about to stop.
+// requireComparable returns an error if a peer's ID has another format than the node's own ID. Callers could not
+// match that peer to a pod. They would count it as an external peer that stays up, even if they are about to stop it.
 func requireComparable(links chain.Links) error {
 	isHex := func(id string) bool { return strings.Trim(id, "0123456789abcdefABCDEF") == "" }
 	for _, p := range links.Peers {

@@ -59,7 +59,9 @@ func parsePeerStates(netInfo []byte, heights map[string]int64) (states []chain.P
 		return nil, err
 	}
 	for _, p := range r.Peers {
-		states = append(states, chain.PeerState{Peer: chain.Peer{ID: p.Node.ID, IP: p.IP}, Moniker: p.Node.Moniker, Deciding: heights[p.Node.ID]})
+		states = append(states, chain.PeerState{
+			Peer: chain.Peer{ID: p.Node.ID, IP: p.IP}, Moniker: p.Node.Moniker, Deciding: heights[p.Node.ID],
+		})
 	}
 	return states, nil
 }

@@ -13,24 +13,23 @@ import (
 )
 
 const (
-	// searchTimeout is the deadline of one look through a block or its results.
+	// searchTimeout is the deadline for streaming one block or its results.
 	searchTimeout = time.Minute
-	// maxSearched bounds such an answer. A block has up to 100 MiB (CometBFT,
-	// types.MaxBlockSizeBytes), a third more in base64; nothing bounds the events in its
-	// results.
+	// maxSearched limits the size of such a response. A block has up to 100 MiB (CometBFT's
+	// types.MaxBlockSizeBytes), and a third more in base64. The events in its results have no limit.
 	maxSearched = 1 << 30
-	// maxDepth is how deep the values of an answer may be nested.
+	// maxDepth limits the nesting of JSON values in a response.
 	maxDepth = 32
 )
 
-// Index returns the place of a transaction in the block of a height, -1 if it isn't
-// there. Memory holds one transaction at a time.
+// Index returns the index of a transaction in the block at a height, or -1 if the block does not
+// include it. The block is streamed, so only one transaction is in memory at a time.
 func (c *Client) Index(ctx context.Context, e chain.Endpoint, height int64, hash string) (int, error) {
-	at, next, told := -1, 0, natural(0)
+	at, next, gotHeight := -1, 0, natural(0)
 	err := c.search(ctx, e, "block", height, func(d *json.Decoder, path string) (bool, error) {
 		switch path {
 		case ".result.block.header.height":
-			return true, d.Decode(&told)
+			return true, d.Decode(&gotHeight)
 		case ".result.block.data.txs[]":
 			var tx []byte
 			if err := d.Decode(&tx); err != nil {
@@ -44,15 +43,14 @@ func (c *Client) Index(ctx context.Context, e chain.Endpoint, height int64, hash
 		}
 		return false, nil
 	})
-	if err == nil && int64(told) != height {
-		err = garbage(e, "block", fmt.Errorf("requested height %d, got %d", height, told), nil)
+	if err == nil && int64(gotHeight) != height {
+		err = invalidResponse(e, "block", fmt.Errorf("requested height %d, got %d", height, gotHeight), nil)
 	}
 	return at, err
 }
 
-// Outcome returns what came of the transaction at a place of a block; its Hash is left
-// empty. ErrNoTx means that the node doesn't have it yet. Memory holds one result at a
-// time.
+// Outcome returns the result of the transaction at an index of a block, without its Hash. ErrNoTx means
+// that the node has not stored the result yet. Only one result is in memory at a time.
 func (c *Client) Outcome(ctx context.Context, e chain.Endpoint, height int64, index int) (r TxResult, err error) {
 	next, found := 0, false
 	err = c.search(ctx, e, "block_results", height, func(d *json.Decoder, path string) (bool, error) {
@@ -77,32 +75,38 @@ func (c *Client) Outcome(ctx context.Context, e chain.Endpoint, height int64, in
 	return r, err
 }
 
-// search asks for something of a height, and shows visit every value of the answer by its
-// path, for example ".result.block.data.txs[]". visit reads the value and says so, or
-// lets it be passed over.
-func (c *Client) search(ctx context.Context, e chain.Endpoint, method string, height int64, visit func(d *json.Decoder, path string) (bool, error)) error {
+// search calls an RPC method for a height, and streams the response. It calls visit before each JSON value,
+// with a path such as ".result.block.data.txs[]". visit returns true if it has decoded the value.
+// Otherwise search descends into the value.
+func (c *Client) search(
+	ctx context.Context, e chain.Endpoint, method string, height int64,
+	visit func(d *json.Decoder, path string) (decoded bool, err error),
+) error {
 	u, err := URL(e)
 	if err != nil {
 		return err
 	}
-	request, err := json.Marshal(map[string]any{"jsonrpc": "2.0", "id": 1, "method": method, "params": map[string]any{"height": fmt.Sprint(height)}})
+	params := map[string]any{"height": fmt.Sprint(height)}
+	request, err := json.Marshal(map[string]any{"jsonrpc": "2.0", "id": 1, "method": method, "params": params})
 	if err != nil {
 		return fmt.Errorf("encode %s request: %w", method, err)
 	}
-	var refusal *rpcError
-	var senseless error
-	var status int
-	var result bool
-	err = c.exchange(ctx, u, method, request, max(c.timeout, searchTimeout), func(answer io.Reader, s int) error {
+	var (
+		rpcErr    *rpcError
+		parseErr  error
+		status    int
+		hasResult bool
+	)
+	err = c.exchange(ctx, u, method, request, max(c.timeout, searchTimeout), func(response io.Reader, s int) error {
 		status = s
-		source := &noted{Reader: io.LimitReader(answer, maxSearched)}
+		source := &errorRecorder{Reader: io.LimitReader(response, maxSearched)}
 		d := json.NewDecoder(source)
-		senseless = walk(d, "", 0, func(path string) (bool, error) {
+		parseErr = walk(d, "", 0, func(path string) (bool, error) {
 			switch path {
 			case ".error":
-				return true, d.Decode(&refusal)
+				return true, d.Decode(&rpcErr)
 			case ".result":
-				result = true
+				hasResult = true
 			}
 			return visit(d, path)
 		})
@@ -111,35 +115,35 @@ func (c *Client) search(ctx context.Context, e chain.Endpoint, method string, he
 	switch {
 	case err != nil:
 		return err
-	case refusal != nil:
-		return refused(e, method, *refusal)
-	case senseless == nil && !result:
-		senseless = errors.New("neither result nor error")
+	case rpcErr != nil:
+		return classifyRPCError(e, method, *rpcErr)
+	case parseErr == nil && !hasResult:
+		parseErr = errors.New("neither result nor error")
 	}
 	switch {
-	case senseless == nil:
+	case parseErr == nil:
 		return nil
 	case status != http.StatusOK:
-		return statusError(e, method, status, senseless, nil)
+		return statusError(e, method, status, parseErr, nil)
 	}
-	return garbage(e, method, senseless, nil)
+	return invalidResponse(e, method, parseErr, nil)
 }
 
-// noted keeps the error of a connection apart from those of what came over it.
-type noted struct {
+// errorRecorder records a read error, so that a broken connection is not reported as invalid JSON.
+type errorRecorder struct {
 	io.Reader
 	err error
 }
 
-func (n *noted) Read(p []byte) (int, error) {
-	read, err := n.Reader.Read(p)
+func (r *errorRecorder) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		n.err = err
+		r.err = err
 	}
-	return read, err
+	return n, err
 }
 
-// walk passes over the next value, piece by piece, unless visit has read it.
+// walk consumes the next JSON value token by token, unless visit decodes the value.
 func walk(d *json.Decoder, path string, depth int, visit func(path string) (read bool, err error)) error {
 	if depth > maxDepth {
 		return errors.New("values are nested too deeply")

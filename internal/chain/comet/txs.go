@@ -12,19 +12,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Hash returns the hash by which CometBFT knows a transaction, uppercase hex.
+// Hash returns the CometBFT hash of a transaction, in uppercase hex.
 func Hash(tx []byte) string {
 	sum := sha256.Sum256(tx)
 	return strings.ToUpper(hex.EncodeToString(sum[:]))
 }
 
-// ABCIQuery asks the application; height 0 means its latest state. A refusal by
-// the application is a QueryResult with a Code other than 0, not an error.
+// ABCIQuery queries the application; height 0 selects its latest state. If the application rejects
+// the query, the result has a nonzero Code, and the error is nil.
 func (c *Client) ABCIQuery(ctx context.Context, e chain.Endpoint, path string, data []byte, height int64) (q QueryResult, err error) {
-	err = c.retrying(ctx, e, ErrFutureHeight, func() (err error) {
+	err = c.retryIfWitness(ctx, e, ErrFutureHeight, func() (err error) {
 		q, err = c.abciQuery(ctx, e, path, data, height)
 		// A load balancer may have chosen a backend that is behind the one that reported the height.
-		if err == nil && q.Code != 0 && c.isWitness(e) && strings.Contains(q.Log, "height in the future") {
+		inFuture := q.Code != 0 && strings.Contains(q.Log, "height in the future")
+		if err == nil && inFuture && c.isWitness(e) {
 			return fault.New(fault.Transient, "query %s for %s at height %d", e, path, height).Wrap(ErrFutureHeight)
 		}
 		return err
@@ -42,8 +43,8 @@ func (c *Client) abciQuery(ctx context.Context, e chain.Endpoint, path string, d
 	return q, err
 }
 
-// BroadcastTxSync puts a transaction into the node's mempool if the application
-// lets it. ErrInCache means that it was there before.
+// BroadcastTxSync submits a transaction to a node's mempool, and returns the result of CheckTx.
+// ErrInCache means that the node has already seen the transaction.
 func (c *Client) BroadcastTxSync(ctx context.Context, e chain.Endpoint, tx []byte) (r CheckResult, err error) {
 	err = c.call(ctx, e, "broadcast_tx_sync", map[string]any{"tx": tx}, func(raw []byte) error {
 		if r, err = parseBroadcast(raw); err != nil {
@@ -67,13 +68,12 @@ func (c *Client) UnconfirmedTxs(ctx context.Context, e chain.Endpoint) (txs [][]
 	return txs, err
 }
 
-// Tx returns a transaction's result from the block that holds it. ErrNoTx means
-// that the node has indexed no such block: indexing follows a block by
-// milliseconds. ErrNoIndex means that the node never will.
+// Tx returns a transaction's result from the node's index. ErrNoTx means that the transaction is not
+// indexed; the index lags a block by some milliseconds. ErrNoIndex means that indexing is disabled.
 func (c *Client) Tx(ctx context.Context, e chain.Endpoint, hash string) (r TxResult, err error) {
 	raw, err := hex.DecodeString(hash)
 	if err != nil || len(raw) != sha256.Size {
-		return TxResult{}, fmt.Errorf("look up transaction: %q is not a hash", fault.Clip(hash, quoted))
+		return TxResult{}, fmt.Errorf("look up transaction: %q is not a hash", fault.Clip(hash, maxQuoted))
 	}
 	err = c.call(ctx, e, "tx", map[string]any{"hash": raw, "prove": false}, func(answer []byte) error {
 		if r, err = parseTx(answer); err != nil {
@@ -93,8 +93,8 @@ type FoundTx struct {
 	Raw []byte
 }
 
-// LatestTxs returns the newest transactions, at most n, that a query of CometBFT's event
-// language matches. ErrNoIndex means that the node can't tell.
+// LatestTxs returns the newest transactions, at most n, that match a tx_search query.
+// ErrNoIndex means that indexing is disabled on the node.
 func (c *Client) LatestTxs(ctx context.Context, e chain.Endpoint, query string, n int) (txs []FoundTx, err error) {
 	err = c.call(ctx, e, "tx_search", map[string]any{
 		"query": query, "prove": false, "page": "1", "per_page": fmt.Sprint(n), "order_by": "desc",

@@ -16,10 +16,31 @@ const precommit = 2
 // maxVoteSize is enough for a vote with the longest chain ID.
 const maxVoteSize = 176
 
-// signBytes is what a validator signed for its part of the commit: the length
-// and the protobuf CanonicalVote{1: type, 2: height, 3: round (both sfixed64),
-// 4: block id, 5: timestamp, 6: chain id} of CometBFT's data structures. A vote
-// for nil has no block id.
+// Protobuf field numbers of the messages in a vote.
+const (
+	// tendermint.types.CanonicalVote
+	fieldVoteType      = 1
+	fieldVoteHeight    = 2 // sfixed64
+	fieldVoteRound     = 3 // sfixed64
+	fieldVoteBlockID   = 4
+	fieldVoteTimestamp = 5
+	fieldVoteChainID   = 6
+
+	// tendermint.types.CanonicalBlockID
+	fieldBlockIDHash  = 1
+	fieldBlockIDParts = 2
+
+	// tendermint.types.CanonicalPartSetHeader
+	fieldPartsTotal = 1
+	fieldPartsHash  = 2
+
+	// google.protobuf.Timestamp
+	fieldSeconds = 1
+	fieldNanos   = 2
+)
+
+// signBytes returns the bytes that a validator signed for a commit: a length-prefixed CanonicalVote.
+// A vote for nil has no block ID.
 func (h signedHeader) signBytes(s signature) []byte {
 	fixed := func(b []byte, n protowire.Number, v int64) []byte {
 		if v == 0 {
@@ -36,17 +57,20 @@ func (h signedHeader) signBytes(s signature) []byte {
 	embed := func(b []byte, n protowire.Number, v []byte) []byte {
 		return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 	}
-	vote := varint(make([]byte, 0, maxVoteSize), 1, precommit)
-	vote = fixed(vote, 2, h.height)
-	vote = fixed(vote, 3, int64(h.round))
+	vote := varint(make([]byte, 0, maxVoteSize), fieldVoteType, precommit)
+	vote = fixed(vote, fieldVoteHeight, h.height)
+	vote = fixed(vote, fieldVoteRound, int64(h.round))
 	if s.vote == chain.ForBlock {
-		parts := embed(varint(nil, 1, uint64(h.block.partsTotal)), 2, h.block.partsHash)
-		vote = embed(vote, 4, embed(embed(nil, 1, h.block.hash), 2, parts))
+		parts := varint(nil, fieldPartsTotal, uint64(h.block.partsTotal))
+		parts = embed(parts, fieldPartsHash, h.block.partsHash)
+		block := embed(nil, fieldBlockIDHash, h.block.hash)
+		block = embed(block, fieldBlockIDParts, parts)
+		vote = embed(vote, fieldVoteBlockID, block)
 	}
-	stamp := varint(nil, 1, uint64(s.time.Unix()))
-	stamp = varint(stamp, 2, uint64(s.time.Nanosecond()))
-	vote = embed(vote, 5, stamp)
-	vote = embed(vote, 6, []byte(h.chainID))
+	stamp := varint(nil, fieldSeconds, uint64(s.time.Unix()))
+	stamp = varint(stamp, fieldNanos, uint64(s.time.Nanosecond()))
+	vote = embed(vote, fieldVoteTimestamp, stamp)
+	vote = embed(vote, fieldVoteChainID, []byte(h.chainID))
 	return protowire.AppendBytes(nil, vote)
 }
 
@@ -57,7 +81,7 @@ const batchSize = 32
 // invalidSignature returns the address of the first member whose Ed25519 signature is invalid.
 //
 // It applies the rules of ZIP-215, as CometBFT does. crypto/ed25519 is stricter: any validator could
-// craft a signature that the chain accepts and that it rejects.
+// craft a signature that the chain accepts, but that crypto/ed25519 rejects.
 func (h signedHeader) invalidSignature(members []member) (address string, found bool) {
 	var signers []int
 	for i, s := range h.signatures {

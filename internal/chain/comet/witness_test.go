@@ -75,7 +75,7 @@ func TestQueriesAvoidAnOutdatedNode(t *testing.T) {
 	n, err := NewNodes("recorded-1", []chain.Endpoint{frozen.Endpoint, current.Endpoint}, 0)
 	require.NoError(t, err)
 	n.Steer(current.Endpoint, []chain.Endpoint{frozen.Endpoint})
-	err = n.round(t.Context(), func(context.Context, chain.Endpoint) error { return fault.New(fault.Transient, "no response") })
+	err = n.tryEach(t.Context(), func(context.Context, chain.Endpoint) error { return fault.New(fault.Transient, "no response") })
 	require.ErrorContains(t, err, "is behind the chain", "no answer is better than an outdated one")
 	require.Zero(t, frozen.asked.Load())
 }
@@ -86,5 +86,5 @@ func TestQueriesSkipAFollowerOnAnotherChain(t *testing.T) {
 	own := newFakeNode(t, map[string]string{"status": recorded(t, "status")})
 	n, err := NewNodes("recorded-1", []chain.Endpoint{other.Endpoint, own.Endpoint}, 0, Followers(other.Endpoint))
 	require.NoError(t, err)
-	require.NoError(t, n.round(t.Context(), func(context.Context, chain.Endpoint) error { return nil }))
+	require.NoError(t, n.tryEach(t.Context(), func(context.Context, chain.Endpoint) error { return nil }))
 }

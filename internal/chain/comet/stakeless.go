@@ -6,7 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// RecordFromSet returns a Stakeless record, by the consensus set of the next block.
+// RecordFromSet returns the record of a validator on a chain without staking. The validator is Bonded if
+// it is in the consensus set of the next block, and Unstaked otherwise.
 func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
 	err = n.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		node, err := n.Status(ctx, e)

@@ -1,0 +1,48 @@
+package comet
+
+import (
+	"slices"
+	"sync"
+)
+
+// Sizes of the Client's caches.
+const (
+	// The validator set changes with every stake change, but callers read only recent heights.
+	maxSets = 32
+	// Callers repeatedly read the last 10 or 20 commits from two nodes.
+	maxCachedCommits = 64
+)
+
+// cache holds up to limit immutable values. It evicts the oldest entry first.
+type cache[K comparable, V any] struct {
+	limit int
+
+	mu    sync.Mutex
+	byKey map[K]V
+	order []K
+}
+
+func newCache[K comparable, V any](limit int) *cache[K, V] {
+	return &cache[K, V]{limit: limit, byKey: map[K]V{}}
+}
+
+func (c *cache[K, V]) get(k K) (V, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, ok := c.byKey[k]
+	return v, ok
+}
+
+func (c *cache[K, V]) put(k K, v V) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, ok := c.byKey[k]; ok {
+		return
+	}
+	if len(c.order) == c.limit {
+		delete(c.byKey, c.order[0])
+		c.order = slices.Delete(c.order, 0, 1)
+	}
+	c.byKey[k] = v
+	c.order = append(c.order, k)
+}

@@ -1,0 +1,105 @@
+package comet
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// BlockHash returns the hash of a height's block, uppercase hex, and the block's time.
+func (c *Client) BlockHash(ctx context.Context, e chain.Endpoint, height int64) (hash string, at time.Time, err error) {
+	h, err := c.commit(ctx, e, height)
+	return fmt.Sprintf("%X", h.block.hash), h.time, err
+}
+
+// TxIndex returns whether a node indexes transactions: "on", "off", or empty if it does not report that.
+func (c *Client) TxIndex(ctx context.Context, e chain.Endpoint) (setting string, err error) {
+	err = c.call(ctx, e, "status", nil, func(raw []byte) error {
+		var r struct {
+			Node nodeInfo `json:"node_info"`
+		}
+		err := decode(raw, &r)
+		setting = r.Node.Other.TxIndex
+		return err
+	})
+	return setting, err
+}
+
+// nodeInfo is a node's node_info in the responses of status and net_info.
+type nodeInfo struct {
+	ID      string `json:"id"`
+	Moniker string `json:"moniker"`
+	Listen  string `json:"listen_addr"`
+	Other   struct {
+		TxIndex string `json:"tx_index"`
+	} `json:"other"`
+}
+
+// peerAddress returns the node's address as id@host:port; empty if its ID or listen address is invalid.
+// host replaces a listen address that is unspecified, such as 0.0.0.0.
+func (p nodeInfo) peerAddress(host string) string {
+	_, address, ok := strings.Cut(p.Listen, "://")
+	if !ok {
+		address = p.Listen
+	}
+	listenHost, port, err := net.SplitHostPort(address)
+	// A comma would break the comma-separated list in which callers pass the address.
+	if err != nil || !isAddress(strings.ToUpper(p.ID)) || strings.ContainsAny(address, ", ") {
+		return ""
+	}
+	ip, err := netip.ParseAddr(listenHost)
+	unspecified := listenHost == "" || err == nil && ip.IsUnspecified()
+	if !unspecified {
+		host = listenHost
+	}
+	return p.ID + "@" + net.JoinHostPort(host, port)
+}
+
+// Peers returns at most limit addresses, as id@host:port: first the node's own, then those of its
+// outbound peers, and last those of its inbound peers, which may not accept connections.
+func (c *Client) Peers(ctx context.Context, e chain.Endpoint, limit int) (all []string, err error) {
+	u, err := URL(e)
+	if err != nil {
+		return nil, err
+	}
+	add := func(p nodeInfo, host string) {
+		if address := p.peerAddress(host); address != "" && len(all) < limit {
+			all = append(all, address)
+		}
+	}
+	err = c.call(ctx, e, "status", nil, func(raw []byte) error {
+		var r struct {
+			Node nodeInfo `json:"node_info"`
+		}
+		err := decode(raw, &r)
+		add(r.Node, u.Hostname())
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = c.call(ctx, e, "net_info", nil, func(raw []byte) error {
+		var r struct {
+			Peers []struct {
+				Node     nodeInfo `json:"node_info"`
+				IP       string   `json:"remote_ip"`
+				Outbound bool     `json:"is_outbound"`
+			} `json:"peers"`
+		}
+		err := decode(raw, &r)
+		for _, outbound := range []bool{true, false} {
+			for _, p := range r.Peers {
+				if p.Outbound == outbound {
+					add(p.Node, p.IP)
+				}
+			}
+		}
+		return err
+	})
+	return all, err
+}
