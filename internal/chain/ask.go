@@ -9,16 +9,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Password in an endpoint stands for one that this process wasn't told.
+// Password is a placeholder in an endpoint for a password that this process does not have.
 const Password = "{password}"
 
-// String is the endpoint for people. Who hosts nodes for others puts the customer's key
-// into the path, the query or the user's name, so none of these is shown: "/..." stands
-// for what follows the host.
+// String returns the endpoint without credentials, for messages. RPC providers put API keys into the
+// path, the query or the user name, so all of them are hidden. "/..." replaces whatever follows the host.
 func (e Endpoint) String() string {
 	u, err := url.Parse(string(e))
 	if err != nil {
-		return "the node" // the text may hold a password all the same
+		return "the node" // text that does not parse may still contain a password
 	}
 	hidden := strings.Trim(u.EscapedPath(), "/") != "" || u.RawQuery != "" || u.Fragment != ""
 	if hidden {
@@ -31,7 +30,7 @@ func (e Endpoint) String() string {
 		u.Opaque, _, hidden = strings.Cut(u.Opaque, "/")
 	}
 	if u.User != nil {
-		if _, pair := u.User.Password(); !pair {
+		if _, hasPassword := u.User.Password(); !hasPassword {
 			u.User = url.User("xxxxx")
 		}
 	}
@@ -45,18 +44,17 @@ func (e Endpoint) String() string {
 // ErrInvalidResponse means that a response is invalid. Its text follows the name of the node or command.
 var ErrInvalidResponse = errors.New("returned an invalid response")
 
-// Retryable reports whether another node might answer where this one didn't, or the same
-// one later.
+// Retryable reports whether a failed request may succeed on another node, or later on the same node.
 func Retryable(err error) bool {
 	return fault.Is(err, fault.Transient) || errors.Is(err, ErrInvalidResponse) || errors.Is(err, ErrPruned)
 }
 
-// Ask runs f with the nodes of a in order until one answers; f must be harmless to
-// repeat. Who is catching up isn't asked.
-func Ask(ctx context.Context, a Nodes, f func(e Endpoint, n Node) error) error {
+// Ask calls f for each node in order, until a call succeeds or fails with an error that is not Retryable.
+// It skips nodes that are catching up. f must be safe to repeat.
+func Ask(ctx context.Context, nodes Nodes, f func(e Endpoint, n Node) error) error {
 	var failures []error
-	for _, e := range a.Endpoints() {
-		n, err := a.Node(ctx, e)
+	for _, e := range nodes.Endpoints() {
+		n, err := nodes.Node(ctx, e)
 		if err == nil && n.CatchingUp {
 			err = fault.New(fault.Transient, "%s is still catching up (height %d)", e, n.Height)
 		}
@@ -68,13 +66,13 @@ func Ask(ctx context.Context, a Nodes, f func(e Endpoint, n Node) error) error {
 		}
 		failures = append(failures, err)
 	}
-	return NoAnswer(a.ChainID(), failures)
+	return NoAnswer(nodes.ChainID(), failures)
 }
 
-// answers are what each node said instead of an answer.
-type answers []error
+// nodeErrors holds one error for each node that failed.
+type nodeErrors []error
 
-func (all answers) Error() string {
+func (all nodeErrors) Error() string {
 	texts := make([]string, len(all))
 	for i, err := range all {
 		texts[i] = err.Error()
@@ -82,10 +80,10 @@ func (all answers) Error() string {
 	return strings.Join(texts, " | ")
 }
 
-func (all answers) Unwrap() []error { return all }
+func (all nodeErrors) Unwrap() []error { return all }
 
-// NoAnswer is the error of a question that every node of a chain failed to answer. It is
-// a fault.Transient if all of them are.
+// NoAnswer returns the error for a query that failed on every node of a chain. Its code is
+// fault.Transient if all failures are transient, and otherwise that of the first other failure.
 func NoAnswer(chainID string, failures []error) error {
 	if len(failures) == 1 {
 		return failures[0]
@@ -97,5 +95,5 @@ func NoAnswer(chainID string, failures []error) error {
 			break
 		}
 	}
-	return fault.New(code, "no node of chain %s responded", chainID).Wrap(answers(failures))
+	return fault.New(code, "no node of chain %s responded", chainID).Wrap(nodeErrors(failures))
 }

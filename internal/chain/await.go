@@ -10,40 +10,41 @@ import (
 )
 
 const (
-	// NoLimit is a number of blocks for AwaitBlock that is never reached.
+	// NoLimit makes AwaitBlock wait for any number of blocks.
 	NoLimit = 1 << 40
-	// idleAfter is how long a chain that makes blocks on demand is given for one.
+	// idleAfter is how long a wait goes without a block before it checks whether the chain is idle. A chain
+	// with create_empty_blocks = false is idle until it receives a transaction.
 	idleAfter = 5 * time.Second
 )
 
-// Nodes are the nodes of one chain, as an adapter reaches them.
+// Nodes gives access to the nodes of one chain.
 type Nodes interface {
 	Observer
 	ChainID() string
 	Endpoints() []Endpoint
-	// Ask runs f with the nodes in turn until one answers, and tells it what the node says
-	// of itself. f must be harmless to repeat.
+	// Ask calls f with each node's endpoint and status, until a call succeeds or fails with an error
+	// that is not Retryable. f must be safe to repeat.
 	Ask(ctx context.Context, f func(e Endpoint, n Node) error) error
-	// WaitTimings is the pause between two looks at the chain, and how long it may stand
-	// still, at least, before a wait ends; a slow one has more time, see HaltDetector.
+	// WaitTimings returns the poll interval, and the minimum time without a block after which a wait
+	// fails. A slow chain gets more time; see HaltDetector.
 	WaitTimings() (poll, haltAfter time.Duration)
 }
 
-// watch is a wait for something on a chain.
-type watch struct {
+// waiter holds the state of a loop that polls a chain.
+type waiter struct {
 	HaltDetector
-	nodes  Nodes
-	node   Endpoint  // that was asked last
-	looked time.Time // when it was asked whether the chain waits for a transaction
-	idles  bool      // a chain that waits for a transaction is waited for
+	nodes          Nodes
+	lastNode       Endpoint  // the node that was queried last
+	phaseCheckedAt time.Time // when isIdle last queried a node
+	waitWhileIdle  bool      // an idle chain does not end the wait
 }
 
-// ask is Ask of the nodes. An answer is a sign of life, from its end on: the time that f
-// takes is no standstill.
-func (w *watch) ask(ctx context.Context, f func(e Endpoint, n Node) error) error {
+// ask calls Nodes.Ask, and passes the node's height to the halt detector. It takes the time after f
+// returns, so that a slow f does not count as time without a block.
+func (w *waiter) ask(ctx context.Context, f func(e Endpoint, n Node) error) error {
 	var height int64
 	err := w.nodes.Ask(ctx, func(e Endpoint, n Node) error {
-		w.node, height = e, n.Height
+		w.lastNode, height = e, n.Height
 		return f(e, n)
 	})
 	if err == nil {
@@ -52,65 +53,70 @@ func (w *watch) ask(ctx context.Context, f func(e Endpoint, n Node) error) error
 	return err
 }
 
-// waits reports, from time to time, whether the chain had time to make a block and waits
-// for a transaction instead.
-func (w *watch) waits(ctx context.Context) bool {
-	phased, tells := w.nodes.(Phased)
-	if !tells || min(w.Waited(time.Now()), time.Since(w.looked)) < idleAfter {
+// isIdle reports whether the chain has had time for a block, but waits for a transaction instead.
+// It queries a node at most once in idleAfter, and returns false in between.
+func (w *waiter) isIdle(ctx context.Context) bool {
+	phased, reportsPhase := w.nodes.(Phased)
+	if !reportsPhase || min(w.Waited(time.Now()), time.Since(w.phaseCheckedAt)) < idleAfter {
 		return false
 	}
-	w.looked = time.Now()
-	p, err := phased.Phase(ctx, w.node)
-	return err == nil && p == Idle
+	w.phaseCheckedAt = time.Now()
+	phase, err := phased.Phase(ctx, w.lastNode)
+	return err == nil && phase == Idle
 }
 
-// await looks at the chain until look says that it's over. Only ctx, a standstill of the
-// chain and errors that no other node helps with end it before.
-func await(ctx context.Context, nodes Nodes, look func(w *watch) (over bool, err error)) error {
-	pause, least := nodes.WaitTimings()
-	w := &watch{HaltDetector: NewHaltDetector(time.Now()), nodes: nodes}
+// await calls poll until it returns done. The wait fails if ctx ends, if the chain halts, or if poll
+// returns an error that is not Retryable.
+func await(ctx context.Context, nodes Nodes, poll func(w *waiter) (done bool, err error)) error {
+	interval, haltAfter := nodes.WaitTimings()
+	w := &waiter{HaltDetector: NewHaltDetector(time.Now()), nodes: nodes}
 	for {
-		over, err := look(w)
+		done, err := poll(w)
 		switch {
-		case over:
+		case done:
 			return err
 		case ctx.Err() != nil:
 			return fmt.Errorf("after block %d of chain %s: %w", w.Height(), nodes.ChainID(), context.Cause(ctx))
 		case err != nil && !Retryable(err):
 			return err
-		case w.Halted(ctx, nodes, w.node, least) && !(w.idles && w.Idle()):
-			return w.halted(err)
+		case w.Halted(ctx, nodes, w.lastNode, haltAfter) && !(w.waitWhileIdle && w.Idle()):
+			return w.haltError(err)
 		}
 		select {
-		case <-ctx.Done(): // the next look fails
-		case <-time.After(pause):
+		case <-ctx.Done(): // the next poll fails
+		case <-time.After(interval):
 		}
 	}
 }
 
-// halted is the error of a wait that saw no block for long, or, with last, no answer either.
-func (w *watch) halted(last error) error {
-	id, still := w.nodes.ChainID(), w.Waited(time.Now()).Round(time.Second)
-	if last != nil {
-		return fault.New(fault.TimedOut, "no node of chain %s responded for %s", id, still).Wrap(last)
+// haltError returns the error for a wait that saw no new block. pollErr is set if no node responded either.
+func (w *waiter) haltError(pollErr error) error {
+	id, waited := w.nodes.ChainID(), w.Waited(time.Now()).Round(time.Second)
+	if pollErr != nil {
+		return fault.New(fault.TimedOut, "no node of chain %s responded for %s", id, waited).Wrap(pollErr)
 	}
-	return fault.New(fault.TimedOut, "chain %s produced no block after height %d for %s", id, w.Height(), still).
+	return fault.New(fault.TimedOut, "chain %s produced no block after height %d for %s", id, w.Height(), waited).
 		Hint("find the cause with: %s", remedy.Doctor())
 }
 
-// AwaitBlock waits until the chain is blocks further, or done, if there is one, says so. If
-// the chain only waits for a transaction the wait ends, unless it has NoLimit: nothing is
-// under way then.
+// AwaitBlock waits until the chain has produced a number of blocks, or until done, which may be nil, returns true.
+// Unless blocks is NoLimit, it also returns when the chain is idle, because no transaction is pending then.
 func AwaitBlock(ctx context.Context, nodes Nodes, blocks int64, done func(ctx context.Context, e Endpoint) (bool, error)) error {
-	return await(ctx, nodes, func(w *watch) (bool, error) {
+	return await(ctx, nodes, func(w *waiter) (bool, error) {
 		finished := false
-		w.idles = blocks == NoLimit
+		w.waitWhileIdle = blocks == NoLimit
 		err := w.ask(ctx, func(e Endpoint, _ Node) (err error) {
 			if done != nil {
 				finished, err = done(ctx, e)
 			}
 			return err
 		})
-		return err == nil && (finished || w.Blocks() >= blocks || !w.idles && w.waits(ctx)), err
+		if err != nil {
+			return false, err
+		}
+		if finished || w.Blocks() >= blocks {
+			return true, nil
+		}
+		return !w.waitWhileIdle && w.isIdle(ctx), nil
 	})
 }

@@ -1,6 +1,6 @@
 // Package chain defines the interface between Rollcall and a proof-of-stake chain: queries (the
 // validator set at a height, the signers of a commit, a validator's staking state) and three
-// effects (stake, unstake, unjail).
+// effects, which are the methods that send a transaction (stake, unstake, unjail).
 //
 // Every Adapter must guarantee:
 //   - Queries use an explicit height wherever the chain allows it.
@@ -31,24 +31,24 @@ import (
 // "http://validator-0.validator:26657".
 type Endpoint string
 
-// Node is what a node says of itself.
+// Node is the status that a chain node reports.
 type Node struct {
 	ChainID     string
 	Version     string
 	NodeID      string
 	Height      int64     // latest block the node has
-	Earliest    int64     // earliest one that it has; 0 where a node doesn't tell
-	BlockTime   time.Time // header time of that block
+	Earliest    int64     // earliest block the node has; 0 if not reported
+	BlockTime   time.Time // header time of the latest block
 	AppHash     string    // uppercase hex, of the latest block's header
-	CatchingUp  bool      // false is no proof of being caught up: compare Height
+	CatchingUp  bool      // false does not prove that the node has caught up: compare Height
 	Peers       int
-	Address     string // consensus address of the node's own key, uppercase hex; "" where a node doesn't tell
+	Address     string // consensus address of the node's own key, uppercase hex; empty if not reported
 	VotingPower int64
 	Links       *Links `json:"-"` // nil unless the response also identified every peer
 }
 
-// Runs reports whether the node runs with the key of a consensus address, as far
-// as it tells.
+// Runs reports whether the node runs with the key of a consensus address. It is also true if the node
+// does not report its address.
 func (n Node) Runs(address string) bool { return n.Address == "" || n.Address == address }
 
 // Member is one validator of a consensus set.
@@ -64,12 +64,12 @@ type Set struct {
 	Members []Member
 }
 
-// Power returns the total voting power T of the set.
-func (s Set) Power() (t int64) {
+// Power returns the total voting power of the set.
+func (s Set) Power() (total int64) {
 	for _, m := range s.Members {
-		t += m.Power
+		total += m.Power
 	}
-	return t
+	return total
 }
 
 // Find returns the member with the consensus address.
@@ -82,7 +82,7 @@ func (s Set) Find(address string) (Member, bool) {
 	return Member{}, false
 }
 
-// Vote is what a member did in a commit.
+// Vote is a validator's precommit in a commit.
 type Vote int
 
 // The three kinds of votes (CometBFT block_id_flag 1, 2, 3).
@@ -99,29 +99,29 @@ type Commit struct {
 	Votes  map[string]Vote // by consensus address; only members of the set at Height. Read only: it may be shared
 }
 
-// Signed reports whether the address signed for the block: such votes carry the chain.
+// Signed reports whether the address voted for the block. Only such votes count toward the quorum.
 func (c Commit) Signed(address string) bool { return c.Votes[address] == ForBlock }
 
-// Voted reports whether the address gave any vote, for the block or for nil. A key that
-// votes is in use somewhere: ask this, not Signed, before a second process may get it.
+// Voted reports whether the address voted at all, for the block or for nil. Any vote shows that the key
+// is in use, so check Voted, not Signed, before a second process gets the key.
 func (c Commit) Voted(address string) bool {
 	v := c.Votes[address]
 	return v == ForBlock || v == ForNil
 }
 
-// Status is where a validator stands in its life on the chain.
+// Status is a validator's staking status.
 type Status string
 
-// Statuses: Active needs the consensus set, the others come from the stake record.
+// The statuses. They come from the staking record; only a Set shows whether a validator is in consensus.
 const (
 	Unstaked   Status = "Unstaked"   // no record, or a record without stake
 	Waiting    Status = "Waiting"    // staked, but outside the active set (max_validators)
-	Bonded     Status = "Bonded"     // the record says bonded; the set at a height decides whether it joined
+	Bonded     Status = "Bonded"     // bonded in the record; it may not be in the consensus set yet
 	Unstaking  Status = "Unstaking"  // left voluntarily; funds are still locked
-	Jailed     Status = "Jailed"     // put out for misbehaviour or downtime, can come back
-	Tombstoned Status = "Tombstoned" // put out for ever; the key must never be used again
-	// Moved is no answer of a chain: another network has the validator's key, by a handover,
-	// and its stake is that one's business.
+	Jailed     Status = "Jailed"     // removed for misbehavior or downtime; it can be unjailed
+	Tombstoned Status = "Tombstoned" // removed permanently; the key must never be used again
+	// Moved is not reported by a chain. The validator's key was handed over to another ValidatorNetwork,
+	// which now manages its stake.
 	Moved Status = "Elsewhere"
 )
 
@@ -131,46 +131,46 @@ func (s Status) Staked() bool { return s.Eligible() || s == Tombstoned }
 // Eligible reports whether a validator is in the consensus set, or can return to it with its stake and its key.
 func (s Status) Eligible() bool { return s == Bonded || s == Waiting || s == Jailed }
 
-// Record is a validator's stake record.
+// Record is a validator's staking state on the chain.
 type Record struct {
 	Status      Status
 	Tokens      string // amount staked, in the smallest unit, decimal digits
-	Power       int64  // voting power the tokens stand for
+	Power       int64  // voting power of the tokens
 	JailedUntil time.Time
 	Height      int64 // height the record was read at
-	// Address is the consensus address of the key that the record names, uppercase hex;
-	// "" without a record, and where a chain doesn't tell. On chains that let an operator
-	// rotate its key it is the newest one, which is in the set from two blocks later on.
+	// Address is the consensus address in the record, uppercase hex. It is empty without a record, and if
+	// the chain does not report it. After a key rotation it is the new key's address, which enters the
+	// set two blocks later.
 	Address string
 	// Operator is the record's operator address; empty without a record, and where a chain does not
 	// report it.
 	Operator string
-	// Foreign is true when Address is another one than that of the Identity asked for.
+	// Foreign is true if Address differs from the address of the requested Identity.
 	Foreign bool
-	// Stakeless is true on a chain whose consensus set no stake decides. Status is then Bonded for a
+	// Stakeless is true on a chain whose consensus set does not depend on stake. Status is then Bonded for a
 	// member of the set and Unstaked for any other key, and no transaction of Rollcall changes it.
 	Stakeless bool
 }
 
-// Identity is a validator's public identity on the chain. Operator and Address
-// identify it; Record needs no more, so that it works without the keys.
+// Identity is a validator's public identity on the chain. Adapter.Record needs only Operator and
+// Address, so it works without the validator's keys.
 type Identity struct {
-	// Operator address in the chain's own form. A chain has one validator for each:
-	// two identities with the same one can't both be staked. It is empty if neither the key nor the
-	// address is known; Record then finds the validator by Address.
+	// Operator is the operator address in the chain's format. An operator owns at most one validator, so
+	// two identities with the same Operator cannot both be staked. It is empty if neither the operator key
+	// nor the operator address is known; Adapter.Record then finds the validator by Address.
 	Operator string
 	Account  string // account that pays and owns the stake
 	Address  string // consensus address, uppercase hex
 	PubKey   []byte // consensus public key
 }
 
-// Receipt tells what an effect did.
+// Receipt is the result of Stake, Unstake or another method that sends a transaction.
 type Receipt struct {
-	Sent   bool   // false: the chain was already there, no transaction was sent
+	Sent   bool   // false if the change was already applied, so no transaction was sent
 	Hash   string // uppercase hex
 	Height int64  // block that holds the transaction
-	// Effective is the first height whose consensus set is changed, by the chain's
-	// own rule; whether it really is must be read from the set.
+	// Effective is the first height at which the change should be in the consensus set, according to
+	// the chain's rules. Callers must read the set to confirm it.
 	Effective int64
 	Detail    string // one line for logs and events
 }
@@ -179,35 +179,36 @@ type Receipt struct {
 // it, or the chain began later. Another node may have it.
 var ErrPruned = errors.New("the height is pruned or otherwise unavailable on the node")
 
-// Pruned is ErrPruned from a node that tells where its history begins.
+// Pruned is an ErrPruned that includes the node's lowest available height.
 type Pruned struct{ Lowest int64 }
 
 func (Pruned) Error() string { return ErrPruned.Error() }
 
-// Is makes it an ErrPruned.
+// Is makes errors.Is match ErrPruned.
 func (Pruned) Is(target error) bool { return target == ErrPruned }
 
-// Origin marks a transaction with the run that sent it. It is public on chain.
+// Origin identifies the workflow run that sends a transaction, and holds that run's callbacks.
+// Token and Run become public in the transaction's memo.
 type Origin struct {
-	Token int64  // fencing token
+	Token int64  // fencing token of the network's lock
 	Run   string // run UID
-	// Check is asked right before a broadcast; an error stops the transaction.
-	// It proves that the lock is still ours.
+	// Check verifies that the run still holds the lock. It is called right before each broadcast, and an
+	// error prevents the broadcast.
 	Check func(context.Context) error
-	// Recheck, if set, is asked before a broadcast is repeated at a later height. An error postpones it by a block.
+	// Recheck, if set, is called before a rebroadcast at a later height. An error postpones the rebroadcast by a block.
 	Recheck func(context.Context) error
 	// Record, if set, stores a transaction before its first broadcast; an error stops it.
 	Record func(context.Context, InFlight) error
-	// Settled, if set, is called when the recorded transaction needs no further watching. final is
+	// Settled, if set, is called when the recorded transaction no longer needs to be tracked. final is
 	// true if a block holds it or its sequence is used, and false if no node has it or it has expired.
 	Settled func(final bool)
 	// Sending, if set, receives a transaction's hash before its first broadcast.
 	Sending func(hash string)
-	// Offline, if set, replaces the operator key.
+	// Offline, if set, has the transaction signed outside the cluster instead of with the operator key.
 	Offline *Offline
 }
 
-// Memo is what a transaction says of its run; empty without one.
+// Memo returns the transaction memo that identifies the run; empty if there is no run.
 func (o Origin) Memo() string {
 	if o.Run == "" {
 		return ""
@@ -225,7 +226,7 @@ type StakeRequest struct {
 	Displace Displace
 }
 
-// UnstakeRequest asks that a validator's whole own stake be withdrawn.
+// UnstakeRequest asks that a validator's whole self-delegation be withdrawn. Unjail and Rotate also use it.
 type UnstakeRequest struct {
 	Keys     keys.Validator
 	Origin   Origin
@@ -237,29 +238,26 @@ type Observer interface {
 	Node(ctx context.Context, e Endpoint) (Node, error)
 	// Set returns the consensus set at height; 0 means the node's latest height.
 	Set(ctx context.Context, e Endpoint, height int64) (Set, error)
-	// Commits returns the canonical commits of heights from to to, both included.
-	// to must be below the node's latest height: the commit of the latest block
-	// is still that node's own view. Of heights that the node doesn't have the error is
-	// ErrPruned, a Pruned if it tells what it has: ask for less, or another node.
+	// Commits returns the canonical commits of the heights [from, to]. to must be below the node's
+	// latest height, whose commit is not canonical yet. If the node lacks a height, the error is
+	// ErrPruned, or a Pruned with the node's lowest height. Request fewer heights then, or use another node.
 	Commits(ctx context.Context, e Endpoint, from, to int64) ([]Commit, error)
 }
 
-// Adapter speaks to one kind of chain. Methods that take no endpoint try the
+// Adapter implements the queries and transactions of one kind of chain. Methods that take no endpoint try the
 // configured ones in order until one answers.
 type Adapter interface {
 	Observer
 	Endpoints() []Endpoint
 	// Check compares the adapter's options with the chain, before anything is changed.
-	// validators are all of this deployment's, staked or not. A fault.Config error names
-	// the wrong value and, if the chain tells it, the right one; a fault.Refused error
-	// says why this chain's validators can't be managed at all. Nodes that don't answer
-	// are a fault.Transient. Ask it where Identity has just been called with the keys: it
-	// can tell more then.
+	// validators are all of the network's validators, staked or not. A fault.Config error names
+	// the wrong value and, if the chain reports it, the right one. A fault.Refused error explains
+	// why this chain's validators cannot be managed at all. If no node responds, the error is a
+	// fault.Transient. The diagnosis is more precise if Identity was called with the keys before.
 	Check(ctx context.Context, validators []Identity) error
-	// Identity asks no node. It uses the operator key if k has one, and else k.OperatorAddress.
+	// Identity queries no node. It uses the operator key if k has one, and otherwise k.OperatorAddress.
 	Identity(k keys.Validator) (Identity, error)
-	// Power returns the voting power that a stake of amount stands for, without
-	// asking the chain.
+	// Power converts a stake amount to voting power, without a query.
 	Power(amount string) (int64, error)
 	Record(ctx context.Context, id Identity) (Record, error)
 	// Preflight finds everything that would make a stake fail, without sending:
@@ -273,16 +271,16 @@ type Adapter interface {
 	Outcome(ctx context.Context, tx InFlight) (Outcome, error)
 }
 
-// Rotator is an Adapter of a chain on which a validator may get another consensus key.
+// Rotator is an Adapter of a chain on which a validator can rotate its consensus key.
 type Rotator interface {
 	// PreflightRotate finds everything that would make Rotate fail, without sending.
 	PreflightRotate(ctx context.Context, r UnstakeRequest) error
-	// Rotate has the chain take the request's consensus key for the operator's validator. The
-	// old one still signs the block after the transaction's.
+	// Rotate changes the consensus key of the operator's validator to the request's key. The old key
+	// still signs the block that follows the transaction's block.
 	Rotate(ctx context.Context, r UnstakeRequest) (Receipt, error)
 }
 
-// Jailer is an Adapter of a chain that jails whoever misses too many blocks.
+// Jailer is an Adapter of a chain that jails validators for downtime.
 type Jailer interface {
 	// MayMiss returns how many more blocks in a row a validator may miss; negative if the chain has
 	// answered that it does not count missed blocks.

@@ -2,13 +2,41 @@ package chain
 
 import (
 	"net/url"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// CredentialSecret is the Secret with the variables that addresses refer to. Every Rollcall pod
-// that runs steps reads it.
+// CredentialSecret is the Secret with the environment variables that RPC addresses refer to, as in
+// https://rpc.example.com/{ROLLCALL_RPC_KEY}. Every Rollcall pod that runs steps reads it.
 const CredentialSecret = "rollcall-settings"
+
+// CredentialPrefix begins the name of every variable that an address may refer to. The prefix
+// keeps an address from disclosing any other variable to its host.
+const CredentialPrefix = "ROLLCALL_RPC_"
+
+var credentialReference = regexp.MustCompile(`\{` + CredentialPrefix + `[A-Z0-9_]+\}`)
+
+// FillCredentials replaces each {ROLLCALL_RPC_NAME} in a text with that environment variable. A
+// variable that is unset or empty is a fault.Config.
+func FillCredentials(text string) (filled string, err error) {
+	filled = credentialReference.ReplaceAllStringFunc(text, func(reference string) string {
+		name := strings.Trim(reference, "{}")
+		value := strings.TrimSpace(os.Getenv(name)) // a value from a file often ends with a line break
+		if value == "" && err == nil {
+			err = fault.New(fault.Config, "an address refers to %s, which is not set", name).
+				Hint("add the entry %s to Secret %s in the network's namespace", name, CredentialSecret)
+		}
+		return value
+	})
+	if err != nil {
+		return "", err
+	}
+	return filled, nil
+}
 
 // CredentialVariables returns the variables that an address refers to, sorted.
 func CredentialVariables(address string) (names []string) {
@@ -31,7 +59,10 @@ const omitted = "/..."
 // each of them. Other text is unchanged.
 func WithoutCredentials(address string) string {
 	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == "" {
+	if err != nil || u.Host == "" {
+		return address
+	}
+	if u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == "" {
 		return address
 	}
 	return u.Scheme + "://" + u.Host + omitted

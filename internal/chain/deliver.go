@@ -10,156 +10,166 @@ import (
 )
 
 const (
-	// againAfter is after how many blocks a transaction that is in none of them is offered
-	// once more: the node that had it may be gone.
-	againAfter = 3
-	// settle is how many blocks longer than it may get into one a transaction is looked
-	// for: a node's index follows its blocks.
-	settle = 2
+	// rebroadcastAfter is the number of blocks after which a transaction that is not included yet is
+	// broadcast again. The node that had it in its mempool may have restarted.
+	rebroadcastAfter = 3
+	// indexLagBlocks is how many blocks past InFlight.Until the search for a transaction continues,
+	// because a node indexes a block after it commits the block.
+	indexLagBlocks = 2
 )
 
-// Delivery is a signed transaction, and how its chain takes and finds it.
+// Delivery is a signed transaction, with the adapter's functions to broadcast it and to find it.
 type Delivery struct {
 	InFlight
-	// Broadcast gives the transaction, always the same bytes, to a node. Without an error the
-	// node has it; maybe says that it could have it all the same. After a fault.Transient
-	// it is offered again; any other error is the chain's no.
-	Broadcast func(e Endpoint) (maybe bool, err error)
-	// Find looks for it in a node's blocks up to height. Nil means that it isn't there, but
-	// may still come.
+	// Broadcast sends the transaction to a node, always with the same bytes. A nil error means that the node
+	// accepted the transaction. With an error, mayHaveSent reports that the node may still have received it.
+	// Deliver broadcasts again after a Retryable error. Any other error is a rejection by the chain.
+	Broadcast func(e Endpoint) (mayHaveSent bool, err error)
+	// Find searches a node's blocks up to height for the transaction. A nil result means that the
+	// transaction is not included yet.
 	Find func(e Endpoint, height int64) (*TxResult, error)
 }
 
-// TxResult is what has become of a transaction for good.
+// TxResult is the final result of a transaction.
 type TxResult struct {
-	Height int64 // of the block that holds it
-	Err    error // why it had no effect, or never gets into a block
+	Height int64 // height of the block that includes the transaction
+	Err    error // why the transaction failed, or was not included
 }
 
-// Deliver brings a transaction into a block. It is offered to one node after the other, and
-// again after some blocks that don't hold it, until its fate is known. Twice the same bytes
-// are harmless, since a chain takes them once, and the lock is asked before each time. An
-// error tells whether the transaction may still get into a block.
-func Deliver(ctx context.Context, nodes Nodes, d Delivery, o Origin) (Receipt, error) {
-	if o.Record != nil {
-		if err := o.Record(ctx, d.InFlight); err != nil {
+// Deliver broadcasts a transaction and waits for its result. It tries the nodes in order, and broadcasts
+// again if the transaction is not included after a few blocks. A rebroadcast is safe, because a chain
+// executes the same bytes only once. Origin.Check verifies the network's lock before every broadcast.
+// The error's message states whether the transaction may still be included.
+func Deliver(ctx context.Context, nodes Nodes, d Delivery, origin Origin) (Receipt, error) {
+	if origin.Record != nil {
+		if err := origin.Record(ctx, d.InFlight); err != nil {
 			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", d.Hash, err)
 		}
 	}
-	if o.Sending != nil {
-		o.Sending(d.Hash)
+	if origin.Sending != nil {
+		origin.Sending(d.Hash)
 	}
-	p := parcel{Delivery: d, origin: o}
-	err := await(ctx, nodes, func(w *watch) (bool, error) {
-		err := p.look(ctx, w, o.Recheck)
-		return p.fate != nil, err
+	tx := pendingTx{Delivery: d, origin: origin}
+	err := await(ctx, nodes, func(w *waiter) (bool, error) {
+		err := tx.poll(ctx, w, origin.Recheck)
+		return tx.result != nil, err
 	})
-	if o.Settled != nil && (p.found || !p.held) {
-		o.Settled(p.found)
+	if origin.Settled != nil && (tx.found || !tx.mayBeInMempool) {
+		origin.Settled(tx.found)
 	}
 	switch {
-	case p.fate == nil:
-		return Receipt{}, p.pending(err)
-	case p.fate.Err != nil:
-		return Receipt{}, p.fate.Err
+	case tx.result == nil:
+		return Receipt{}, tx.wrapError(err)
+	case tx.result.Err != nil:
+		return Receipt{}, tx.result.Err
 	}
-	return Receipt{Sent: true, Hash: d.Hash, Height: p.fate.Height}, nil
+	return Receipt{Sent: true, Hash: d.Hash, Height: tx.result.Height}, nil
 }
 
-// parcel is a transaction on its way.
-type parcel struct {
+// pendingTx is the state of one call of Deliver.
+type pendingTx struct {
 	Delivery
-	origin  Origin
-	fate    *TxResult
-	offered bool
-	found   bool  // Find has returned the fate
-	held    bool  // a node has it, or may have it
-	again   int64 // it is offered again to a node with this height
-	last    error // why a node didn't take it, or couldn't tell
+	origin         Origin
+	result         *TxResult // set when the wait is over
+	attempted      bool      // Broadcast was called at least once
+	found          bool      // result comes from Find
+	mayBeInMempool bool      // a node has the transaction, or may have it
+	nextBroadcast  int64     // a node must have this height to get the next broadcast
+	lastErr        error     // why the last broadcast or search failed
 }
 
-// look finds the transaction, or offers it if it is time to. recheck, unless it is nil, must allow a repetition.
-func (p *parcel) look(ctx context.Context, w *watch, recheck func(context.Context) error) error {
-	if w.waits(ctx) { // for a transaction, so that it hasn't this one: whoever had it is gone
-		p.held, p.again = false, 0
+// poll searches for the transaction, and broadcasts it if a broadcast is due. If recheck is not nil,
+// a rebroadcast needs its approval.
+func (tx *pendingTx) poll(ctx context.Context, w *waiter, recheck func(context.Context) error) error {
+	if w.isIdle(ctx) {
+		// An idle chain has empty mempools, so the node that had the transaction has lost it.
+		tx.mayBeInMempool, tx.nextBroadcast = false, 0
 	}
 	var height int64
-	var repeat bool
+	var needsRecheck bool
 	err := w.ask(ctx, func(e Endpoint, n Node) (err error) {
 		height = n.Height
-		if p.offered {
-			p.fate, err = p.Find(e, height)
-			p.found = p.fate != nil
+		if tx.attempted {
+			tx.result, err = tx.Find(e, height)
+			tx.found = tx.result != nil
 		}
-		if err != nil || p.fate != nil || height < p.again || height >= p.Until {
+		due := height >= tx.nextBroadcast && height < tx.Until
+		if err != nil || tx.result != nil || !due {
 			return err
 		}
-		if repeat = p.again > 0 && recheck != nil; repeat {
+		needsRecheck = tx.nextBroadcast > 0 && recheck != nil
+		if needsRecheck {
 			return nil
 		}
-		return p.offer(ctx, e, height)
+		return tx.broadcast(ctx, e, height)
 	})
 	switch {
-	case repeat:
+	case needsRecheck:
 		refusal := recheck(ctx)
 		if refusal == nil {
-			return p.look(ctx, w, nil)
+			return tx.poll(ctx, w, nil)
 		}
-		p.last, p.again = fmt.Errorf("it was not sent again: %w", refusal), height+1
+		tx.lastErr = fmt.Errorf("it was not sent again: %w", refusal)
+		tx.nextBroadcast = height + 1
 	case err != nil && !Retryable(err):
 		return err
-	case err != nil: // it isn't offered to the same nodes again before the next block
-		p.last, p.again = err, max(p.again, height+1)
+	case err != nil:
+		// Every node has failed. Wait for the next block before another broadcast.
+		tx.lastErr = err
+		tx.nextBroadcast = max(tx.nextBroadcast, height+1)
 	}
-	if p.fate == nil && height >= p.Until+settle {
-		p.fate = &TxResult{Err: p.tooLate()}
+	if tx.result == nil && height >= tx.Until+indexLagBlocks {
+		tx.result = &TxResult{Err: tx.timeOut()}
 	}
 	return err
 }
 
-// offer gives the transaction to a node, if the lock is still ours.
-func (p *parcel) offer(ctx context.Context, e Endpoint, height int64) error {
-	if p.origin.Check != nil {
-		if err := p.origin.Check(ctx); err != nil {
-			p.fate = &TxResult{Err: p.pending(err)}
+// broadcast sends the transaction to a node. It ends the delivery instead if the run has lost the lock.
+func (tx *pendingTx) broadcast(ctx context.Context, e Endpoint, height int64) error {
+	if tx.origin.Check != nil {
+		if err := tx.origin.Check(ctx); err != nil {
+			tx.result = &TxResult{Err: tx.wrapError(err)}
 			return nil
 		}
 	}
-	p.offered = true
-	maybe, err := p.Broadcast(e)
-	p.held = p.held || maybe || err == nil
+	tx.attempted = true
+	mayHaveSent, err := tx.Broadcast(e)
+	tx.mayBeInMempool = tx.mayBeInMempool || mayHaveSent || err == nil
 	switch {
 	case err == nil:
-		p.last, p.again = nil, height+againAfter
-	case p.held && !Retryable(err): // a node refuses what another one may have
-		p.last, p.again = err, height+1
+		tx.lastErr = nil
+		tx.nextBroadcast = height + rebroadcastAfter
+	case tx.mayBeInMempool && !Retryable(err):
+		// The rejection is not final, because another node may have the transaction in its mempool.
+		tx.lastErr = err
+		tx.nextBroadcast = height + 1
 		return nil
 	}
 	return err
 }
 
-// tooLate is the error of a transaction that is in none of the blocks it was meant for.
-func (p *parcel) tooLate() error {
-	err := fmt.Errorf("the transaction is in no block up to height %d", p.Until)
-	if p.Expires {
-		p.held = false
+// timeOut returns the error for a transaction that was not included by height Until.
+func (tx *pendingTx) timeOut() error {
+	err := fmt.Errorf("the transaction is in no block up to height %d", tx.Until)
+	if tx.Expires {
+		tx.mayBeInMempool = false
 		err = fmt.Errorf("%w, and has expired", err)
 	}
-	if p.last != nil {
-		err = fmt.Errorf("%w: %w", err, p.last)
+	if tx.lastErr != nil {
+		err = fmt.Errorf("%w: %w", err, tx.lastErr)
 	}
-	return p.pending(fault.New(fault.TimedOut, "%w", err).Hint("rerun the operation"))
+	return tx.wrapError(fault.New(fault.TimedOut, "%w", err).Hint("rerun the operation"))
 }
 
-// pending says of an error whether the transaction may still get into a block.
-func (p *parcel) pending(err error) error {
+// wrapError adds to an error whether the transaction may still be included.
+func (tx *pendingTx) wrapError(err error) error {
 	switch {
-	case !p.held:
-		return fmt.Errorf("send transaction %s: %w", p.Hash, err)
-	case p.Expires:
-		return fmt.Errorf("wait for transaction %s, which may still be included up to block %d: %w", p.Hash, p.Until, err)
+	case !tx.mayBeInMempool:
+		return fmt.Errorf("send transaction %s: %w", tx.Hash, err)
+	case tx.Expires:
+		return fmt.Errorf("wait for transaction %s, which may still be included up to block %d: %w", tx.Hash, tx.Until, err)
 	}
-	return fmt.Errorf("wait for transaction %s, which may still be included in a block: %w", p.Hash, err)
+	return fmt.Errorf("wait for transaction %s, which may still be included in a block: %w", tx.Hash, err)
 }
 
 // Unsent reports whether a request certainly didn't reach a node.

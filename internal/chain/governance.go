@@ -11,14 +11,14 @@ import (
 // VoteRules are the parameters by which a chain decides a proposal.
 type VoteRules struct {
 	Period time.Duration
-	// Deposit starts the voting period, for example "10000000stake".
+	// Deposit is the minimum deposit, which starts the voting period, for example "10000000stake".
 	Deposit string
 	// Quorum is the share of the power that must vote. Of that power, more than Threshold must vote yes,
 	// and at most Veto may veto.
 	Quorum, Threshold, Veto *big.Rat
 }
 
-// PassesAlone reports whether the yes votes of some power decide a proposal, however the remaining power votes.
+// PassesAlone reports whether a proposal passes if power, out of total, votes yes, however the rest votes.
 func (r VoteRules) PassesAlone(power, total int64) bool {
 	if total <= 0 {
 		return false
@@ -44,9 +44,9 @@ type ProposalRecord struct {
 	Proposal
 	Status   ProposalStatus
 	Proposer string // account address
-	// Run is Origin.Run of the request that submitted it; empty if Rollcall did not.
+	// Run identifies the Rollcall workflow run that submitted the proposal; empty if Rollcall did not submit it.
 	Run string
-	// Messages is the number of messages that it executes, including the plan.
+	// Messages is the number of messages in the proposal, including the upgrade plan.
 	Messages int
 	// VotingEnd is zero before the voting period.
 	VotingEnd time.Time
@@ -61,7 +61,7 @@ func (p ProposalRecord) Open() bool { return p.Status == InDepositPeriod || p.St
 type ProposeRequest struct {
 	Keys    keys.Validator
 	Upgrade Upgrade
-	// MinHeight is the oldest state that may show that no such proposal exists.
+	// MinHeight is the lowest height whose state is trusted to show that the proposal does not exist yet.
 	MinHeight int64
 	Origin    Origin
 }

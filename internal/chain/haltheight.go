@@ -15,7 +15,7 @@ var ErrHaltUnreported = errors.New("the node does not report its halt height")
 type Halter interface {
 	// HaltHeight returns the halt height that is in effect on a node; 0 for none.
 	HaltHeight(ctx context.Context, e Endpoint) (int64, error)
-	// HaltVariable returns the variable that a node's binary reads, unless its file was renamed. It is
-	// empty if the node does not report the binary's name.
+	// HaltVariable returns the environment variable that sets a node's halt-height. The result is wrong if
+	// the binary's file was renamed, and empty if the node does not report the binary's name.
 	HaltVariable(ctx context.Context, e Endpoint) (string, error)
 }

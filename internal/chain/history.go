@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Historian is an Observer that can distinguish two histories with the same chain ID.
+// Historian is an Observer that reports block hashes, which distinguish two chains with the same chain ID.
 type Historian interface {
 	// BlockHash returns the hash and the time of a block below the node's latest height. It never
 	// answers from a cache. The error is ErrPruned if the node lacks the block.

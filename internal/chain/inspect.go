@@ -7,12 +7,12 @@ type Inspection struct {
 	// Height is the last block that the application has committed. It is below Node.Height while
 	// the node has a block that it has not executed.
 	Height  int64
-	AppHash string // after that block, in uppercase hex
-	Version string // of the application; empty if it reports none
-	Round   int    // of the next block; 0 if the node does not report it
+	AppHash string // app hash after that block, in uppercase hex
+	Version string // application version; empty if not reported
+	Round   int    // consensus round of the next block; 0 if not reported
 	// Stuck is true if the node is in the prevote step although it has the prevotes that end this step.
-	// CometBFT counts them only when a new one arrives. That never happens for a restarted node which has
-	// received them all early, and whose signer refuses to replace its own earlier prevote.
+	// CometBFT counts prevotes only when a new prevote arrives. None arrives at a restarted node that received
+	// all other prevotes early, if its signer refuses to sign a second prevote for the round.
 	Stuck bool
 }
 

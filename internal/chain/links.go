@@ -8,18 +8,18 @@ import (
 // Peer is a node to which another node is connected.
 type Peer struct {
 	ID string
-	IP string // of the connection; empty if it is not reported
+	IP string // remote IP of the connection; empty if not reported
 }
 
 // Links are a node's peer-to-peer connections.
 type Links struct {
-	ID    string // of the node itself
+	ID    string // the node's own ID
 	Peers []Peer
 	// Head is the node's latest block; zero if it is unknown.
 	Head Head
 }
 
-// Head is how far a node has followed the chain.
+// Head describes a node's latest block.
 type Head struct {
 	Height     int64
 	Time       time.Time
@@ -38,11 +38,11 @@ type Linked interface {
 type PeerState struct {
 	Peer
 	Moniker string
-	// Deciding is the height on which the peer's consensus works; 0 while the peer syncs.
+	// Deciding is the height that the peer's consensus is deciding; 0 while the peer syncs.
 	Deciding int64
 }
 
-// PeerInspector is a Linked whose nodes report how far their peers are. The response may be large.
+// PeerInspector is an Observer whose nodes report their peers' heights. The response may be large.
 type PeerInspector interface {
 	PeerStates(ctx context.Context, e Endpoint) ([]PeerState, error)
 }

@@ -13,14 +13,14 @@ type Capped interface {
 	Excluded(ctx context.Context, id Identity) (bool, error)
 }
 
-// Ranked is an Adapter of a chain that fills a limited consensus set with its strongest candidates.
+// Ranked is an Adapter of a chain that fills a limited consensus set with the validators that have the most power.
 type Ranked interface {
 	// Candidates returns the validators that are eligible for the set, whether or not they are members.
 	// Address is empty for a validator outside the set whose type of key is not supported.
 	Candidates(ctx context.Context) ([]Member, error)
 }
 
-// RefuseStakeless is the error for an action that needs a transaction where Record.Stakeless is true.
+// RefuseStakeless returns the error for an action that needs a transaction, on a chain whose set does not depend on stake.
 func RefuseStakeless(action string) *fault.Error {
 	return fault.New(fault.Refused, "cannot %s: the chain's validator set does not come from x/staking", action).
 		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), then run %s or %s", remedy.ScaleN(), remedy.Remove("NAME"))

@@ -23,20 +23,20 @@ type Delegator interface {
 	Delegated(ctx context.Context, id Identity) (amount string, err error)
 }
 
-// Displace returns an error unless a validator that joins a full active set may push out the
-// members with these consensus addresses. A nil Displace allows none.
+// Displace decides whether a validator may join a full active set. addresses are the consensus addresses
+// of the validators that would drop out. An error forbids the change, and so does a nil Displace.
 type Displace func(addresses []string) error
 
 // Unsigned is a transaction for a signer outside the cluster.
 type Unsigned struct {
 	// JSON is the form that the chain's CLI signs.
 	JSON string
-	// Account must sign. The signature also covers the number and the sequence, in decimal digits.
+	// Account is the account that must sign. The signature also covers AccountNumber and Sequence, which are decimal.
 	Account, AccountNumber, Sequence string
 }
 
-// Offline makes an effect of an OfflineSigner work without the operator key. An effect that needs
-// a transaction sends Signed. Without Signed it returns a *SignatureRequired error.
+// Offline makes an OfflineSigner's Stake, Unstake and similar methods work without the operator key.
+// If a transaction is needed, the method sends Signed. Without Signed it returns a *SignatureRequired error.
 type Offline struct {
 	// Prepared is the result of an earlier attempt, or nil. It is returned again while it is valid,
 	// because signatures may have been collected for it.
@@ -45,12 +45,12 @@ type Offline struct {
 	Signed []byte
 }
 
-// SignatureRequired is the error of an offline effect that has prepared its transaction.
+// SignatureRequired is the error that carries a transaction which is prepared for offline signing.
 type SignatureRequired struct{ Unsigned }
 
 func (e *SignatureRequired) Error() string { return "account " + e.Account + " must sign offline" }
 
-// OfflineSigner is an Adapter whose effects support Origin.Offline.
+// OfflineSigner is an Adapter that supports Origin.Offline.
 type OfflineSigner interface {
 	// CheckSigned returns an error unless signed is the prepared transaction and the account's
 	// sequence is still unused. It sends nothing, and does not verify the signatures.

@@ -11,13 +11,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Options reads what an adapter is set up with, and gathers everything that is wrong.
+// Options parses an adapter's options (spec.chain.options), and collects all problems for Err.
 type Options struct {
 	given, defaults map[string]string
 	problems        []string
 }
 
-// ReadOptions reads the options of an adapter that knows those in defaults.
+// ReadOptions returns a parser for the given options. An option without an entry in defaults is a problem.
 func ReadOptions(given, defaults map[string]string) *Options {
 	o := &Options{given: given, defaults: defaults}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -37,7 +37,7 @@ func (o *Options) Text(name string) string {
 	return o.defaults[name]
 }
 
-// Bad notes that an option isn't what it has to be.
+// Bad records that an option is invalid. want describes the valid values.
 func (o *Options) Bad(name, want string) {
 	o.problems = append(o.problems, fmt.Sprintf("%s %q is not %s", name, o.Text(name), want))
 }
@@ -60,7 +60,7 @@ func (o *Options) Bool(name string) bool {
 	return b
 }
 
-// Duration returns an option that is a time from a second to a day.
+// Duration returns an option that is a duration from one second to one day.
 func (o *Options) Duration(name string) time.Duration {
 	d, err := time.ParseDuration(o.Text(name))
 	if err != nil || d < time.Second || d > 24*time.Hour {
@@ -69,7 +69,7 @@ func (o *Options) Duration(name string) time.Duration {
 	return d
 }
 
-// Err is a fault.Config with all that is wrong, or nil.
+// Err returns a fault.Config that lists all problems, or nil.
 func (o *Options) Err() error {
 	if o.problems == nil {
 		return nil

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Previewer is an Adapter that can check a run's transactions while the run is planned.
+// Previewer is an Adapter that can check a workflow run's transactions before the run changes anything.
 type Previewer interface {
 	// Preview returns the error that the chain's present state would give a transaction. It sends
 	// nothing, reserves nothing, and needs no operator key if the keys have the operator address.
-	// The error contains a *Temporary if it ends at a known time.
+	// The error contains a *Temporary if its cause ends at a known time.
 	Preview(ctx context.Context, tx PlannedTx) error
 }
 
-// Effect is one of the three effects of an Adapter.
+// Effect is the kind of a transaction: stake, unstake or unjail.
 type Effect string
 
 // The effects.
@@ -27,14 +27,14 @@ const (
 type PlannedTx struct {
 	Effect Effect
 	StakeRequest
-	// After has the voting power, by operator address, of the validators that the run brings into the set first.
+	// After maps operator address to voting power, for the validators that the run adds to the set before this transaction.
 	After map[string]int64
 }
 
 // Temporary is a refusal that ends by itself, such as that of an account whose tokens are still unbonding.
 type Temporary struct {
 	Err error
-	// Left is the time until then, by the chain's clock.
+	// Left is the time until the refusal ends, by the chain's clock.
 	Left time.Duration
 }
 

@@ -2,12 +2,12 @@ package chain
 
 import "time"
 
-// History is how the blocks of another node relate to a node's last block.
+// History is the result of comparing a node's last block with the blocks of another node.
 type History int
 
-// The relations.
+// The results of CompareHistory.
 const (
-	// UnknownHistory means that the other node's blocks prove nothing, or that they are the older ones.
+	// UnknownHistory means that the comparison is inconclusive, or that the other node has the older history.
 	UnknownHistory History = iota
 	// SameHistory means that the other node has that block.
 	SameHistory
@@ -22,7 +22,8 @@ const (
 // height, so in one history no block at or below a height is later than the block at that height. Unlike a hash, the
 // time can be compared across heights, and shows which history came first.
 func CompareHistory(own, other Node, timeAt func(height int64) (time.Time, error)) History {
-	if own.Height == 0 || own.BlockTime.IsZero() || other.Height == 0 || other.Earliest > own.Height {
+	noBlock := own.Height == 0 || own.BlockTime.IsZero() || other.Height == 0
+	if noBlock || other.Earliest > own.Height {
 		return UnknownHistory
 	}
 	at := other.BlockTime

@@ -5,28 +5,27 @@ import (
 	"errors"
 )
 
-// Upgrade is a change of the chain's program that is planned: nodes with the old one stop at
-// Height, and those with the new one don't run before.
+// Upgrade is a scheduled software upgrade, like an x/upgrade plan. The old binary stops at Height,
+// and the new binary refuses to run before that height.
 type Upgrade struct {
-	Name   string `json:"name,omitempty"` // not known when nobody tells
+	Name   string `json:"name,omitempty"` // empty if unknown
 	Height int64  `json:"height"`
 }
 
-// ErrNoUpgrades is why a chain never plans an upgrade.
+// ErrNoUpgrades means that a chain cannot schedule upgrades.
 var ErrNoUpgrades = errors.New("no x/upgrade module")
 
-// Upgrader is an Adapter of a chain that plans its upgrades itself.
+// Upgrader is an Adapter of a chain that schedules upgrades on chain.
 type Upgrader interface {
-	// PlannedUpgrade returns the next upgrade; its Height is 0 when none is planned. From
-	// the block at Height on, which the new program makes, it is planned no more. A chain
-	// that can't plan any returns ErrNoUpgrades.
+	// PlannedUpgrade returns the next upgrade; its Height is 0 if none is scheduled. The plan disappears
+	// when the new binary commits the block at Height. A chain without x/upgrade returns ErrNoUpgrades.
 	PlannedUpgrade(ctx context.Context) (Upgrade, error)
 	// PlannedUpgradeAt returns the plan in one node's last committed state. A node that has
 	// halted for an upgrade has the block at its Height, and still returns the plan.
 	PlannedUpgradeAt(ctx context.Context, e Endpoint) (Upgrade, error)
 }
 
-// UpgradeHistory is an Upgrader whose chain remembers the upgrades that it has applied.
+// UpgradeHistory is an Upgrader whose chain records the upgrades that it has applied.
 type UpgradeHistory interface {
 	// AppliedUpgrade returns the height at which a node applied the named upgrade; 0 if it has not.
 	AppliedUpgrade(ctx context.Context, e Endpoint, name string) (height int64, err error)

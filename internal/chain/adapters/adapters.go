@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Of returns the adapter of a network's chain, as New does, if its options fit the network.
+// Of checks that the chain options suit the network's spec, and then calls New.
 func Of(s v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
 	if len(s.Workload.Names) > 0 && strings.TrimSpace(s.Chain.Options["operatorIndex"]) == cosmos.Ordinal {
 		return nil, fault.New(fault.Config, "the chain option operatorIndex cannot be %s in a network with spec.workload.names: "+
@@ -24,10 +24,11 @@ func Of(s v1alpha1.ValidatorNetworkSpec, endpoints []chain.Endpoint, client ...c
 	return New(s.Chain, endpoints, client...)
 }
 
-// New returns the adapter of a chain, which asks the endpoints in order: those of the
-// validators' own nodes. One address for several of them is refused, since what a node
-// says of itself, such as its key, would then be said of another validator. Other
-// chains' nodes don't tell theirs. client is for the chains that OnCometBFT names.
+// New returns the adapter for a chain. endpoints are the validators' own nodes, in the order in which
+// the adapter tries them. The client options apply only to the adapters for which OnCometBFT is true.
+//
+// Those adapters need a separate endpoint for each validator, because a CometBFT node reports its own
+// consensus key. With a shared endpoint, that key would be attributed to the wrong validator.
 func New(c v1alpha1.ChainSpec, endpoints []chain.Endpoint, client ...comet.Option) (chain.Adapter, error) {
 	if OnCometBFT(c.Adapter) && len(endpoints) > 1 && endpoints[0] == endpoints[1] {
 		return nil, fault.New(fault.Config, "spec.chain.rpc gives every validator the same address, "+
@@ -51,16 +52,17 @@ func New(c v1alpha1.ChainSpec, endpoints []chain.Endpoint, client ...comet.Optio
 		Hint("set spec.chain.adapter to cosmos, cometbft, pocket or exec")
 }
 
-// OnCometBFT reports whether an adapter asks its chain by CometBFT's RPC alone.
+// OnCometBFT reports whether an adapter uses only CometBFT's RPC.
 func OnCometBFT(adapter string) bool { return adapter == "cosmos" || adapter == "cometbft" }
 
-// Stakeless reports whether a chain's records are chain.Record.Stakeless. Its validators have no operators.
+// Stakeless reports whether a chain's consensus set does not depend on stake; see chain.Record.Stakeless.
+// The validators of such a chain have no operators.
 func Stakeless(c v1alpha1.ChainSpec) bool {
 	return OnCometBFT(c.Adapter) && cosmos.Stakeless(c.Options)
 }
 
-// OperatorEntry is the entry of a validator's Secret that holds its operator key,
-// empty on chains whose validators have none.
+// OperatorEntry returns the entry of a validator's Secret that holds its operator key.
+// It is empty on chains without operator keys.
 func OperatorEntry(s v1alpha1.ValidatorNetworkSpec) string {
 	if s.Chain.Adapter == "cometbft" || Stakeless(s.Chain) {
 		return ""

@@ -1,17 +1,17 @@
 // Package halt defines after how long without a block a chain counts as halted.
 //
-// A halt is first suspected, and then confirmed. Waits react to a suspected halt, which one node can
-// show. The status and the board report only a confirmed halt, for which a census also queries several
-// nodes. A chain whose nodes pause between two blocks or wait
-// for a transaction is not halted, however long that takes.
+// A halt is first suspected, and then confirmed. A wait for blocks ends at a suspected halt, for which
+// one node is enough. The network's status and the live view report only a confirmed halt, for which
+// the health check queries several nodes. A chain whose nodes wait for timeout_commit or for a
+// transaction is not halted, however long that takes.
 package halt
 
 import "time"
 
-// Threshold is how long a chain must produce no block.
+// Threshold is the time without a block after which a chain counts as halted.
 type Threshold struct {
-	floor  time.Duration
-	blocks int
+	floor  time.Duration // minimum time, however fast the chain is
+	blocks int           // minimum number of block intervals
 }
 
 var (
@@ -23,12 +23,12 @@ var (
 	Confirmed = Threshold{floor: 30 * time.Second, blocks: 11}
 )
 
-// unphasedFloor applies where nodes do not report whether they are between two blocks. Such a chain
+// unphasedFloor is the floor for chains whose nodes do not report their consensus step. Such a chain
 // may change from a block every second to a block every minute without any sign.
 const unphasedFloor = 90 * time.Second
 
-// Floor returns the threshold of the fastest chain. phased is true if the nodes report whether they
-// are between two blocks.
+// Floor returns the minimum of the threshold, whatever the block interval. phased is true if the nodes
+// report their consensus step (see chain.Phased).
 func (t Threshold) Floor(phased bool) time.Duration {
 	if phased {
 		return t.floor

@@ -14,13 +14,13 @@ var (
 	stackField = regexp.MustCompile(`[ ,]"?stack"?[=:].*`)
 	// stackLine matches the lines of Go's stack traces and register dumps.
 	stackLine = regexp.MustCompile(`^\s|^$|^goroutine \d|^created by |^[\w./@%*()\[\]-]+\(.*\)$|^runtime stack:|^\[signal |^\.\.\..* elided|^\w+ +0x[0-9a-f]+$|^PC=0x|^signal arrived `)
-	// noise matches what else is never a cause: usage text, a wrapper's report of the exit, and informational logs.
+	// noise matches other lines that never explain a crash: usage text, a wrapper's report of the exit, and info or debug logs.
 	noise = regexp.MustCompile(`^(Usage|Flags|Global Flags|Aliases):$|^(Use|Run) ["'].*--help["']|^(Error: )?exit status \d+$|\b(INF|DBG)\b|^[ID]\[|(?i:"level":"(info|debug)")`)
 	// usageHead matches the part of cobra's usage text that may have lines without indentation.
 	usageHead = regexp.MustCompile(`(?ms)^Usage:$.*?\nFlags:$`)
 )
 
-// fatalKinds name the cause of a crash wherever they are in the log, the most specific first.
+// fatalKinds are the messages that explain a crash wherever they appear in the log, the most specific first.
 var fatalKinds = [][]Kind{{BinaryTooNew, UpgradeNeeded}, {Panic}, {ConsensusFailure}}
 
 // Tidy removes colors, the stack trace and the logger's quoting from a line.
@@ -33,13 +33,15 @@ func Tidy(line string) string {
 // bounded and redacted.
 func CrashCause(output string) string { return redact.Line(causeLine(output)) }
 
-// OnlyStackTraces reports whether the end of a log lies within a dump of goroutines, which follows its cause.
+// OnlyStackTraces reports whether the tail of a log holds only a goroutine dump. The cause of the crash
+// is then earlier in the log.
 func OnlyStackTraces(log string) bool {
-	return !slices.ContainsFunc(splitLines(log), func(line string) bool { return !ignorable(line) }) && strings.Contains(log, "goroutine ")
+	hasMessage := slices.ContainsFunc(splitLines(log), func(line string) bool { return !ignorable(line) })
+	return !hasMessage && strings.Contains(log, "goroutine ")
 }
 
 // AfterMigration returns the lines after the start of the last upgrade handler, or else the whole log.
-// Cosmovisor starts the new binary in the same container, so the earlier lines have the planned halt.
+// Cosmovisor starts the new binary in the same container, so the earlier lines show the old binary's expected halt.
 func AfterMigration(log string) string {
 	rest, found := SinceMigration(log)
 	if _, after, _ := strings.Cut(rest, "\n"); found && after != "" {

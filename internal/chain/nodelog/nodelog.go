@@ -1,5 +1,5 @@
 // Package nodelog parses the logs and the termination messages of chain nodes. It is the only package
-// that knows the wording of CometBFT and the Cosmos SDK in them.
+// that depends on the wording of CometBFT's and the Cosmos SDK's log messages.
 package nodelog
 
 import (
@@ -26,30 +26,33 @@ const (
 	UpgradeNeeded    // the node has halted at an upgrade's height
 )
 
-// forms are the messages of the Go runtime, CometBFT and the Cosmos SDK. Loggers may escape the quotes.
-var forms = [...]*regexp.Regexp{
+// patterns match the messages of the Go runtime, CometBFT and the Cosmos SDK. Loggers may escape the quotes.
+var patterns = [...]*regexp.Regexp{
 	Error:            regexp.MustCompile(`^Error: `),
 	Panic:            regexp.MustCompile(`^(?:panic|fatal error): `),
 	ConsensusFailure: regexp.MustCompile(consensusFailure),
 	StateSyncFailure: regexp.MustCompile(`State sync failed|Failed to (?:bootstrap node with new state|store last seen commit|switch to block sync)`),
 	SignerMissing:    regexp.MustCompile(`can't get pubkey|error with private validator socket client`),
-	// The second wording is from before Cosmos SDK 0.50, whose nodes execute the halt height's block.
-	// Its height is therefore no evidence for an upgrade.
+	// The second wording is from before Cosmos SDK 0.50, whose nodes still execute the block at the halt
+	// height. Its height is not captured, because it does not show that the node stopped before an upgrade.
 	HaltReached:   regexp.MustCompile(`halt per configuration(?: height (?P<height>\d+))?|halting node per configuration`),
 	BinaryTooOld:  regexp.MustCompile(`(?:wrong app version \d+, )?upgrade handler is missing(?: for (?P<upgrade>.+?) upgrade plan)?`),
 	BinaryTooNew:  regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER(?:! UPGRADE \\*"(?P<upgrade>.+?)\\*")?`),
 	UpgradeNeeded: regexp.MustCompile(`UPGRADE \\*"(?P<upgrade>.+?)\\*" NEEDED at(?: height:? *(?P<height>\d+))?`),
 }
 
-// keywords has a part of every form. It spares the regular expressions for nearly all lines of a busy node.
-var keywords = []string{"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "sync failed", "Failed to ", "panic: ", "fatal error: ", "Error: "}
+// keywords has a substring of every pattern. Testing them first avoids the regular expressions for nearly all lines.
+var keywords = []string{
+	"UPGRADE", "BINARY", "upgrade", "per configuration", "pubkey", "socket client", "FAILURE", "sync failed",
+	"Failed to ", "panic: ", "fatal error: ", "Error: ",
+}
 
 // Message is a known message in a log line.
 type Message struct {
 	Kind    Kind
 	Upgrade string // the name of the upgrade plan, if the message has one
 	Height  int64  // 0 if the message has none
-	Offset  int    // of the message in its line, in bytes
+	Offset  int    // byte offset of the message in its line
 }
 
 // Parse returns the message of the highest kind in a line; the zero value if there is none.
@@ -76,12 +79,12 @@ func Last(log string, kinds ...Kind) (last Message) {
 }
 
 func match(kind Kind, line string) Message {
-	form := forms[kind]
-	at := form.FindStringSubmatchIndex(line)
+	pattern := patterns[kind]
+	at := pattern.FindStringSubmatchIndex(line)
 	if at == nil {
 		return Message{}
 	}
-	group := func(name string) string { return string(form.ExpandString(nil, "$"+name, line, at)) }
+	group := func(name string) string { return string(pattern.ExpandString(nil, "$"+name, line, at)) }
 	m := Message{Kind: kind, Upgrade: group("upgrade"), Offset: at[0]}
 	if height, err := strconv.ParseInt(group("height"), 10, 64); err == nil {
 		m.Height = height
@@ -113,7 +116,7 @@ func SinceMigration(log string) (rest string, found bool) {
 	return log[max(0, at):], at >= 0
 }
 
-// WrongAppHash finds CometBFT's messages from block validation and from the replay at startup.
+// WrongAppHash reports whether CometBFT has logged an app hash mismatch, in block validation or in the replay at startup.
 func WrongAppHash(log string) bool {
 	return strings.Contains(log, "wrong Block.Header.AppHash") || strings.Contains(log, "AppHash does not match AppHash after replay")
 }

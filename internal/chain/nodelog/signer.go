@@ -5,17 +5,17 @@ import "strings"
 // SignerWait is the state of CometBFT's wait for a remote signer at its start. It waits only once.
 type SignerWait int
 
-// The states. The zero value also stands for a log level that hides connections.
+// The states. The zero value means that nothing was logged yet, or that the log level hides these lines.
 const (
 	SignerAwaited SignerWait = iota + 1
 	SignerConnected
 	SignerMissed
 )
 
-// SignerMissedMessage is a line of the kind SignerMissing, for a daemon that has logged none.
+// SignerMissedMessage is a line that Parse classifies as SignerMissing. Use it if the node has logged no such line.
 const SignerMissedMessage = "can't get pubkey: the remote signer did not connect in time"
 
-// Scan takes in the next line of the log.
+// Scan updates the state from the next line of the log.
 func (w *SignerWait) Scan(line string) {
 	switch {
 	case *w > SignerAwaited || !strings.Contains(line, "SignerListener: "):

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// StateSync is what CometBFT has logged about a state sync. Its RPC shows only height 0.
+// StateSync is the progress of a state sync, parsed from CometBFT's log. The RPC shows only height 0 meanwhile.
 type StateSync struct {
-	Searching bool // it has accepted no snapshot since it last began to search
+	Searching bool // the node is discovering snapshots, and has not accepted one
 	Offered   bool // a peer has offered a snapshot
-	Chunks    int  // applied of the accepted snapshot
+	Chunks    int  // applied chunks of the accepted snapshot
 	Total     int  // chunks of that snapshot; 0 until the first is fetched
 }
 
@@ -21,20 +21,22 @@ var (
 	totalField = regexp.MustCompile(`\btotal(?:=|":)(\d{1,9})`)
 )
 
-// Scan takes in the next line of the log.
-func (e *StateSync) Scan(line string) {
+// Scan updates the progress from the next line of the log.
+func (s *StateSync) Scan(line string) {
 	switch {
-	case !strings.Contains(line, "napshot"):
+	case !strings.Contains(line, "napshot"): // matches "Snapshot" and "snapshot"
 	case strings.Contains(line, "Discovering snapshots"):
-		e.Searching, e.Chunks, e.Total = true, 0, 0
+		s.Searching, s.Chunks, s.Total = true, 0, 0
 	case strings.Contains(line, "Discovered new snapshot"):
-		e.Offered = true
+		s.Offered = true
 	case strings.Contains(line, "Snapshot accepted"):
-		e.Searching = false
+		s.Searching = false
 	case strings.Contains(line, "Fetching snapshot chunk"):
-		e.Total = numberIn(line, totalField, e.Total)
+		s.Total = numberIn(line, totalField, s.Total)
 	case strings.Contains(line, "Applied snapshot chunk"):
-		e.Searching, e.Chunks, e.Total = false, numberIn(line, chunkField, e.Chunks)+1, numberIn(line, totalField, e.Total)
+		s.Searching = false
+		s.Chunks = numberIn(line, chunkField, s.Chunks) + 1
+		s.Total = numberIn(line, totalField, s.Total)
 	}
 }
 
@@ -48,16 +50,16 @@ func numberIn(line string, field *regexp.Regexp, otherwise int) int {
 }
 
 // Restoring reports whether the node fetches or applies the chunks of a snapshot.
-func (e *StateSync) Restoring() bool { return !e.Searching && e.Total+e.Chunks > 0 }
+func (s *StateSync) Restoring() bool { return !s.Searching && s.Total+s.Chunks > 0 }
 
 // Phase describes the progress of an accepted snapshot. The Cosmos SDK acknowledges a chunk once it is on the disk,
 // but the last chunk only after the whole import.
-func (e *StateSync) Phase() string {
+func (s *StateSync) Phase() string {
 	switch {
-	case e.Total == 0:
-		return fmt.Sprintf("restoring a snapshot: %d chunks applied", e.Chunks)
-	case e.Chunks < e.Total-1:
-		return fmt.Sprintf("restoring a snapshot: %d of %d chunks applied", e.Chunks, e.Total)
+	case s.Total == 0:
+		return fmt.Sprintf("restoring a snapshot: %d chunks applied", s.Chunks)
+	case s.Chunks < s.Total-1:
+		return fmt.Sprintf("restoring a snapshot: %d of %d chunks applied", s.Chunks, s.Total)
 	}
 	return "importing the snapshot"
 }

@@ -14,17 +14,16 @@ import (
 	"slices"
 )
 
-// Power of a set at one moment. All in voting power units.
+// Power is the voting power of a validator set, or of a part of it.
 type Power struct {
 	Total int64 // T: power of the whole set
-	Live  int64 // L: power of those who really signed the last commits
+	Live  int64 // L: power of the validators that signed the last commits
 }
 
 // OK reports whether the live power commits blocks: 3L > 2T.
 func (p Power) OK() bool { return 3*p.Live > 2*p.Total }
 
-// Margin is the power that may still fail before blocks stop; negative when
-// they already have.
+// Margin returns how much live power may fail before the chain halts; negative if it has no quorum.
 func (p Power) Margin() int64 {
 	// The largest m with 3(L-m) > 2T.
 	m := (3*p.Live - 2*p.Total - 1)
@@ -34,38 +33,43 @@ func (p Power) Margin() int64 {
 	return m / 3
 }
 
-// String shows the numbers of the rule.
+// String describes the signing power and the power that a quorum requires.
 func (p Power) String() string {
 	return fmt.Sprintf("%d of %d voting power is signing; more than %d is required", p.Live, p.Total, 2*p.Total/3)
 }
 
-// MayStake reports whether unproven power n may join: the live power must carry
-// the larger set alone, since the newcomers may turn out not to sign.
+// MayStake reports whether new validators with power n may join. They may fail to sign, so the
+// current live power alone must be a quorum of the larger set.
 func (p Power) MayStake(n int64) bool { return 3*p.Live > 2*(p.Total+n) }
 
 // Less returns the set without a part of it.
 func (p Power) Less(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
 
-// Replace returns the set in which admitted power, which may not sign, has taken the place of a part.
+// Replace returns the set after part has left and admitted power has joined. The admitted power counts as not signing.
 func (p Power) Replace(part Power, admitted int64) Power {
 	return Power{p.Total - part.Total + admitted, p.Live - part.Live}
 }
 
-// MayUnstake reports whether a part of the set may leave, if admitted power takes its place and fault
-// power fails right afterwards. Until the change is effective, the old set still needs its quorum.
-// A silent part may always leave such a set, unless more power replaces it.
+// MayUnstake reports whether part may leave the set. admitted is the power of the inactive validators that
+// take its place, and fault is the live power that is assumed to fail right afterwards.
+//
+// The current set needs a quorum until the change is effective, and part may have at most a third of its
+// power. The new set needs a quorum too, unless part does not sign and is not replaced by more power.
 func (p Power) MayUnstake(part Power, admitted, fault int64) bool {
+	if !p.OK() || 3*part.Total > p.Total {
+		return false
+	}
 	harmless := part.Live == 0 && admitted <= part.Total
-	return p.OK() && 3*part.Total <= p.Total && (harmless || p.Replace(part, admitted).Less(Power{Live: fault}).OK())
+	return harmless || p.Replace(part, admitted).Less(Power{Live: fault}).OK()
 }
 
-// MayStop reports whether a process with power n of the set may be stopped
+// MayStop reports whether a validator's node with power n may be stopped
 // while its key stays in the set.
 func (p Power) MayStop(n int64) bool { return 3*(p.Live-n) > 2*p.Total }
 
-// StopBatch returns how many processes with these powers, in order, may be stopped at once:
-// of one alone it is enough that blocks go on, with several the strongest others of the
-// budget may fail, too.
+// StopBatch returns how many of the nodes with these powers, in order, may be stopped at the same time.
+// others are the powers of the remaining signers. A single node may stop if the chain keeps its quorum.
+// Several may stop only if the quorum also survives the failure of the strongest budget nodes that stay up.
 func (p Power) StopBatch(powers, others []int64, budget int) int {
 	if len(powers) == 0 || !p.MayStop(powers[0]) {
 		return 0
@@ -81,7 +85,7 @@ func (p Power) StopBatch(powers, others []int64, budget int) int {
 	return len(powers)
 }
 
-// StakeBatch returns how many of the powers, in order, may join at once.
+// StakeBatch returns how many of the validators with these powers, in order, may join at the same time.
 func (p Power) StakeBatch(powers []int64) int {
 	var sum int64
 	for i, n := range powers {
@@ -93,10 +97,9 @@ func (p Power) StakeBatch(powers []int64) int {
 	return len(powers)
 }
 
-// UnstakeBatch returns how many of leaving, in order, may leave at once, each
-// with the part of its power that signs. remaining are the powers of the members
-// that stay in any case, and waiting those of the validators that wait for a place.
-// budget is the number of the strongest remaining members that may fail.
+// UnstakeBatch returns how many of the leaving validators, in order, may leave at the same time.
+// remaining are the powers of the validators that stay in the set, and waiting those of the inactive
+// validators that would take a free place. budget is the number of the strongest remaining validators that may fail.
 func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, budget int) int {
 	for i := range leaving {
 		stay := slices.Clone(remaining)
@@ -110,7 +113,7 @@ func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, budget 
 	return len(leaving)
 }
 
-// Places counts the parts that have a place in the set.
+// Places counts the parts with voting power, each of which occupies a place in the active set.
 func Places(parts []Power) (n int) {
 	for _, p := range parts {
 		if p.Total > 0 {
@@ -128,8 +131,8 @@ func Sum(parts []Power) (sum Power) {
 	return sum
 }
 
-// Faults returns how many of the strongest of the given live powers may fail, one
-// after the other, before blocks stop.
+// Faults returns how many of the validators with these live powers may fail, strongest first,
+// before the chain halts.
 func (p Power) Faults(live []int64) (n int) {
 	s := slices.Clone(live)
 	slices.Sort(s)

@@ -1,0 +1,160 @@
+package chain
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain/halt"
+)
+
+// intervalBlocks is the number of recent blocks from which the block interval is computed.
+const intervalBlocks = 10
+
+// Phase is the state of a node's consensus between two blocks.
+type Phase int
+
+// The phases.
+const (
+	Deciding Phase = iota // deciding the next block; a halted chain stays in this phase
+	Pausing               // waiting for timeout_commit after the last block
+	Idle                  // waiting for a transaction (create_empty_blocks = false)
+)
+
+// Phased is an Observer whose nodes report their phase.
+type Phased interface {
+	Phase(ctx context.Context, e Endpoint) (Phase, error)
+}
+
+// Interval returns the average time between the last blocks below height; 0 if the node cannot provide them.
+func Interval(ctx context.Context, o Observer, e Endpoint, height int64) time.Duration {
+	to := height - 1 // the commit of the latest block is not canonical yet
+	from := max(1, to-intervalBlocks+1)
+	if to <= from {
+		return 0
+	}
+	commits, err := o.Commits(ctx, e, from, to)
+	var pruned Pruned
+	if errors.As(err, &pruned) && pruned.Lowest > from && pruned.Lowest < to { // the node was just state-synced
+		commits, err = o.Commits(ctx, e, pruned.Lowest, to)
+	}
+	if err != nil {
+		return 0
+	}
+	return Pace(commits)
+}
+
+// Pace returns the average time between consecutive commits; 0 if there are too few.
+// It ignores block 1, which has the genesis time and may be much older than block 2. It also ignores
+// the longest gap if that was a halt, which would make every deadline seem many times further away.
+func Pace(commits []Commit) time.Duration {
+	if len(commits) > 0 && commits[0].Height == 1 {
+		commits = commits[1:]
+	}
+	if len(commits) < 2 {
+		return 0
+	}
+	total, gaps := commits[len(commits)-1].Time.Sub(commits[0].Time), len(commits)-1
+	var longest time.Duration
+	for i := range gaps {
+		longest = max(longest, commits[i+1].Time.Sub(commits[i].Time))
+	}
+	if gaps > 1 {
+		usual := (total - longest) / time.Duration(gaps-1)
+		if longest > halt.Suspected.After(usual, true) {
+			return usual
+		}
+	}
+	return total / time.Duration(gaps)
+}
+
+// Gaps returns the times between consecutive blocks.
+func Gaps(commits []Commit) (gaps []time.Duration) {
+	for i := 1; i < len(commits); i++ {
+		if previous := commits[i-1]; previous.Height > 1 { // the first block has the genesis time
+			gaps = append(gaps, commits[i].Time.Sub(previous.Time))
+		}
+	}
+	return gaps
+}
+
+// MedianInterval is the median time between the last blocks. Unlike the average, it is not
+// raised by an earlier halt among them.
+func MedianInterval(commits []Commit) time.Duration {
+	gaps := Gaps(commits)
+	if len(gaps) == 0 {
+		return 0
+	}
+	slices.Sort(gaps)
+	return gaps[(len(gaps)-1)/2]
+}
+
+// HaltDetector detects a suspected halt (see halt.Suspected) from the heights that this process reads,
+// and the local clock. The zero value starts to measure at the first call of Observe.
+type HaltDetector struct {
+	firstHeight    int64
+	height         int64         // highest observed height
+	progressAt     time.Time     // when the chain last showed progress
+	interval       time.Duration // average block interval
+	intervalHeight int64         // height at which interval was computed
+	idle           bool
+}
+
+// NewHaltDetector returns a HaltDetector that measures from now, even if no node ever responds.
+func NewHaltDetector(now time.Time) HaltDetector { return HaltDetector{progressAt: now} }
+
+// Observe records a height that a node reported at the time now.
+func (d *HaltDetector) Observe(height int64, now time.Time) {
+	if d.firstHeight == 0 {
+		d.firstHeight = height
+	}
+	if height > d.height {
+		d.height, d.progressAt, d.idle = height, now, false
+	}
+}
+
+// Height returns the highest observed height.
+func (d *HaltDetector) Height() int64 { return d.height }
+
+// Blocks returns the number of blocks since the first observed height.
+func (d *HaltDetector) Blocks() int64 { return d.height - d.firstHeight }
+
+// Idle reports whether Halted found that the chain only waits for a transaction.
+func (d *HaltDetector) Idle() bool { return d.idle }
+
+// Waited returns the time since the chain last showed progress.
+func (d *HaltDetector) Waited(now time.Time) time.Duration { return now.Sub(d.progressAt) }
+
+// Halted reports whether the chain has produced no block for minWait and for ten block intervals.
+// A node in the phase Pausing counts as progress. An idle chain counts as halted after minWait; use Idle
+// to distinguish it. A minWait of 0 selects the floor of halt.Suspected.
+//
+// The node e is queried only after minWait has passed, and must not be catching up.
+func (d *HaltDetector) Halted(ctx context.Context, o Observer, e Endpoint, minWait time.Duration) bool {
+	phased, reportsPhase := o.(Phased)
+	if minWait == 0 {
+		minWait = halt.Suspected.Floor(reportsPhase)
+	}
+	if d.progressAt.IsZero() || d.Waited(time.Now()) < minWait {
+		return false
+	}
+	if reportsPhase {
+		phase, err := phased.Phase(ctx, e)
+		d.idle = err == nil && phase == Idle
+		if d.idle {
+			return true
+		}
+		if err == nil && phase == Pausing {
+			d.progressAt = time.Now()
+			return false
+		}
+	}
+	if d.intervalHeight != d.height {
+		d.interval = Interval(ctx, o, e, d.height)
+		if d.interval > 0 {
+			d.intervalHeight = d.height
+		}
+	}
+	return d.Waited(time.Now()) >= halt.Suspected.Blocks(d.interval)
+}
