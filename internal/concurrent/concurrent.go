@@ -1,7 +1,11 @@
 // Package concurrent runs independent requests with a bound on their number.
 package concurrent
 
-import "golang.org/x/sync/errgroup"
+import (
+	"cmp"
+
+	"golang.org/x/sync/errgroup"
+)
 
 // Map calls do for each item, at most limit at a time, and returns the results in the items' order.
 func Map[T, R any](items []T, limit int, do func(T) R) []R {
@@ -16,4 +20,10 @@ func Map[T, R any](items []T, limit int, do func(T) R) []R {
 	}
 	_ = calls.Wait() // the results have the errors
 	return results
+}
+
+// All calls the functions concurrently, and waits for all of them. It returns the first error in the
+// order of the arguments, so the result does not depend on timing.
+func All(calls ...func() error) error {
+	return cmp.Or(Map(calls, len(calls), func(call func() error) error { return call() })...)
 }
