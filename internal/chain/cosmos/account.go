@@ -18,21 +18,21 @@ const (
 	pathAccountInfo = "/cosmos.auth.v1beta1.Query/AccountInfo"
 	pathImplemented = "/cosmos.base.reflection.v1beta1.ReflectionService/ListImplementations"
 
-	// The end of the name of Ethereum-style keys, whichever module a chain has them from.
+	// ethereumKey is the suffix of the type URL of Ethereum-style keys. The prefix depends on the chain's EVM module.
 	ethereumKey = ".ethsecp256k1.PubKey"
 )
 
-// account is what a signature needs to know of an account.
+// account holds the fields of an x/auth account that are needed to sign a transaction.
 type account struct {
 	number, sequence uint64
-	key              string // type of the key that it has signed with, if it has
-	members          uint64 // of a multisig key
-	height           int64  // of the state that was read
+	key              string // type URL of the public key; empty if the account has never signed
+	members          uint64 // number of keys in a multisig key
+	height           int64  // height of the state that was read
 }
 
-// parseAccountInfo reads an answer that has the same form for accounts of every type.
+// parseAccountInfo reads a QueryAccountInfoResponse, which has a BaseAccount for every type of account.
 func parseAccountInfo(raw []byte) (account, error) {
-	base, err := sub(raw, 1)
+	base, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return account{}, err
 	}
@@ -40,22 +40,22 @@ func parseAccountInfo(raw []byte) (account, error) {
 }
 
 func parseBaseAccount(raw []byte) (out account, err error) {
-	address := false
-	err = fields(raw, func(f field) (err error) {
+	hasAddress := false
+	err = forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(1, protowire.BytesType):
-			address = true
-		case f.is(2, protowire.BytesType):
+		case f.is(fieldAccountAddress, protowire.BytesType):
+			hasAddress = true
+		case f.is(fieldAccountPubKey, protowire.BytesType):
 			out.key, out.members, err = parseAccountKey(f.bytes)
-		case f.is(3, protowire.VarintType):
+		case f.is(fieldAccountNumber, protowire.VarintType):
 			out.number = f.varint
-		case f.is(4, protowire.VarintType):
+		case f.is(fieldAccountSequence, protowire.VarintType):
 			out.sequence = f.varint
 		}
 		return err
 	})
-	if err == nil && !address {
-		err = fmt.Errorf("%w: an account without address", errWire)
+	if err == nil && !hasAddress {
+		err = fmt.Errorf("%w: an account without address", errMalformed)
 	}
 	return out, err
 }
@@ -66,8 +66,8 @@ func parseAccountKey(packed []byte) (url string, members uint64, err error) {
 	if err != nil || url != urlMultisig {
 		return url, 0, err
 	}
-	err = fields(key, func(f field) error {
-		if f.is(2, protowire.BytesType) {
+	err = forEachField(key, func(f field) error {
+		if f.is(fieldMultisigPublicKeys, protowire.BytesType) {
 			members++
 		}
 		return nil
@@ -75,10 +75,10 @@ func parseAccountKey(packed []byte) (url string, members uint64, err error) {
 	return url, members, err
 }
 
-// parseAccount unpacks an account: a BaseAccount, or one that embeds it in its
-// first field, or one that embeds such a one (vesting and module accounts).
+// parseAccount reads a QueryAccountResponse. Module, vesting and Ethereum accounts embed their
+// BaseAccount one or two levels deep.
 func parseAccount(raw []byte) (account, error) {
-	packed, err := sub(raw, 1)
+	packed, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return account{}, err
 	}
@@ -89,7 +89,8 @@ func parseAccount(raw []byte) (account, error) {
 	depth := 0
 	switch {
 	case url == "/cosmos.auth.v1beta1.BaseAccount":
-	case url == "/cosmos.auth.v1beta1.ModuleAccount", url == "/cosmos.vesting.v1beta1.BaseVestingAccount", strings.HasSuffix(url, ".EthAccount"):
+	case url == "/cosmos.auth.v1beta1.ModuleAccount", url == "/cosmos.vesting.v1beta1.BaseVestingAccount",
+		strings.HasSuffix(url, ".EthAccount"):
 		depth = 1
 	case strings.HasPrefix(url, "/cosmos.vesting.v1beta1."):
 		depth = 2
@@ -97,53 +98,58 @@ func parseAccount(raw []byte) (account, error) {
 		return account{}, fmt.Errorf("accounts of type %q are not supported", url)
 	}
 	for range depth {
-		if value, err = sub(value, 1); err != nil {
+		if value, err = bytesField(value, fieldEmbeddedAccount); err != nil {
 			return account{}, err
 		}
 	}
 	return parseBaseAccount(value)
 }
 
-// info asks for an account of any type. Chains before SDK 0.47 know only a question whose
-// answer differs by type.
-func (a *Adapter) info(ctx context.Context, e chain.Endpoint, address string) (account, error) {
-	request := message(nil).str(1, address)
-	acc, at, err := ask(ctx, a, e, pathAccountInfo, request, 0, parseAccountInfo)
+// queryAccount reads an account of any type. Before SDK 0.47 there is no AccountInfo query, so it
+// falls back to the Account query.
+func (a *Adapter) queryAccount(ctx context.Context, e chain.Endpoint, address string) (account, error) {
+	request := message(nil).str(fieldAccountRequestAddress, address)
+	acc, at, err := queryAs(ctx, a, e, pathAccountInfo, request, 0, parseAccountInfo)
 	if isUnknownPath(err) {
-		acc, at, err = ask(ctx, a, e, pathAccount, request, 0, parseAccount)
+		acc, at, err = queryAs(ctx, a, e, pathAccount, request, 0, parseAccount)
 	}
 	acc.height = at
 	return acc, err
 }
 
-func (a *Adapter) account(ctx context.Context, e chain.Endpoint, address string) (account, error) {
-	acc, err := a.info(ctx, e, address)
-	switch signs := isEthereumKey(acc.key); {
+// operatorAccount reads an operator's account. The account must exist, and its key type must match the option operatorKey.
+func (a *Adapter) operatorAccount(ctx context.Context, e chain.Endpoint, address string) (account, error) {
+	acc, err := a.queryAccount(ctx, e, address)
+	signsAsEthereum := isEthereumKey(acc.key)
+	hasSingleKey := acc.key != "" && acc.key != urlMultisig
+	switch {
 	case isNotFound(err):
-		return account{}, fault.New(fault.Chain, "the operator account does not exist on chain %s, so it has no funds", a.ChainID()).Wrap(err)
-	case err == nil && acc.key != "" && acc.key != urlMultisig && signs != a.ethereum:
+		return account{}, fault.New(fault.Chain, "the operator account does not exist on chain %s, so it has no funds",
+			a.ChainID()).Wrap(err)
+	case err == nil && hasSingleKey && signsAsEthereum != a.ethereum:
 		return account{}, fault.New(fault.Config, "the operator account signs with a different key type: "+
-			"the chain option operatorKey must be %s, not %s", keyNames[signs], keyNames[a.ethereum])
+			"the chain option operatorKey must be %s, not %s", keyNames[signsAsEthereum], keyNames[a.ethereum])
 	}
 	return acc, err
 }
 
-// poor is the error of an account that has less than it needs. It names the account only
-// if that is the one which the chain's own wallets show for the same key: whoever reads it
-// will send money there.
-func (a *Adapter) poor(ctx context.Context, e chain.Endpoint, op operator, denom string, has, needs *big.Int, what string) error {
+// insufficientFunds returns the error for an account whose balance is too low. The user will send tokens to
+// the address in that error, so it names the address only if the chain's wallets derive the same address.
+func (a *Adapter) insufficientFunds(
+	ctx context.Context, e chain.Endpoint, op operator, denom string, has, needs *big.Int, what string,
+) error {
 	missing := new(big.Int).Sub(needs, has)
 	advice := fmt.Sprintf("send at least %s%s to the account", missing, denom)
-	if a.keyIsSet { // nobody but the wallet can tell whether that is right
+	if a.keyIsSet { // only the user's wallet can confirm that the option is right
 		advice = "verify that your wallet shows the same address, then " + advice
 	}
-	if _, err := a.info(ctx, e, op.account); isNotFound(err) { // it never had anything
-		if err := a.otherOptions(ctx, e, op, denom, needs); err != nil {
+	if _, err := a.queryAccount(ctx, e, op.account); isNotFound(err) { // the account was never funded
+		if err := a.checkOtherDerivations(ctx, e, op, denom, needs); err != nil {
 			return err
 		}
 		advice += "; if your wallet shows a different address, check the mnemonic, operatorKey, coinType and operatorIndex"
 	}
-	if err := a.known(ctx, e, op.account); err != nil {
+	if err := a.checkWalletAddress(ctx, e, op.account); err != nil {
 		return err
 	}
 	refusal := fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.wallet(), has, denom, what).Hint("%s", advice)
@@ -153,14 +159,14 @@ func (a *Adapter) poor(ctx context.Context, e chain.Endpoint, op operator, denom
 	return a.explainUnbonding(ctx, e, op, missing, refusal)
 }
 
-// known returns an error unless an account's address is what the chain's wallets make of
-// its key. Where there are Ethereum-style keys they make another one.
-func (a *Adapter) known(ctx context.Context, e chain.Endpoint, address string) error {
+// checkWalletAddress returns an error if the chain's wallets may derive another address from the operator's
+// key. That is so on a chain with Ethereum-style keys, unless the option operatorKey is set.
+func (a *Adapter) checkWalletAddress(ctx context.Context, e chain.Endpoint, address string) error {
 	if a.keyIsSet {
 		return nil
 	}
-	switch acc, err := a.info(ctx, e, address); {
-	case err == nil && acc.key == urlSecp256k1: // it has signed on this chain
+	switch acc, err := a.queryAccount(ctx, e, address); {
+	case err == nil && acc.key == urlSecp256k1: // the account has already signed with this key type
 		return nil
 	case err != nil && !isNotFound(err):
 		return err
@@ -175,11 +181,12 @@ func (a *Adapter) known(ctx context.Context, e chain.Endpoint, address string) e
 			"use secp256k1 only if the account has a Cosmos key")
 }
 
-// keyTypes returns the names of all types of keys that a chain knows.
+// keyTypes returns the type URLs of all public key types that a chain has registered.
 func (a *Adapter) keyTypes(ctx context.Context, e chain.Endpoint) ([]string, error) {
-	names, _, err := ask(ctx, a, e, pathImplemented, message(nil).str(1, "cosmos.crypto.PubKey"), 0, func(raw []byte) (names []string, err error) {
-		err = fields(raw, func(f field) error {
-			if f.is(1, protowire.BytesType) {
+	request := message(nil).str(fieldImplementationsInterface, "cosmos.crypto.PubKey")
+	names, _, err := queryAs(ctx, a, e, pathImplemented, request, 0, func(raw []byte) (names []string, err error) {
+		err = forEachField(raw, func(f field) error {
+			if f.is(fieldQueryResult, protowire.BytesType) {
 				names = append(names, string(f.bytes))
 			}
 			return nil
@@ -191,17 +198,17 @@ func (a *Adapter) keyTypes(ctx context.Context, e chain.Endpoint) ([]string, err
 
 func isEthereumKey(name string) bool { return strings.HasSuffix(name, ethereumKey) }
 
-// hasEthereumKeys reports whether a chain's wallets make Ethereum accounts.
+// hasEthereumKeys reports whether a chain supports Ethereum-style keys.
 func (a *Adapter) hasEthereumKeys(ctx context.Context, e chain.Endpoint) (bool, error) {
 	names, err := a.keyTypes(ctx, e)
-	if fault.Is(err, fault.Chain) { // it doesn't tell
-		return a.coinType == 60, nil
+	if fault.Is(err, fault.Chain) { // without the reflection service, guess from the coin type
+		return a.coinType == ethereumCoinType, nil
 	}
 	return slices.ContainsFunc(names, isEthereumKey), err
 }
 
-// keyType returns the chain's name for the operators' type of key. That of Ethereum-style
-// ones depends on the module that a chain has them from.
+// keyType returns the type URL of the operators' public keys. For Ethereum-style keys it depends on
+// the chain's EVM module, so it is queried.
 func (a *Adapter) keyType(ctx context.Context, e chain.Endpoint) (string, error) {
 	if !a.ethereum {
 		return urlSecp256k1, nil
@@ -213,13 +220,13 @@ func (a *Adapter) keyType(ctx context.Context, e chain.Endpoint) (string, error)
 	if i := slices.IndexFunc(names, isEthereumKey); i >= 0 {
 		return names[i], nil
 	}
-	return "", fault.New(fault.Config, "chain %s has no Ethereum-style keys: the chain option operatorKey must be secp256k1, not ethsecp256k1", a.ChainID())
+	return "", fault.New(fault.Config, "chain %s has no Ethereum-style keys: the chain option operatorKey must be secp256k1, not ethsecp256k1",
+		a.ChainID())
 }
 
-// otherOptions returns an error if the same key has the money in the account that other
-// options make of it. On a chain with Ethereum accounts no other ones are looked at, since
-// nobody gets money out of them.
-func (a *Adapter) otherOptions(ctx context.Context, e chain.Endpoint, op operator, denom string, needs *big.Int) error {
+// checkOtherDerivations returns an error if the operator key derives a funded account with another coinType
+// or operatorKey. On a chain with Ethereum accounts it tries only those, because wallets cannot spend from others.
+func (a *Adapter) checkOtherDerivations(ctx context.Context, e chain.Endpoint, op operator, denom string, needs *big.Int) error {
 	ethereum := a.ethereum
 	if !a.keyIsSet {
 		var err error

@@ -10,17 +10,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// Adapter implements chain.Adapter. It may be used by several goroutines.
+// Adapter implements chain.Adapter. It is safe for concurrent use.
 type Adapter struct {
 	*comet.Nodes
 	settings
-	jail time.Duration // the longest time that is waited for a jail to open
+	maxJailWait time.Duration // longest wait for the end of a jail period
 	// previewing is true for the copy that Preview makes, which must not wait for a jail period.
 	previewing bool
 
 	mu        sync.Mutex
-	places    map[string]int64    // voting power of the operators with a reserved place in the set
-	operators map[string]operator // by their validators' consensus addresses
+	places    map[string]int64    // voting power by operator address, for validators with a reserved place in the active set
+	operators map[string]operator // cache of derived keys, by consensus address
 }
 
 var (
@@ -28,10 +28,9 @@ var (
 	_ chain.Historian = (*Adapter)(nil)
 )
 
-// New makes an adapter for the chain chainID, whose nodes' RPC is at endpoints;
-// the first that answers is used. The options are those of the package's
-// documentation, and all may be left out. An error is a fault.Config with every
-// problem of the options. Nothing is asked of the nodes.
+// New returns an adapter for the chain chainID, whose nodes serve RPC at endpoints. The package
+// documentation lists the options, which are all optional. An error is a fault.Config that lists every
+// problem. New sends no request.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint, client ...comet.Option) (*Adapter, error) {
 	s, err := parseSettings(options)
 	if err != nil {
@@ -42,7 +41,10 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint, 
 		return nil, err
 	}
 	nodes.OnDemand = s.onDemand
-	return &Adapter{Nodes: nodes, settings: s, jail: 2 * time.Minute, places: map[string]int64{}, operators: map[string]operator{}}, nil
+	return &Adapter{
+		Nodes: nodes, settings: s, maxJailWait: 2 * time.Minute,
+		places: map[string]int64{}, operators: map[string]operator{},
+	}, nil
 }
 
 // Identity implements chain.Adapter.
@@ -54,7 +56,7 @@ func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 	return op.identity(), nil
 }
 
-// operator returns who signs for a validator. Its key is derived once.
+// operator returns the account that signs for a validator. It caches the derived key.
 func (a *Adapter) operator(k keys.Validator) (operator, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -71,21 +73,4 @@ func (a *Adapter) operator(k keys.Validator) (operator, error) {
 
 func (o operator) identity() chain.Identity {
 	return chain.Identity{Operator: o.valoper, Account: o.account, Address: o.address, PubKey: o.consensus}
-}
-
-// atOnce runs functions at the same time and returns the first error in the
-// order of the arguments.
-func atOnce(fs ...func() error) error {
-	errs := make([]error, len(fs))
-	var wg sync.WaitGroup
-	for i, f := range fs {
-		wg.Go(func() { errs[i] = f() })
-	}
-	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -266,9 +266,9 @@ func (l live) txMemos(height int64) (memos []string) {
 	require.NoError(l.t, err)
 	require.NotEmpty(l.t, txs)
 	for _, tx := range txs {
-		body, err := sub(tx.Raw, 1)
+		body, err := bytesField(tx.Raw, 1)
 		require.NoError(l.t, err)
-		memo, err := sub(body, 2)
+		memo, err := bytesField(body, 2)
 		require.NoError(l.t, err)
 		memos = append(memos, string(memo))
 	}
@@ -365,14 +365,14 @@ func TestAccountThatManyUseAtOnce(t *testing.T) {
 	t.Run("a stake gets through while the account pays others", func(t *testing.T) {
 		op, err := l.operator(l.Validator(3))
 		require.NoError(t, err)
-		pay := message(nil).str(1, op.account).str(2, l.Network.Node(4).Account).sub(3, coin("stake", big.NewInt(1)))
+		pay := message(nil).str(1, op.account).str(2, l.Network.Node(4).Account).embed(3, coin("stake", big.NewInt(1)))
 		send := plan{action: "MsgSend", msgs: []message{packAny("/cosmos.bank.v1beta1.MsgSend", pay)}}
 		var wg sync.WaitGroup
 		errs := make([]error, 2)
 		for i := range errs {
 			wg.Go(func() {
-				_, errs[i] = l.effect(ctx, op, func(context.Context, chain.Endpoint) (plan, error) { return send, nil },
-					l.sending(op, chain.Origin{Run: fmt.Sprint("payer ", i)}))
+				_, errs[i] = l.transact(ctx, op, func(context.Context, chain.Endpoint) (plan, error) { return send, nil },
+					l.sender(op, chain.Origin{Run: fmt.Sprint("payer ", i)}))
 			})
 		}
 		r, err := l.Stake(ctx, l.stakeRequest(3))
@@ -726,10 +726,10 @@ func TestOthersHaveDelegatedAndTheStakeWasSlashed(t *testing.T) {
 	require.NoError(t, err)
 	friend, err := l.operator(l.Validator(3))
 	require.NoError(t, err)
-	delegate := message(nil).str(1, friend.account).str(2, l.identity(2).Operator).sub(3, coin("stake", big.NewInt(odd)))
-	_, err = l.effect(ctx, friend, func(context.Context, chain.Endpoint) (plan, error) {
+	delegate := message(nil).str(1, friend.account).str(2, l.identity(2).Operator).embed(3, coin("stake", big.NewInt(odd)))
+	_, err = l.transact(ctx, friend, func(context.Context, chain.Endpoint) (plan, error) {
 		return plan{action: "MsgDelegate", msgs: []message{packAny(urlDelegate, delegate)}}, nil
-	}, l.sending(friend, origin(3)))
+	}, l.sender(friend, origin(3)))
 	require.NoError(t, err)
 
 	status(chain.Jailed) // its node doesn't run
@@ -808,7 +808,7 @@ func TestJailAndTombstone(t *testing.T) {
 	require.ErrorContains(t, err, "unjail")
 
 	impatient := l.with(nil)
-	impatient.jail = time.Second
+	impatient.maxJailWait = time.Second
 	_, err = impatient.Unjail(ctx, l.unstakeRequest(3))
 	require.True(t, fault.Is(err, fault.Chain), "%v", err)
 	require.ErrorContains(t, err, "jailed until")

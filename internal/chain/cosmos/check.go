@@ -20,7 +20,7 @@ const (
 	pathSigningInfos  = "/cosmos.slashing.v1beta1.Query/SigningInfos"
 )
 
-// Check implements chain.Adapter. All options that are wrong are named at once.
+// Check implements chain.Adapter. One error lists all wrong options.
 func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error {
 	if a.stakeless {
 		return a.Use(ctx, a.checkStakeless)
@@ -41,23 +41,25 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", s.denom, a.denom))
 		}
 		if a.gasPrice != nil {
-			m, err := a.market(ctx, e, markets)
+			m, err := a.queryFeeMarket(ctx, e, markets)
 			if err != nil {
 				return err
 			}
-			if problem := m.fits(*a.gasPrice); problem != "" {
+			if problem := m.priceProblem(*a.gasPrice); problem != "" {
 				problems = append(problems, problem)
 			}
 		}
 		problems = append(problems, a.checkReduction(s.records, s.set)...)
 		hint := "correct spec.chain.options of the ValidatorNetwork"
 		if operators := a.checkOperators(s.records, validators); operators != nil {
-			problems, hint = append(problems, operators...), hint+", or put the operator key that owns the stake into the validator's Secret"
+			problems = append(problems, operators...)
+			hint += ", or put the operator key that owns the stake into the validator's Secret"
 		}
 		if problems != nil {
-			return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).Hint("%s", hint)
+			return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
+				Hint("%s", hint)
 		}
-		if err := a.chosen(ctx, e, s.records, s.height); err != nil {
+		if err := a.checkSetFromStaking(ctx, e, s.records, s.height); err != nil {
 			return err
 		}
 		return a.checkAccounts(ctx, e, s.records, validators)
@@ -73,7 +75,7 @@ type stakingState struct {
 }
 
 func (a *Adapter) readStaking(ctx context.Context, e chain.Endpoint) (s stakingState, err error) {
-	if s.params, s.height, err = ask(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+	if s.params, s.height, err = queryAs(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
 		return s, err
 	}
 	if s.records, err = a.validators(ctx, e, s.height); err != nil {
@@ -83,16 +85,16 @@ func (a *Adapter) readStaking(ctx context.Context, e chain.Endpoint) (s stakingS
 	return s, err
 }
 
-// addressPrefixes are what a chain's addresses begin with; empty where it doesn't tell.
+// addressPrefixes are a chain's Bech32 prefixes. A prefix is empty if the chain does not report it.
 type addressPrefixes struct{ account, operator, consensus string }
 
-func (a *Adapter) prefixes(ctx context.Context, e chain.Endpoint, records []validator) (p addressPrefixes, err error) {
-	p.account, _, err = ask(ctx, a, e, pathAccountPrefix, nil, 0, textAt(1))
+func (a *Adapter) queryPrefixes(ctx context.Context, e chain.Endpoint, records []validator) (p addressPrefixes, err error) {
+	p.account, _, err = queryAs(ctx, a, e, pathAccountPrefix, nil, 0, stringAt(fieldQueryResult))
 	if err != nil && !fault.Is(err, fault.Chain) {
 		return p, err
 	}
-	firstInfo := message(nil).sub(1, message(nil).uint(3, 1))
-	info, _, err := ask(ctx, a, e, pathSigningInfos, firstInfo, 0, textAt(1, 1))
+	firstInfo := message(nil).embed(fieldSigningInfosPagination, message(nil).uint(fieldPageLimit, 1))
+	info, _, err := queryAs(ctx, a, e, pathSigningInfos, firstInfo, 0, stringAt(fieldQueryResult, fieldSigningAddress))
 	if err != nil && !fault.Is(err, fault.Chain) {
 		return p, err
 	}
@@ -103,26 +105,30 @@ func (a *Adapter) prefixes(ctx context.Context, e chain.Endpoint, records []vali
 	return p, nil
 }
 
-// checkPrefixes compares the prefixes of addresses with those that the chain writes.
+// checkPrefixes compares the configured Bech32 prefixes with the chain's.
 func (a *Adapter) checkPrefixes(ctx context.Context, e chain.Endpoint, records []validator) (problems []string, err error) {
-	p, err := a.prefixes(ctx, e, records)
+	p, err := a.queryPrefixes(ctx, e, records)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range []struct{ option, is, must, usual string }{
+	for _, c := range []struct{ option, configured, actual, derived string }{
 		{"bech32Prefix", a.prefix, p.account, a.prefix},
 		{"validatorPrefix", a.valPrefix, p.operator, p.account + "valoper"},
 		{"consensusPrefix", a.consPrefix, p.consensus, p.account + "valcons"},
 	} {
-		// With the right bech32Prefix the usual ones are right by themselves.
-		if c.must != "" && c.must != c.is && (c.must != c.usual || p.account == a.prefix || p.account == "") {
-			problems = append(problems, fmt.Sprintf("%s must be %s, not %s", c.option, c.must, c.is))
+		if c.actual == "" || c.actual == c.configured {
+			continue
+		}
+		// Correcting bech32Prefix also corrects the prefixes that are derived from it.
+		accountPrefixWrong := p.account != "" && p.account != a.prefix
+		if !accountPrefixWrong || c.actual != c.derived {
+			problems = append(problems, fmt.Sprintf("%s must be %s, not %s", c.option, c.actual, c.configured))
 		}
 	}
 	return problems, nil
 }
 
-// prefixOf is what an address begins with; "" if it is none.
+// prefixOf returns the prefix of a Bech32 address; empty if the address is invalid.
 func prefixOf(address string) string {
 	prefix, _, err := bech32.DecodeNoLimit(address)
 	if err != nil {
@@ -131,8 +137,8 @@ func prefixOf(address string) string {
 	return prefix
 }
 
-// byKey returns the members of the set by the record that stands for each.
-func byKey(records []validator, set chain.Set) map[*validator]chain.Member {
+// bondedMembers maps each bonded validator that is in the consensus set to its member of the set.
+func bondedMembers(records []validator, set chain.Set) map[*validator]chain.Member {
 	all := map[*validator]chain.Member{}
 	for i := range records {
 		r := &records[i]
@@ -146,11 +152,11 @@ func byKey(records []validator, set chain.Set) map[*validator]chain.Member {
 	return all
 }
 
-// reduction returns the powerReduction by which the set makes power of the stakes: the
-// option's if that fits, nil if none does. Some stakes may have changed since the set was
-// made, so most must agree.
+// reduction returns the power reduction that converts the validators' tokens to their power in the set.
+// It tries the option powerReduction, and then the powers of ten; nil if none fits. A majority of the
+// validators must fit, not all, because some stakes may have changed since the set was computed.
 func (a *Adapter) reduction(records []validator, set chain.Set) *big.Int {
-	members := byKey(records, set)
+	members := bondedMembers(records, set)
 	fits := func(reduction *big.Int) bool {
 		agree := 0
 		for r, m := range members {
@@ -163,39 +169,39 @@ func (a *Adapter) reduction(records []validator, set chain.Set) *big.Int {
 	if fits(a.powerReduction) {
 		return a.powerReduction
 	}
-	for reduction := big.NewInt(1); len(members) > 0 && len(reduction.String()) < 32; reduction = new(big.Int).Mul(reduction, big.NewInt(10)) {
+	for reduction := big.NewInt(1); len(members) > 0 && len(reduction.String()) < 32; {
 		if fits(reduction) {
 			return reduction
 		}
+		reduction = new(big.Int).Mul(reduction, big.NewInt(10))
 	}
 	return nil // the stakes are changing
 }
 
-// checkReduction compares powerReduction with what the set makes of the stakes.
+// checkReduction compares the option powerReduction with the reduction that the set shows.
 func (a *Adapter) checkReduction(records []validator, set chain.Set) []string {
-	if must := a.reduction(records, set); must != nil && must.Cmp(a.powerReduction) != 0 {
-		return []string{fmt.Sprintf("powerReduction must be %s, not %s", must, a.powerReduction)}
+	if actual := a.reduction(records, set); actual != nil && actual.Cmp(a.powerReduction) != 0 {
+		return []string{fmt.Sprintf("powerReduction must be %s, not %s", actual, a.powerReduction)}
 	}
 	return nil
 }
 
-// checkOperators finds validators that are staked by another operator than the one that
-// the options make of their key.
+// checkOperators finds validators whose operator on the chain differs from the operator that Rollcall has derived.
 func (a *Adapter) checkOperators(records []validator, validators []chain.Identity) (problems []string) {
-	var others []string // whose keys are at fault, not an option
+	var others []string // problems that no change of an option explains
 	for _, id := range validators {
 		i := indexOfKey(records, id.Address)
 		if i < 0 || records[i].operator == id.Operator || prefixOf(records[i].operator) != prefixOf(id.Operator) {
 			continue
 		}
 		staker := records[i].operator
-		if problem := a.optionsOf(id.Address, staker); problem != "" {
+		if problem := a.optionsForStaker(id.Address, staker); problem != "" {
 			if !slices.Contains(problems, problem) {
 				problems = append(problems, problem)
 			}
 			continue
 		}
-		if op, ok := a.seen(id.Address); ok && op.key == nil {
+		if op, ok := a.cachedOperator(id.Address); ok && op.key == nil {
 			others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, but spec.stake.validators or the roster has operator %s",
 				id.Address, records[i].moniker, staker, id.Operator))
 			continue
@@ -210,18 +216,18 @@ func (a *Adapter) checkOperators(records []validator, validators []chain.Identit
 	return problems
 }
 
-// seen returns the operator that Identity has last derived for a consensus address.
-func (a *Adapter) seen(address string) (operator, bool) {
+// cachedOperator returns the operator that Identity last derived for a consensus address.
+func (a *Adapter) cachedOperator(address string) (operator, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	op, ok := a.operators[address]
 	return op, ok
 }
 
-// optionsOf says with which options the key of a validator's operator gives the one who
-// staked it, if Identity has seen that key.
-func (a *Adapter) optionsOf(address, staker string) string {
-	op, ok := a.seen(address)
+// optionsForStaker describes the option values with which a validator's operator key derives the operator
+// address staker. The result is empty if there are none, or if Identity was not called with that key.
+func (a *Adapter) optionsForStaker(address, staker string) string {
+	op, ok := a.cachedOperator(address)
 	if !ok {
 		return ""
 	}
@@ -233,7 +239,7 @@ func (a *Adapter) optionsOf(address, staker string) string {
 	return ""
 }
 
-// checkAccounts makes sure that who isn't staked yet has an account which can be used.
+// checkAccounts runs checkWalletAddress for the operators that have neither a validator nor funds.
 func (a *Adapter) checkAccounts(ctx context.Context, e chain.Endpoint, records []validator, validators []chain.Identity) error {
 	staked := map[string]bool{"": true} // an unknown operator has no account to check
 	for _, r := range records {
@@ -253,47 +259,46 @@ func (a *Adapter) checkAccounts(ctx context.Context, e chain.Endpoint, records [
 		if err != nil {
 			return err
 		}
-		// Somebody who has funds there knows the address already.
-		if has, err := a.balance(ctx, e, account, a.denom, 0); err != nil || has.Sign() > 0 {
-			if err != nil {
-				return err
-			}
+		has, err := a.balance(ctx, e, account, a.denom, 0)
+		if err != nil {
+			return err
+		}
+		if has.Sign() > 0 { // the user has funded the account, and so has the right address
 			continue
 		}
-		if err := a.known(ctx, e, account); err != nil {
+		if err := a.checkWalletAddress(ctx, e, account); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// chosen makes sure that the validators of x/staking are those of the consensus set. On
-// some chains others are, such as those of a provider chain, and a stake would be locked
-// without joining anything.
-func (a *Adapter) chosen(ctx context.Context, e chain.Endpoint, records []validator, height int64) error {
-	// Other types of keys aren't read, so nobody can say of them whether they are in the set.
+// checkSetFromStaking checks that at least half of the consensus set is bonded in x/staking. Some chains take
+// their set from elsewhere, such as a provider chain. A stake would be locked there and never join the set.
+func (a *Adapter) checkSetFromStaking(ctx context.Context, e chain.Endpoint, records []validator, height int64) error {
+	// Only ed25519 keys are parsed. A bonded validator with another key type is assumed to be in the set.
 	unread := 0
 	for _, r := range records {
 		if r.status == bondBonded && !r.jailed && len(r.pubKey) == 0 {
 			unread++
 		}
 	}
-	for again := false; ; again = true {
+	for retried := false; ; retried = true {
 		set, err := a.Client.Set(ctx, e, height+1)
 		if err != nil {
 			return err
 		}
-		in := len(byKey(records, set))
-		if 2*(in+unread) >= len(set.Members) {
+		bonded := len(bondedMembers(records, set))
+		if 2*(bonded+unread) >= len(set.Members) {
 			return nil
 		}
-		if again {
+		if retried {
 			return fault.New(fault.Refused, "the consensus set of chain %s %w: of %d members, "+
 				"only %d are bonded there; a stake would be locked and never join the set",
-				a.ChainID(), errOtherSet, len(set.Members), in).
+				a.ChainID(), errSetNotFromStaking, len(set.Members), bonded).
 				Hint(stakelessHint)
 		}
-		// A change of the records reaches the set two blocks later.
+		// A change in x/staking reaches the set two blocks later, so wait and compare once more.
 		want := height + comet.ChangeDelay
 		if err := a.AwaitBlock(ctx, comet.ChangeDelay+1, func(ctx context.Context, e chain.Endpoint) (bool, error) {
 			n, err := a.Status(ctx, e)

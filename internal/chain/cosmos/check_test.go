@@ -28,13 +28,13 @@ func request(t *testing.T, operator string) chain.StakeRequest {
 func newcomer(t *testing.T) *fakeNode {
 	t.Helper()
 	f := newFake(t)
-	f.record, f.own = &validator{status: bondUnbonded, tokens: new(big.Int), minSelf: new(big.Int)}, 0
+	f.record, f.selfDelegation = &validator{status: bondUnbonded, tokens: new(big.Int), minSelf: new(big.Int)}, 0
 	return f
 }
 
 func listed(names ...string) (m message) {
 	for _, name := range names {
-		m = m.sub(1, message(name))
+		m = m.embed(1, message(name))
 	}
 	return m
 }
@@ -104,8 +104,8 @@ func TestFundsInAnAccountOfAnotherCoinTypeNameTheRightOne(t *testing.T) {
 func TestAWithdrawalThatPutsNobodyOutIsNotSent(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		minSelf, tokens, own int64
-		says                 string
+		minSelf, tokens, selfDelegation int64
+		says                            string
 	}{
 		"no minimum, others have delegated":       {0, 500000000, 100000000, "edit-validator --min-self-delegation 1"},
 		"all that is left is the stake of others": {0, 500000000, 0, "has no self-delegation left but stays active"},
@@ -115,7 +115,7 @@ func TestAWithdrawalThatPutsNobodyOutIsNotSent(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
-			f.record.status, f.record.minSelf, f.record.tokens, f.own = bondBonded, big.NewInt(c.minSelf), big.NewInt(c.tokens), c.own
+			f.record.status, f.record.minSelf, f.record.tokens, f.selfDelegation = bondBonded, big.NewInt(c.minSelf), big.NewInt(c.tokens), c.selfDelegation
 			r, err := unstake(t, adapterFor(t, f))
 			if c.says == "" {
 				require.NoError(t, err)
@@ -241,7 +241,7 @@ func TestAChainThatMakesBlocksOnDemand(t *testing.T) {
 func TestOptionsAreComparedWithTheChain(t *testing.T) {
 	t.Parallel()
 	dec := func(denom, scaled string) message {
-		return message(nil).sub(1, message(nil).str(1, denom).str(2, scaled))
+		return message(nil).embed(1, message(nil).str(1, denom).str(2, scaled))
 	}
 	const hub, dynamic, osmosis, evm = "/feemarket.feemarket.v1.Query/GasPrices", "/atomone.dynamicfee.v1.Query/GasPrices", "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", "/cosmos.evm.feemarket.v1.Query/BaseFee"
 	for name, c := range map[string]struct {
@@ -264,7 +264,7 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 		"prefix of consensus keys": {nil, func(f *fakeNode) {
 			address, err := bech32.EncodeFromBase256("crocnclcons", make([]byte, 20))
 			require.NoError(t, err)
-			f.answers[pathSigningInfos] = message(nil).sub(1, message(nil).str(1, address))
+			f.answers[pathSigningInfos] = message(nil).embed(1, message(nil).str(1, address))
 		}, "consensusPrefix must be crocnclcons, not cosmosvalcons"},
 		"a price below that of the fee market": {map[string]string{"gasPrice": "0.0025stake"}, func(f *fakeNode) {
 			f.answers[hub] = dec("stake", "5000000000000000")
@@ -282,11 +282,11 @@ func TestOptionsAreComparedWithTheChain(t *testing.T) {
 			f.answers[osmosis], f.answers["/osmosis.txfees.v1beta1.Query/BaseDenom"] = message(nil).str(1, "30000000000000000"), message(nil).str(1, "uosmo")
 		}, ""},
 		"an EVM's base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) {
-			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = message(nil).str(1, "1000000000000000000000000000"), message(nil).sub(1, message(nil).str(1, "aevm"))
+			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = message(nil).str(1, "1000000000000000000000000000"), message(nil).embed(1, message(nil).str(1, "aevm"))
 		}, "gasPrice must be at least 1000000000aevm, not 1aevm"},
 		"an EVM's minimum without a base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) {
-			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = nil, message(nil).sub(1, message(nil).str(1, "aevm"))
-			f.answers["/cosmos.evm.feemarket.v1.Query/Params"] = message(nil).sub(1, message(nil).str(7, "5000000000000000000"))
+			f.answers[evm], f.answers["/cosmos.evm.vm.v1.Query/Params"] = nil, message(nil).embed(1, message(nil).str(1, "aevm"))
+			f.answers["/cosmos.evm.feemarket.v1.Query/Params"] = message(nil).embed(1, message(nil).str(7, "5000000000000000000"))
 		}, "gasPrice must be at least 5aevm, not 1aevm"},
 		"an EVM without a base fee": {map[string]string{"gasPrice": "1aevm"}, func(f *fakeNode) { f.answers[evm] = nil }, ""},
 	} {
@@ -378,7 +378,7 @@ func TestAccountsOfAnyTypeAndAge(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		f := newFake(t)
 		f.old = old
-		acc, err := adapterFor(t, f).account(t.Context(), f.Endpoint, "cosmos1x")
+		acc, err := adapterFor(t, f).operatorAccount(t.Context(), f.Endpoint, "cosmos1x")
 		require.NoError(t, err)
 		require.Equal(t, account{number: 5, sequence: 7, height: 10}, acc)
 	}
@@ -388,18 +388,18 @@ func TestThePriceThatTheChainItselfAsksFor(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	price := func() string {
-		p, err := adapterWith(t, nil, f).price(t.Context(), f.Endpoint)
+		p, err := adapterWith(t, nil, f).currentGasPrice(t.Context(), f.Endpoint)
 		require.NoError(t, err)
 		return p.String()
 	}
 	require.Equal(t, "0stake", price())
 	f.answers[pathNodeConfig] = message(nil).str(1, "0.0025stake")
 	require.Equal(t, "0.0025stake", price())
-	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).sub(1, message(nil).str(1, "stake").str(2, "20000000000000000"))
+	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).embed(1, message(nil).str(1, "stake").str(2, "20000000000000000"))
 	require.Equal(t, "0.025stake", price(), "a quarter more than 0.02, since it may rise")
 	f.answers[pathNodeConfig] = message(nil).str(1, "0.1stake")
 	require.Equal(t, "0.1stake", price(), "the node wants more")
-	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).sub(1, message(nil).str(1, "uphoton").str(2, "100000000000000000"))
+	f.answers["/feemarket.feemarket.v1.Query/GasPrices"] = message(nil).embed(1, message(nil).str(1, "uphoton").str(2, "100000000000000000"))
 	require.Equal(t, "0.125uphoton", price(), "the staking denomination can't pay")
 }
 

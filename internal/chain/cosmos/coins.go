@@ -34,7 +34,7 @@ func (c coins) of(denom string) *big.Int {
 	return new(big.Int)
 }
 
-// denoms are sorted, as the SDK requires of a list of coins.
+// denoms returns the denominations in sorted order, which the SDK requires for a list of coins.
 func (c coins) denoms() []string { return slices.Sorted(maps.Keys(c)) }
 
 func (c coins) String() string {
@@ -48,7 +48,7 @@ func (c coins) String() string {
 // coins adds a repeated field of cosmos.base.v1beta1.Coin.
 func (m message) coins(n protowire.Number, c coins) message {
 	for _, denom := range c.denoms() {
-		m = m.sub(n, coin(denom, c[denom]))
+		m = m.embed(n, coin(denom, c[denom]))
 	}
 	return m
 }
@@ -56,17 +56,18 @@ func (m message) coins(n protowire.Number, c coins) message {
 // parseCoins reads a comma-separated list. Every amount needs its denomination, because 100 could mean ATOM or uatom.
 func (s settings) parseCoins(text string) (all coins, _ error) {
 	for part := range strings.SplitSeq(text, ",") {
-		m := amountForm.FindStringSubmatch(strings.TrimSpace(part))
+		m := amountPattern.FindStringSubmatch(strings.TrimSpace(part))
 		if len(m) == 0 || m[2] == "" {
-			return nil, fault.New(fault.Config, "amount %.40q is not an integer with a denomination", part).Hint("use the form 100000000%s", s.denom)
+			return nil, fault.New(fault.Config, "amount %.40q is not an integer with a denomination", part).
+				Hint("use the form 100000000%s", s.denom)
 		}
-		amount, _ := parseInt(m[1]) // amountForm admits only digits
+		amount, _ := parseInt(m[1]) // amountPattern admits only digits
 		all = all.plus(m[2], amount)
 	}
 	return all, nil
 }
 
-// requireFunds checks that an account has the coins that a purpose, such as "the deposit", needs.
+// requireFunds checks that an account has the needed coins. purpose, such as "the deposit", is for the error.
 func (a *Adapter) requireFunds(ctx context.Context, e chain.Endpoint, op operator, needs coins, purpose string) error {
 	for _, denom := range needs.denoms() {
 		has, err := a.balance(ctx, e, op.account, denom, 0)
@@ -74,13 +75,14 @@ func (a *Adapter) requireFunds(ctx context.Context, e chain.Endpoint, op operato
 			return err
 		}
 		if has.Cmp(needs[denom]) < 0 {
-			return a.poor(ctx, e, op, denom, has, needs[denom], fmt.Sprintf("%s needs %s%s", purpose, needs[denom], denom))
+			return a.insufficientFunds(ctx, e, op, denom, has, needs[denom], fmt.Sprintf("%s needs %s%s", purpose, needs[denom], denom))
 		}
 	}
 	return nil
 }
 
-// refuseOlder keeps a node that lags from showing that an included transaction is still needed.
+// refuseOlder returns an error if a node's state is older than minHeight. Such a state may not show an
+// included transaction yet, which would then be sent twice.
 func refuseOlder(e chain.Endpoint, height, minHeight int64) error {
 	if height < minHeight {
 		return fault.New(fault.Transient, "the state of %s is from height %d, below height %d", e, height, minHeight)
@@ -88,8 +90,8 @@ func refuseOlder(e chain.Endpoint, height, minHeight int64) error {
 	return nil
 }
 
-// simulateCosts has a node simulate a plan, and returns its fee. The account must afford the plan's transfers,
-// that fee, and the fee for laterGas.
+// simulateCosts simulates a plan's transaction on a node, and returns its fee. The account must afford the
+// plan's transfers, that fee, and the fee for laterGas, the gas of later transactions.
 func (a *Adapter) simulateCosts(ctx context.Context, op operator, p plan, laterGas uint64, purpose string) (fee coins, _ error) {
 	tx, err := a.draft(ctx, op, p, chain.Origin{})
 	if err != nil {

@@ -14,28 +14,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Fact is something that is said of a chain, beside what a node tells of it.
+// Fact compares one configured property of a chain with the value that a node reports.
 type Fact struct {
 	Name string
-	// Configured is what the options say; empty where they leave it to the chain. Reported is what the
-	// node tells; empty where it doesn't.
+	// Configured is empty if the options leave the value to the chain. Reported is empty if the node
+	// does not report the value.
 	Configured, Reported string
-	// Differs means that a validator with these options would fail, or be another one.
+	// Differs is true if the configured value would make a transaction fail, or derive other addresses.
 	Differs bool
 }
 
-// Described is what is known of a chain beside its options. What is empty isn't compared.
+// Described holds the expected properties of a chain that are not adapter options. Empty fields are not compared.
 type Described struct {
-	// Program is the daemon's name.
+	// Program is the name of the chain's binary.
 	Program string
 	// Keys are the types that operators' keys may have.
 	Keys []string
-	// Pause between blocks. Each network may set its own, so another one is no difference.
+	// Pause is the time between blocks. Each network may choose its own, so it is shown but never counts as a mismatch.
 	Pause time.Duration
 }
 
-// Compare asks one node for all that it tells about the options. Check refuses options that
-// can't work; this shows those that do, too.
+// Compare returns each option next to the value that one node reports. Unlike Check, it also lists
+// the options that match.
 func (a *Adapter) Compare(ctx context.Context, d Described) (all []Fact, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		all, err = a.compare(ctx, e, d)
@@ -49,32 +49,39 @@ func (a *Adapter) compare(ctx context.Context, e chain.Endpoint, d Described) (a
 	if err != nil {
 		return nil, err
 	}
-	begins, err := a.prefixes(ctx, e, s.records)
+	prefixes, err := a.queryPrefixes(ctx, e, s.records)
 	if err != nil {
 		return nil, err
 	}
-	equal := func(name, says, told string) {
-		all = append(all, Fact{name, says, told, says != "" && told != "" && says != told})
+	equal := func(name, configured, reported string) {
+		differs := configured != "" && reported != "" && configured != reported
+		all = append(all, Fact{Name: name, Configured: configured, Reported: reported, Differs: differs})
 	}
-	equal("bech32Prefix", a.prefix, begins.account)
-	equal("validatorPrefix", a.valPrefix, begins.operator)
-	equal("consensusPrefix", a.consPrefix, begins.consensus)
+	equal("bech32Prefix", a.prefix, prefixes.account)
+	equal("validatorPrefix", a.valPrefix, prefixes.operator)
+	equal("consensusPrefix", a.consPrefix, prefixes.consensus)
 	equal("denom", a.denom, s.denom)
 	reduction := ""
-	if told := a.reduction(s.records, s.set); told != nil {
-		reduction = told.String()
+	if actual := a.reduction(s.records, s.set); actual != nil {
+		reduction = actual.String()
 	}
 	equal("powerReduction", a.powerReduction.String(), reduction)
-	all = append(all, Fact{"commissionRate", decText(a.commission.rate), "at least " + decText(s.minCommission), a.commission.rate.Cmp(s.minCommission) < 0})
+	all = append(all, Fact{
+		Name: "commissionRate", Configured: formatDec(a.commission.rate), Reported: "at least " + formatDec(s.minCommission),
+		Differs: a.commission.rate.Cmp(s.minCommission) < 0,
+	})
 
-	key, err := a.usedKey(ctx, e, s.records, begins)
+	key, err := a.usedKey(ctx, e, s.records, prefixes)
 	if err != nil {
 		return nil, err
 	}
 	if d.Keys == nil && a.keyIsSet {
 		d.Keys = []string{keyNames[a.ethereum]}
 	}
-	all = append(all, Fact{"operatorKey", strings.Join(d.Keys, " or "), key, d.Keys != nil && key != "" && !slices.Contains(d.Keys, key)})
+	all = append(all, Fact{
+		Name: "operatorKey", Configured: strings.Join(d.Keys, " or "), Reported: key,
+		Differs: d.Keys != nil && key != "" && !slices.Contains(d.Keys, key),
+	})
 	price, err := a.comparePrice(ctx, e)
 	if err != nil {
 		return nil, err
@@ -83,20 +90,20 @@ func (a *Adapter) compare(ctx context.Context, e chain.Endpoint, d Described) (a
 	return a.compareNode(ctx, e, d, s.height, all)
 }
 
-// usedKey returns the type of key that a staked validator's operator signs with; empty if
-// none of some tells.
-func (a *Adapter) usedKey(ctx context.Context, e chain.Endpoint, records []validator, begins addressPrefixes) (string, error) {
-	const some = 5
-	for _, r := range records[:min(len(records), some)] {
+// usedKey returns the key type with which the chain's operators sign, as a value of the option operatorKey.
+// It samples the first few validators, and returns "" if none of their accounts has a known key type.
+func (a *Adapter) usedKey(ctx context.Context, e chain.Endpoint, records []validator, prefixes addressPrefixes) (string, error) {
+	const sampleSize = 5
+	for _, r := range records[:min(len(records), sampleSize)] {
 		_, raw, err := bech32.DecodeToBase256(r.operator)
-		if err != nil || begins.account == "" {
+		if err != nil || prefixes.account == "" {
 			continue
 		}
-		address, err := bech32.EncodeFromBase256(begins.account, raw)
+		address, err := bech32.EncodeFromBase256(prefixes.account, raw)
 		if err != nil {
 			continue
 		}
-		acc, err := a.info(ctx, e, address)
+		acc, err := a.queryAccount(ctx, e, address)
 		switch {
 		case isEthereumKey(acc.key), acc.key == urlSecp256k1:
 			return keyNames[isEthereumKey(acc.key)], nil
@@ -107,21 +114,22 @@ func (a *Adapter) usedKey(ctx context.Context, e chain.Endpoint, records []valid
 	return "", nil
 }
 
-// comparePrice compares gasPrice with what the chain, or else this node, asks for.
+// comparePrice compares the option gasPrice with the chain's fee market, or else with the node's minimum-gas-prices.
 func (a *Adapter) comparePrice(ctx context.Context, e chain.Endpoint) (Fact, error) {
 	f := Fact{Name: "gasPrice"}
 	if a.gasPrice != nil {
 		f.Configured = a.gasPrice.String()
 	}
-	m, err := a.market(ctx, e, markets)
+	m, err := a.queryFeeMarket(ctx, e, markets)
 	if err != nil {
 		return f, err
 	}
-	if f.Reported = m.String(); f.Reported != "" {
-		f.Differs = a.gasPrice != nil && m.fits(*a.gasPrice) != ""
+	f.Reported = m.String()
+	if f.Reported != "" {
+		f.Differs = a.gasPrice != nil && m.priceProblem(*a.gasPrice) != ""
 		return f, nil
 	}
-	f.Reported, _, err = ask(ctx, a, e, pathNodeConfig, nil, 0, textAt(1))
+	f.Reported, _, err = queryAs(ctx, a, e, pathNodeConfig, nil, 0, stringAt(fieldConfigMinGasPrice))
 	if err != nil && !fault.Is(err, fault.Chain) {
 		return f, err
 	}
@@ -132,7 +140,7 @@ func (a *Adapter) comparePrice(ctx context.Context, e chain.Endpoint) (Fact, err
 	return f, nil
 }
 
-// compareNode adds what a node tells of blocks and of itself.
+// compareNode appends the block interval, the transaction index setting, and the node's binary and version.
 func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described, height int64, all []Fact) ([]Fact, error) {
 	pause := Fact{Name: "time between blocks"}
 	if d.Pause > 0 {
@@ -141,7 +149,7 @@ func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described
 	const blocks = 10
 	if first := max(2, height-blocks); first < height-1 { // block 1 has the time of the genesis
 		from, err := a.Time(ctx, e, first)
-		if err != nil && !fault.Is(err, fault.Chain) { // it may not have the first any more
+		if err != nil && !fault.Is(err, fault.Chain) { // the node may have pruned that block
 			return nil, err
 		}
 		to, failed := a.Time(ctx, e, height-1)
@@ -156,52 +164,57 @@ func (a *Adapter) compareNode(ctx context.Context, e chain.Endpoint, d Described
 	if err != nil {
 		return nil, err
 	}
-	program, err := a.program(ctx, e)
+	binary, err := a.queryBinary(ctx, e)
 	if err != nil {
 		return nil, err
 	}
-	return append(all, pause, Fact{Name: "transaction index", Reported: index},
-		Fact{"binary", d.Program, program.name, d.Program != "" && program.name != "" && d.Program != program.name},
-		Fact{Name: "version", Reported: program.version}), nil
+	otherBinary := d.Program != "" && binary.name != "" && d.Program != binary.name
+	return append(all,
+		pause,
+		Fact{Name: "transaction index", Reported: index},
+		Fact{Name: "binary", Configured: d.Program, Reported: binary.name, Differs: otherBinary},
+		Fact{Name: "version", Reported: binary.version},
+	), nil
 }
 
 const pathNodeInfo = "/cosmos.base.tendermint.v1beta1.Service/GetNodeInfo"
 
-// program is what a node runs.
-type program struct{ name, version string }
+// binaryInfo identifies the binary that a node runs.
+type binaryInfo struct{ name, version string }
 
-// program asks for it; a node without its gRPC or REST server doesn't tell, nor does one that
-// was built without the SDK's flags.
-func (a *Adapter) program(ctx context.Context, e chain.Endpoint) (program, error) {
-	p, _, err := ask(ctx, a, e, pathNodeInfo, nil, 0, func(raw []byte) (p program, err error) {
-		if p.name, err = textAt(2, 2)(raw); err == nil {
-			p.version, err = textAt(2, 3)(raw)
+// queryBinary returns a node's binary. The result is empty if the node has neither its gRPC nor its REST
+// server enabled, or if the binary was built without the SDK's version flags.
+func (a *Adapter) queryBinary(ctx context.Context, e chain.Endpoint) (binaryInfo, error) {
+	info, _, err := queryAs(ctx, a, e, pathNodeInfo, nil, 0, func(raw []byte) (info binaryInfo, err error) {
+		info.name, err = stringAt(fieldNodeInfoApplication, fieldVersionAppName)(raw)
+		if err == nil {
+			info.version, err = stringAt(fieldNodeInfoApplication, fieldVersionVersion)(raw)
 		}
-		if p.name == "<appd>" {
-			p.name = ""
+		if info.name == "<appd>" { // the SDK's default
+			info.name = ""
 		}
-		return p, err
+		return info, err
 	})
 	if fault.Is(err, fault.Chain) {
-		return program{}, nil
+		return binaryInfo{}, nil
 	}
-	return p, err
+	return info, err
 }
 
-// decText writes a share as people do.
-func decText(r *big.Rat) string {
+// formatDec formats a decimal without trailing zeros.
+func formatDec(r *big.Rat) string {
 	const digits = 18
 	text := strings.TrimRight(r.FloatString(digits), "0")
 	return strings.TrimSuffix(text, ".")
 }
 
-// Mismatches says in one line what must change; empty if nothing.
+// Mismatches describes the facts that differ, in one line; empty if there are none.
 func Mismatches(all []Fact) string {
-	var must []string
+	var parts []string
 	for _, f := range all {
 		if f.Differs {
-			must = append(must, fmt.Sprintf("%s is %s, not %s", f.Name, f.Reported, f.Configured))
+			parts = append(parts, fmt.Sprintf("%s is %s, not %s", f.Name, f.Reported, f.Configured))
 		}
 	}
-	return strings.Join(must, "; ")
+	return strings.Join(parts, "; ")
 }

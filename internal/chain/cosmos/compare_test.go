@@ -15,7 +15,7 @@ func TestWhatANodeTellsBesideTheOptions(t *testing.T) {
 		f.record.status, f.key = bondBonded, urlSecp256k1
 		f.answers[pathAccountPrefix] = message(nil).str(1, "cosmos")
 		f.answers[pathNodeConfig] = message(nil).str(1, "0.01stake")
-		f.answers[pathNodeInfo] = message(nil).sub(2, message(nil).str(1, "demo").str(2, "demod").str(3, "v1.2.3"))
+		f.answers[pathNodeInfo] = message(nil).embed(2, message(nil).str(1, "demo").str(2, "demod").str(3, "v1.2.3"))
 		change(f)
 		list, err := adapterWith(t, options, f).Compare(t.Context(), d)
 		require.NoError(t, err)
@@ -47,7 +47,7 @@ func TestWhatANodeTellsBesideTheOptions(t *testing.T) {
 		"denom":          {map[string]string{"denom": "uatom"}, Described{}, nil, "denom is stake, not uatom"},
 		"powerReduction": {map[string]string{"powerReduction": "1"}, Described{}, nil, "powerReduction is 1000000, not 1"},
 		"commissionRate": {nil, Described{}, func(f *fakeNode) {
-			f.answers[pathParams] = message(nil).sub(1, message(nil).uint(2, 20).str(5, "stake").str(6, "150000000000000000"))
+			f.answers[pathParams] = message(nil).embed(1, message(nil).uint(2, 20).str(5, "stake").str(6, "150000000000000000"))
 		}, "commissionRate is at least 0.15, not 0.1"},
 		"operatorKey": {map[string]string{"operatorKey": "ethsecp256k1"}, Described{}, nil, "operatorKey is secp256k1, not ethsecp256k1"},
 		"gasPrice":    {map[string]string{"gasPrice": "0.001stake"}, Described{}, nil, "gasPrice is 0.01stake, not 0.001stake"},

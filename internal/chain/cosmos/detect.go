@@ -14,8 +14,8 @@ const pathVersion = "/app/version"
 const otherApplicationHint = "check that the endpoint is a node of a Cosmos SDK chain; for another CometBFT application, " +
 	"set spec.chain.adapter to cometbft, with only the chain option " + SetOption + ": " + fromConsensus
 
-// UsesSDK reports whether the chain's application is built with the Cosmos SDK. Other applications reject an
-// unknown query in their own words, or accept it. So only the SDK's codespace or valid staking parameters count.
+// UsesSDK reports whether the chain's application is built with the Cosmos SDK. Other applications may accept an
+// unknown query, or reject it with any error. So only the SDK's codespace or valid staking parameters count.
 func (a *Adapter) UsesSDK(ctx context.Context) (uses bool, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		for _, path := range []string{pathParams, pathVersion} {
@@ -23,8 +23,9 @@ func (a *Adapter) UsesSDK(ctx context.Context) (uses bool, err error) {
 			if err != nil && !errors.Is(err, comet.ErrInternal) { // the SDK returns every failure as a code
 				return err
 			}
-			_, invalid := parseParams(q.Value)
-			if uses = q.Codespace == spaceSDK || invalid == nil; uses {
+			_, parseErr := parseParams(q.Value)
+			uses = q.Codespace == spaceSDK || parseErr == nil
+			if uses {
 				break
 			}
 		}

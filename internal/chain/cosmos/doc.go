@@ -27,7 +27,8 @@
 //	bech32Prefix             cosmos   Bech32 prefix of account addresses
 //	validatorPrefix                   prefix of operator addresses; empty: bech32Prefix + valoper
 //	consensusPrefix                   prefix of consensus addresses; empty: bech32Prefix + valcons
-//	operatorKey                       secp256k1, or ethsecp256k1 for accounts that wallets show with 0x; empty: secp256k1, unless the chain has Ethereum accounts
+//	operatorKey                       secp256k1, or ethsecp256k1 for accounts that wallets show with 0x;
+//	                                  empty: secp256k1, unless the chain has Ethereum accounts
 //	denom                    stake    bond denomination
 //	coinType                 118      SLIP-44 coin type N in a mnemonic's derivation path m/44'/N'/0'/0/I; 60 with ethsecp256k1
 //	operatorIndex            0        address index I in that path; {ordinal} derives every validator's key from one mnemonic
@@ -42,5 +43,6 @@
 //	validatorSet             staking  consensus for a chain whose set does not come from x/staking; no transaction is sent then
 //	haltHeightVariable                environment variable that sets halt-height; empty: derived from the name that a node reports
 //	haltAfter                1m       a wait fails after this long without a block, but at least ten block times; 1s to 24h
-//	createEmptyBlocks        true     set to false if the chain produces blocks only for transactions and its nodes do not serve consensus_state, from which the adapter detects that
+//	createEmptyBlocks        true     set to false if the chain produces blocks only for transactions;
+//	                                  needed only if the nodes do not serve consensus_state
 package cosmos

@@ -8,14 +8,14 @@ import (
 )
 
 // DowntimeAt returns how many blocks the key with a consensus address has missed and may miss. It
-// asks one node and needs none of the chain's options.
+// queries one node and needs none of the chain's options.
 func DowntimeAt(ctx context.Context, client *comet.Client, e chain.Endpoint, address string) (chain.Downtime, error) {
 	a := &Adapter{Nodes: &comet.Nodes{Client: client}}
-	p, _, err := ask(ctx, a, e, pathSlashing, nil, 0, parsePatience)
+	p, _, err := queryAs(ctx, a, e, pathSlashing, nil, 0, parseSlashingParams)
 	if err != nil {
 		return chain.Downtime{}, err
 	}
-	prefixes, err := a.prefixes(ctx, e, nil)
+	prefixes, err := a.queryPrefixes(ctx, e, nil)
 	if err != nil {
 		return chain.Downtime{}, err
 	}
@@ -23,6 +23,6 @@ func DowntimeAt(ctx context.Context, client *comet.Client, e chain.Endpoint, add
 	if err != nil {
 		return chain.Downtime{}, err
 	}
-	missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), 0, parseMissed)
-	return chain.Downtime{Missed: missed, Allowed: p.most(), Window: p.window}, unlessNotFound(err)
+	missed, _, err := queryAs(ctx, a, e, pathSigning, signingRequest(valcons), 0, parseMissed)
+	return chain.Downtime{Missed: missed, Allowed: p.maxMissed(), Window: p.window}, unlessNotFound(err)
 }

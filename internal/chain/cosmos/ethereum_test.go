@@ -75,7 +75,7 @@ func TestAStakeIsSignedAsTheChainsEthereumKeysAre(t *testing.T) {
 
 			part := func(raw []byte, path ...protowire.Number) []byte {
 				for _, n := range path {
-					raw, err = sub(raw, n)
+					raw, err = bytesField(raw, n)
 					require.NoError(t, err)
 				}
 				return raw

@@ -42,15 +42,15 @@ type fakeNode struct {
 	// broadcasts is what happens to each broadcast, in order; then accept.
 	broadcasts []reply
 	// outcomes is what each transaction results in, in order; then success.
-	outcomes  []outcome
-	received  []string // hashes of the broadcasts
-	pending   []string
-	included  map[string]comet.TxResult
-	simulated []outcome // results of rehearsals, in order; then success
-	record    *validator
-	own       int64
-	unbonding int // entries
-	pruned    int // so many questions come too late for their height
+	outcomes       []outcome
+	received       []string // hashes of the broadcasts
+	pending        []string
+	included       map[string]comet.TxResult
+	simulated      []outcome // results of rehearsals, in order; then success
+	record         *validator
+	selfDelegation int64
+	unbonding      int // entries
+	pruned         int // so many questions come too late for their height
 
 	others []validator // more records of x/staking
 	// set is the consensus set; nil: who is bonded.
@@ -91,7 +91,7 @@ type outcome struct {
 
 func newFake(t *testing.T) *fakeNode {
 	t.Helper()
-	f := &fakeNode{t: t, chainID: "fake-1", height: 10, sequence: 7, included: map[string]comet.TxResult{}, own: 50000000, denom: "stake",
+	f := &fakeNode{t: t, chainID: "fake-1", height: 10, sequence: 7, included: map[string]comet.TxResult{}, selfDelegation: 50000000, denom: "stake",
 		requests: map[string][]byte{}, answers: map[string]message{}, balances: map[string]int64{}, raw: map[string][]byte{}, blocks: map[int64][]string{}}
 	op := mustOperator(t, nil, words12)
 	f.record = &validator{operator: op.valoper, pubKey: op.consensus, status: bondUnbonded, tokens: big.NewInt(50000000), minSelf: big.NewInt(1)}
@@ -126,7 +126,7 @@ func adapterWith(t *testing.T, options map[string]string, fakes ...*fakeNode) *A
 	a, err := New(options, "fake-1", endpoints)
 	require.NoError(t, err)
 	a.askOnly(t, endpoints...)
-	a.jail = 200 * time.Millisecond
+	a.maxJailWait = 200 * time.Millisecond
 	return a
 }
 
@@ -296,7 +296,7 @@ func (f *fakeNode) block() {
 			f.sequence++
 		}
 		if o.code == 0 {
-			f.own, f.record.jailed = 0, true
+			f.selfDelegation, f.record.jailed = 0, true
 		}
 		f.blocks[f.height] = append(f.blocks[f.height], hash)
 		f.included[hash] = comet.TxResult{Height: f.height, Code: o.code, Codespace: o.codespace, Log: o.log}
@@ -346,62 +346,62 @@ func (f *fakeNode) query(path string, request []byte, height int64) map[string]a
 		return ok(m)
 	}
 	op := mustOperator(f.t, nil, words12)
-	one := func(m message) message { return message(nil).sub(1, m) }
+	one := func(m message) message { return message(nil).embed(1, m) }
 	record := func(v validator) message {
-		m := message(nil).str(1, v.operator).sub(2, packAny(urlEd25519, message(nil).bytes(1, v.pubKey)))
+		m := message(nil).str(1, v.operator).embed(2, packAny(urlEd25519, message(nil).bytes(1, v.pubKey)))
 		if v.jailed {
 			m = m.uint(3, 1)
 		}
-		return m.uint(4, v.status).str(5, v.tokens.String()).sub(7, message(nil).str(1, v.moniker)).uint(8, uint64(v.unbondingHeight)).str(11, v.minSelf.String())
+		return m.uint(4, v.status).str(5, v.tokens.String()).embed(7, message(nil).str(1, v.moniker)).uint(8, uint64(v.unbondingHeight)).str(11, v.minSelf.String())
 	}
 	switch path {
 	case pathParams:
-		return ok(one(message(nil).sub(1, message(nil).uint(1, 20)).uint(2, 20).uint(3, 7).str(5, f.denom).str(6, "0")))
+		return ok(one(message(nil).embed(1, message(nil).uint(1, 20)).uint(2, 20).uint(3, 7).str(5, f.denom).str(6, "0")))
 	case pathValidator:
-		if asked, err := sub(request, 1); err != nil || f.record.operator != string(asked) {
-			return no(spaceSDK, codeNotFound, "rpc error: code = NotFound desc = validator not found")
+		if asked, err := bytesField(request, 1); err != nil || f.record.operator != string(asked) {
+			return no(spaceSDK, codeKeyNotFound, "rpc error: code = NotFound desc = validator not found")
 		}
 		return ok(one(record(*f.record)))
 	case pathValidators:
 		var all message
 		for _, v := range append([]validator{*f.record}, f.others...) {
 			if v.operator != "" {
-				all = all.sub(1, record(v))
+				all = all.embed(1, record(v))
 			}
 		}
 		return ok(all)
 	case pathDelegation:
 		if f.pruned > 0 {
 			f.pruned--
-			return no(spaceSDK, codeNotFoundLater, "failed to load state at height 9; version does not exist (latest height: 20)")
+			return no(spaceSDK, codeNotFound, "failed to load state at height 9; version does not exist (latest height: 20)")
 		}
-		if f.own == 0 {
-			return no(spaceSDK, codeNotFound, "not found")
+		if f.selfDelegation == 0 {
+			return no(spaceSDK, codeKeyNotFound, "not found")
 		}
-		return ok(one(message(nil).sub(1, message(nil).str(1, op.account)).sub(2, coin("stake", big.NewInt(f.own)))))
+		return ok(one(message(nil).embed(1, message(nil).str(1, op.account)).embed(2, coin("stake", big.NewInt(f.selfDelegation)))))
 	case pathUnbonding:
 		if f.unbonding == 0 {
-			return no(spaceSDK, codeNotFound, "not found")
+			return no(spaceSDK, codeKeyNotFound, "not found")
 		}
 		var u message
 		for range f.unbonding {
-			u = u.sub(3, message(nil).uint(1, 5).sub(2, message(nil).uint(1, 1700000100)).str(4, "1"))
+			u = u.embed(3, message(nil).uint(1, 5).embed(2, message(nil).uint(1, 1700000100)).str(4, "1"))
 		}
 		return ok(one(u))
 	case pathSigning:
-		return no(spaceSDK, codeNotFound, "not found")
+		return no(spaceSDK, codeKeyNotFound, "not found")
 	case pathBalance:
-		address, _ := sub(request, 1)
+		address, _ := bytesField(request, 1)
 		return ok(one(coin(f.denom, big.NewInt(f.balances[string(address)]))))
 	case pathAccountInfo, pathAccount:
 		base := message(nil).str(1, op.account)
 		if f.key != "" {
-			base = base.sub(2, packAny(f.key, nil))
+			base = base.embed(2, packAny(f.key, nil))
 		}
 		base = base.uint(3, 5).uint(4, f.sequence)
 		switch {
 		case f.strange:
-			return no(spaceSDK, codeNotFound, "rpc error: code = NotFound desc = account not found: key not found")
+			return no(spaceSDK, codeKeyNotFound, "rpc error: code = NotFound desc = account not found: key not found")
 		case path == pathAccount:
 			return ok(one(packAny("/cosmos.auth.v1beta1.BaseAccount", base)))
 		case !f.old:

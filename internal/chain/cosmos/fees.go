@@ -11,68 +11,81 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
 const pathNodeConfig = "/cosmos.base.node.v1beta1.Service/Config"
 
-// market is what a chain itself asks for gas, whatever its nodes ask for.
+// market holds the gas prices that a chain's fee module enforces, in addition to each node's minimum-gas-prices.
 type market struct {
 	prices []price
 	// complete means that fees in other denominations are refused.
 	complete bool
-	// nodeDefault is what a node without minimum-gas-prices asks for. No query reports it.
+	// nodeDefault is the price that a node without minimum-gas-prices requires. No query reports it.
 	nodeDefault string
 }
 
-// feeModule is a module by which a chain sets a price of its own.
+// feeModule describes how to query a module that sets a chain-wide gas price.
 type feeModule struct {
 	path  string
 	parse func([]byte) ([]price, error)
-	// denom asks for the denomination where the answer has none. The default is the staking denomination.
-	denom       string
-	parseDenom  func([]byte) (string, error)
+	// denomPath queries the denomination if the price has none. The default is the bond denomination.
+	denomPath  string
+	parseDenom func([]byte) (string, error)
+	// complete and nodeDefault are copied to the market.
 	complete    bool
 	nodeDefault string
 }
 
-// markets set a price that changes with the load.
+// markets are the modules whose price changes with the load.
 var markets = []feeModule{
-	{path: "/feemarket.feemarket.v1.Query/GasPrices", parse: decCoins, complete: true},
-	{path: "/atomone.dynamicfee.v1.Query/GasPrices", parse: decCoins, complete: true},
-	{path: "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", parse: oneDec, denom: "/osmosis.txfees.v1beta1.Query/BaseDenom", parseDenom: textAt(1)},
-	{path: "/cosmos.evm.feemarket.v1.Query/BaseFee", parse: oneDec, denom: "/cosmos.evm.vm.v1.Query/Params", parseDenom: textAt(1, 1)},
+	{path: "/feemarket.feemarket.v1.Query/GasPrices", parse: parseDecCoins, complete: true},
+	{path: "/atomone.dynamicfee.v1.Query/GasPrices", parse: parseDecCoins, complete: true},
+	{
+		path: "/osmosis.txfees.v1beta1.Query/GetEipBaseFee", parse: parseSinglePrice,
+		denomPath: "/osmosis.txfees.v1beta1.Query/BaseDenom", parseDenom: stringAt(fieldQueryResult),
+	},
+	{
+		path: "/cosmos.evm.feemarket.v1.Query/BaseFee", parse: parseSinglePrice,
+		denomPath: "/cosmos.evm.vm.v1.Query/Params", parseDenom: stringAt(fieldQueryResult, fieldEVMDenom),
+	},
 	// With no_base_fee, the chain still enforces min_gas_price. A base fee never falls below that price.
-	{path: "/cosmos.evm.feemarket.v1.Query/Params", parse: evmMinGasPrice, denom: "/cosmos.evm.vm.v1.Query/Params", parseDenom: textAt(1, 1)},
+	{
+		path: "/cosmos.evm.feemarket.v1.Query/Params", parse: parseEVMMinGasPrice,
+		denomPath: "/cosmos.evm.vm.v1.Query/Params", parseDenom: stringAt(fieldQueryResult, fieldEVMDenom),
+	},
 }
 
-// minimums set a price far below that of most nodes, so they cannot show whether gasPrice is enough.
+// minimums are the modules with a fixed minimum price. It is far below the price of most nodes, so it
+// cannot show whether the option gasPrice is enough.
 var minimums = []feeModule{
-	{path: "/celestia.minfee.v1.Query/NetworkMinGasPrice", parse: oneDec, nodeDefault: "0.004utia"}, // appconsts.DefaultMinGasPrice of v6
+	// nodeDefault is appconsts.DefaultMinGasPrice of celestia-app v6.
+	{path: "/celestia.minfee.v1.Query/NetworkMinGasPrice", parse: parseSinglePrice, nodeDefault: "0.004utia"},
 }
 
-// fromDec reads a decimal as the SDK encodes it: times 10^18.
-func fromDec(b []byte) (*big.Rat, error) {
-	n, err := number(b)
+// decodeDec decodes an SDK decimal, which is encoded as its value times 10^18.
+func decodeDec(b []byte) (*big.Rat, error) {
+	n, err := decodeInt(b)
 	if err != nil {
 		return nil, err
 	}
 	return new(big.Rat).SetFrac(n, new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil)), nil
 }
 
-// decCoins reads a list of DecCoin in the first field.
-func decCoins(raw []byte) (all []price, err error) {
-	err = fields(raw, func(f field) error {
-		if !f.is(1, protowire.BytesType) {
+// parseDecCoins reads a response with a list of DecCoin.
+func parseDecCoins(raw []byte) (all []price, err error) {
+	err = forEachField(raw, func(f field) error {
+		if !f.is(fieldQueryResult, protowire.BytesType) {
 			return nil
 		}
 		p := price{amount: new(big.Rat)}
-		err := fields(f.bytes, func(f field) (err error) {
+		err := forEachField(f.bytes, func(f field) (err error) {
 			switch {
-			case f.is(1, protowire.BytesType):
+			case f.is(fieldCoinDenom, protowire.BytesType):
 				p.denom = string(f.bytes)
-			case f.is(2, protowire.BytesType):
-				p.amount, err = fromDec(f.bytes)
+			case f.is(fieldCoinAmount, protowire.BytesType):
+				p.amount, err = decodeDec(f.bytes)
 			}
 			return err
 		})
@@ -82,63 +95,51 @@ func decCoins(raw []byte) (all []price, err error) {
 	return all, err
 }
 
-// oneDec reads a decimal in the first field; there is none while a chain's base fee is off.
-func oneDec(raw []byte) ([]price, error) {
-	text, err := sub(raw, 1)
+// parseSinglePrice reads a response with one decimal. The decimal is absent while a chain's base fee is disabled.
+func parseSinglePrice(raw []byte) ([]price, error) {
+	text, err := bytesField(raw, fieldQueryResult)
 	if err != nil || text == nil {
 		return nil, err
 	}
-	amount, err := fromDec(text)
+	amount, err := decodeDec(text)
 	return []price{{amount: amount}}, err
 }
 
-// evmMinGasPrice reads params.min_gas_price of cosmos/evm's fee market; none if it is zero.
-func evmMinGasPrice(raw []byte) ([]price, error) {
-	text, err := textAt(1, 7)(raw)
+// parseEVMMinGasPrice reads params.min_gas_price of cosmos/evm's fee market; none if it is zero.
+func parseEVMMinGasPrice(raw []byte) ([]price, error) {
+	text, err := stringAt(fieldQueryResult, fieldEVMMinGasPrice)(raw)
 	if err != nil || strings.Trim(text, "0") == "" {
 		return nil, err
 	}
-	amount, err := fromDec([]byte(text))
+	amount, err := decodeDec([]byte(text))
 	return []price{{amount: amount}}, err
 }
 
-// textAt reads a text in a field of a field.
-func textAt(path ...protowire.Number) func([]byte) (string, error) {
-	return func(raw []byte) (string, error) {
-		for _, n := range path {
-			var err error
-			if raw, err = sub(raw, n); err != nil {
-				return "", err
-			}
-		}
-		return string(raw), nil
-	}
-}
-
-// market asks for the chain's own price. Most chains have none.
-func (a *Adapter) market(ctx context.Context, e chain.Endpoint, modules []feeModule) (m market, err error) {
-	answers, errs := make([][]price, len(modules)), make([]error, len(modules))
-	fs := make([]func() error, len(modules))
-	for i, k := range modules {
-		fs[i] = func() error {
-			answers[i], _, errs[i] = ask(ctx, a, e, k.path, nil, 0, k.parse)
-			if fault.Is(errs[i], fault.Chain) { // the chain hasn't this module
+// queryFeeMarket returns the prices of the first of the modules that the chain has. Most chains have none.
+func (a *Adapter) queryFeeMarket(ctx context.Context, e chain.Endpoint, modules []feeModule) (m market, err error) {
+	prices := make([][]price, len(modules))
+	queries := make([]func() error, len(modules))
+	for i, module := range modules {
+		queries[i] = func() error {
+			found, _, err := queryAs(ctx, a, e, module.path, nil, 0, module.parse)
+			if fault.Is(err, fault.Chain) { // the chain does not have this module
 				return nil
 			}
-			return errs[i]
+			prices[i] = found
+			return err
 		}
 	}
-	if err := atOnce(fs...); err != nil {
+	if err := concurrent.All(queries...); err != nil {
 		return m, err
 	}
-	for i, k := range modules {
-		if errs[i] != nil || len(answers[i]) == 0 {
+	for i, module := range modules {
+		if len(prices[i]) == 0 {
 			continue
 		}
-		m = market{prices: answers[i], complete: k.complete, nodeDefault: k.nodeDefault}
+		m = market{prices: prices[i], complete: module.complete, nodeDefault: module.nodeDefault}
 		m.prices[0].denom = cmp.Or(m.prices[0].denom, a.denom)
-		if k.denom != "" {
-			if m.prices[0].denom, _, err = ask(ctx, a, e, k.denom, nil, 0, k.parseDenom); err != nil {
+		if module.denomPath != "" {
+			if m.prices[0].denom, _, err = queryAs(ctx, a, e, module.denomPath, nil, 0, module.parseDenom); err != nil {
 				return market{}, err
 			}
 		}
@@ -147,8 +148,8 @@ func (a *Adapter) market(ctx context.Context, e chain.Endpoint, modules []feeMod
 	return market{}, nil
 }
 
-// in returns the price in a denomination.
-func (m market) in(denom string) (price, bool) {
+// priceIn returns the price in a denomination.
+func (m market) priceIn(denom string) (price, bool) {
 	i := slices.IndexFunc(m.prices, func(p price) bool { return p.denom == denom })
 	if i < 0 {
 		return price{}, false
@@ -156,7 +157,7 @@ func (m market) in(denom string) (price, bool) {
 	return m.prices[i], true
 }
 
-// String is the list as an option or a node's configuration has it.
+// String lists the prices as alternatives.
 func (m market) String() string {
 	texts := make([]string, len(m.prices))
 	for i, p := range m.prices {
@@ -165,15 +166,15 @@ func (m market) String() string {
 	return strings.Join(texts, " or ")
 }
 
-// String is the price as an option has it.
+// String formats the price like the option gasPrice, for example 0.025stake.
 func (p price) String() string {
 	text := p.amount.FloatString(18)
 	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + p.denom
 }
 
-// fits returns why the chain would refuse the price that an option sets, or "".
-func (m market) fits(p price) string {
-	asked, ok := m.in(p.denom)
+// priceProblem returns why the chain would refuse a configured gas price; empty if it accepts the price.
+func (m market) priceProblem(p price) string {
+	asked, ok := m.priceIn(p.denom)
 	switch {
 	case ok && p.amount.Cmp(asked.amount) < 0:
 		return fmt.Sprintf("gasPrice must be at least %s, not %s (omit gasPrice to follow the chain's fee market)", asked, p)
@@ -183,24 +184,24 @@ func (m market) fits(p price) string {
 	return ""
 }
 
-// headroom is by how much the price of a fee market may rise before the transaction is in
-// a block: two blocks at an eighth each, which is how fast markets of this kind move.
+// headroom allows a fee market's price to rise before the transaction is included. Such markets move by up
+// to an eighth in a block, and the factor covers about two blocks.
 var headroom = big.NewRat(5, 4)
 
-// price returns what gas costs: the option's, or what the chain and the node ask for,
-// whichever is more. A node that doesn't say counts as one that asks for nothing; if it
-// does ask, its refusal tells how much.
-func (a *Adapter) price(ctx context.Context, e chain.Endpoint) (price, error) {
+// currentGasPrice returns the option gasPrice if it is set. Otherwise it returns the higher of the chain's
+// fee market price and the node's minimum-gas-prices. A node that does not report its minimum is assumed to
+// have none. If that is wrong, the node's refusal names the required fee.
+func (a *Adapter) currentGasPrice(ctx context.Context, e chain.Endpoint) (price, error) {
 	if a.gasPrice != nil {
 		return *a.gasPrice, nil
 	}
 	free := price{amount: new(big.Rat), denom: a.denom}
 	var m market
-	var text string
-	err := atOnce(
-		func() (err error) { m, err = a.market(ctx, e, slices.Concat(markets, minimums)); return err },
+	var nodePrices string
+	err := concurrent.All(
+		func() (err error) { m, err = a.queryFeeMarket(ctx, e, slices.Concat(markets, minimums)); return err },
 		func() (err error) {
-			text, _, err = ask(ctx, a, e, pathNodeConfig, nil, 0, textAt(1))
+			nodePrices, _, err = queryAs(ctx, a, e, pathNodeConfig, nil, 0, stringAt(fieldConfigMinGasPrice))
 			if fault.Is(err, fault.Chain) {
 				return nil
 			}
@@ -211,22 +212,22 @@ func (a *Adapter) price(ctx context.Context, e chain.Endpoint) (price, error) {
 		return free, err
 	}
 	if len(m.prices) == 0 {
-		return choosePrice(text, free), nil
+		return choosePrice(nodePrices, free), nil
 	}
-	chosen, ok := m.in(a.denom)
+	chosen, ok := m.priceIn(a.denom)
 	if !ok {
 		chosen = m.prices[0]
 	}
 	chosen.amount = new(big.Rat).Mul(chosen.amount, headroom)
-	node := choosePrice(cmp.Or(text, m.nodeDefault), price{amount: new(big.Rat), denom: chosen.denom})
+	node := choosePrice(cmp.Or(nodePrices, m.nodeDefault), price{amount: new(big.Rat), denom: chosen.denom})
 	if node.denom == chosen.denom && node.amount.Cmp(chosen.amount) > 0 {
 		return node, nil
 	}
 	return chosen, nil
 }
 
-// choosePrice picks one of the prices of a node's minimum-gas-prices, of which
-// any one is enough: the one in the staking denomination, or else the first.
+// choosePrice selects a price from a node's minimum-gas-prices, any of which is sufficient. It prefers the
+// denomination of free, and otherwise takes the first price. It returns free if the list has no valid price.
 func choosePrice(list string, free price) price {
 	chosen := free
 	for _, text := range strings.Split(list, ",") {

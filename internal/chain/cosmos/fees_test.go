@@ -22,7 +22,7 @@ func TestTheGasPriceOfCelestia(t *testing.T) {
 		a := adapterWith(t, map[string]string{"denom": "utia"}, f)
 		var got price
 		require.NoError(t, a.Use(t.Context(), func(ctx context.Context, e chain.Endpoint) (err error) {
-			got, err = a.price(ctx, e)
+			got, err = a.currentGasPrice(ctx, e)
 			return err
 		}))
 		require.Equal(t, c.want, got.String(), name)

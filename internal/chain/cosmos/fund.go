@@ -14,7 +14,7 @@ import (
 const (
 	urlSend = "/cosmos.bank.v1beta1.MsgSend"
 
-	// reserveGas covers about twenty transactions of an operator.
+	// reserveGas is the gas for which a recipient gets fees. It covers about twenty transactions.
 	reserveGas = 8_000_000
 	// reserveDivisor makes one percent of the stake a reserve for higher gas prices.
 	reserveDivisor = 100
@@ -30,14 +30,14 @@ type Funding struct {
 	Stake string
 	// Amount is what each recipient gets; empty for the stake and a reserve for fees.
 	Amount string
-	// MinHeight is the oldest state that may show that a recipient is unfunded.
+	// MinHeight is the lowest height whose state is trusted to show that a recipient is unfunded.
 	MinHeight int64
 	Origin    chain.Origin
 }
 
 // Quote is what a Funding would pay.
 type Quote struct {
-	// Unfunded has the ordinals of the recipients that get Amount.
+	// Unfunded lists the recipients that get Amount, by their validators' StatefulSet ordinals.
 	Unfunded []int
 	Amount   string
 	// Funder is the account that pays. Fee is empty if the transaction is free.
@@ -55,7 +55,7 @@ func (a *Adapter) Quote(ctx context.Context, f Funding) (q Quote, err error) {
 		q = Quote{Amount: amount.String()}
 		for _, op := range recipients {
 			q.Unfunded = append(q.Unfunded, op.from.Ordinal)
-			err = cmp.Or(err, a.known(ctx, e, op.account))
+			err = cmp.Or(err, a.checkWalletAddress(ctx, e, op.account))
 		}
 		return err
 	})
@@ -67,7 +67,7 @@ func (a *Adapter) Quote(ctx context.Context, f Funding) (q Quote, err error) {
 		return q, err
 	}
 	f.Amount, q.Funder = q.Amount, funder.wallet()
-	_, err = a.effect(ctx, funder, a.funding(funder, f), func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
+	_, err = a.transact(ctx, funder, a.fundPlanner(funder, f), func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
 		fee, err := a.simulateCosts(ctx, funder, p, 0, "the payment with its fee")
 		q.Fee = fee.String()
 		return chain.Receipt{}, err
@@ -81,16 +81,16 @@ func (a *Adapter) Fund(ctx context.Context, f Funding) (chain.Receipt, error) {
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, funder, a.funding(funder, f), a.sending(funder, f.Origin))
+	return a.transact(ctx, funder, a.fundPlanner(funder, f), a.sender(funder, f.Origin))
 }
 
-func (a *Adapter) funding(funder operator, f Funding) decision {
+func (a *Adapter) fundPlanner(funder operator, f Funding) planner {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
 		amount, err := a.fundingAmount(ctx, e, f)
 		if err != nil {
 			return plan{}, err
 		}
-		acc, err := a.info(ctx, e, funder.account)
+		acc, err := a.queryAccount(ctx, e, funder.account)
 		if err == nil {
 			err = refuseOlder(e, acc.height, f.MinHeight)
 		}
@@ -99,11 +99,12 @@ func (a *Adapter) funding(funder operator, f Funding) decision {
 		}
 		recipients, err := a.unfunded(ctx, e, f, acc.height)
 		if err != nil || len(recipients) == 0 {
-			return already("the operators are already funded"), err
+			return nothingToDo("the operators are already funded"), err
 		}
 		p := plan{action: "MsgSend", sequence: &acc.sequence}
 		for _, to := range recipients {
-			p.msgs = append(p.msgs, packAny(urlSend, message(nil).str(1, funder.account).str(2, to.account).coins(3, amount)))
+			send := message(nil).str(fieldSendFrom, funder.account).str(fieldSendTo, to.account).coins(fieldSendAmount, amount)
+			p.msgs = append(p.msgs, packAny(urlSend, send))
 			for denom, part := range amount {
 				p.transfers = p.transfers.plus(denom, part)
 			}
@@ -136,9 +137,9 @@ func (a *Adapter) unfunded(ctx context.Context, e chain.Endpoint, f Funding, hei
 
 // fundingAmount returns what each recipient gets. It always covers the stake, so a paid recipient is not unfunded.
 func (a *Adapter) fundingAmount(ctx context.Context, e chain.Endpoint, f Funding) (coins, error) {
-	params, _, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+	params, _, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
 	if err == nil {
-		err = a.sameDenom(params)
+		err = a.checkBondDenom(params)
 	}
 	if err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func (a *Adapter) fundingAmount(ctx context.Context, e chain.Endpoint, f Funding
 		return nil, err
 	}
 	if f.Amount == "" {
-		cost, err := a.price(ctx, e)
+		cost, err := a.currentGasPrice(ctx, e)
 		if err != nil {
 			return nil, err
 		}

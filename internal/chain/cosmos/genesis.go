@@ -10,28 +10,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// genesisGas is the limit of a genesis transaction; no block counts it.
+// genesisGas is the gas limit of a genesis transaction. It does not count against a block's gas limit.
 const genesisGas = 200_000
 
-// GenesisStake is what a validator of the genesis stakes, and how.
+// GenesisStake holds the parameters of a genesis validator's gentx.
 type GenesisStake struct {
 	Moniker string
 	Amount  string // for example 100000000stake
-	Fee     string // on chains that want one before the first block; may be empty
-	// MinCommission is the least rate that the genesis allows, for example
-	// 0.050000000000000000; empty for none. Lower ones are raised to it.
+	Fee     string // for chains that require a fee in a gentx; may be empty
+	// MinCommission is the genesis's min_commission_rate, for example 0.050000000000000000;
+	// empty for none. A lower commission rate is raised to it.
 	MinCommission string
-	// KeyType is the chain's name for its Ethereum-style keys, for operators that have one. A
-	// running chain tells it; this one doesn't run yet.
+	// KeyType is the type URL of the chain's Ethereum-style keys, if the operators use such keys.
+	// It cannot be queried, because the chain is not running yet.
 	KeyType string
 }
 
-// GenesisTx returns the signed transaction that makes a validator one of the genesis, as a
-// genesis has it. In the first block every account has number and sequence 0.
+// GenesisTx returns a validator's signed gentx, as JSON for the genesis file. During genesis every account
+// signs with account number 0 and sequence 0.
 //
-// A chain encodes the transaction once more before it checks the signature. So what is
-// signed here must be what its own encoder makes of the JSON: the fields in the order of
-// their numbers, and none left out that isn't empty.
+// The chain converts the JSON to protobuf before it verifies the signature. The signed bytes must therefore
+// match the chain's own encoding: fields in numerical order, and only empty fields omitted.
 func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, error) {
 	keyType := urlSecp256k1
 	if a.ethereum {
@@ -50,13 +49,13 @@ func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, 
 		return nil, err
 	}
 	s := a.settings
-	if least, ok := parseDec(g.MinCommission); ok {
-		s.commission = s.commission.atLeast(least)
+	if minimum, ok := parseDec(g.MinCommission); ok {
+		s.commission = s.commission.atLeast(minimum)
 	}
 	tx := unsigned{chainID: a.ChainID(), msgs: []message{s.msgCreateValidator(op, g.Moniker, amount)}, gas: genesisGas, keyType: keyType}
 	fee := []map[string]string{}
 	if g.Fee != "" {
-		p, err := parsePrice(g.Fee) // of the same form, but whole
+		p, err := parsePrice(g.Fee) // a fee has the syntax of a price, but must be an integer
 		if err != nil || !p.amount.IsInt() {
 			return nil, fault.New(fault.Config, "the genesis transaction fee %q is not an amount such as 500utia", g.Fee)
 		}
@@ -72,7 +71,9 @@ func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, 
 				"@type":       urlCreateValidator,
 				"description": map[string]string{"moniker": g.Moniker},
 				"commission": map[string]string{
-					"rate": s.commission.rate.FloatString(18), "max_rate": s.commission.maxRate.FloatString(18), "max_change_rate": s.commission.maxChange.FloatString(18),
+					"rate":            s.commission.rate.FloatString(18),
+					"max_rate":        s.commission.maxRate.FloatString(18),
+					"max_change_rate": s.commission.maxChange.FloatString(18),
 				},
 				"min_self_delegation": s.minSelf.String(),
 				"delegator_address":   op.account,
@@ -83,7 +84,9 @@ func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, 
 		},
 		"auth_info": map[string]any{
 			"signer_infos": []any{map[string]any{
-				"public_key": key(keyType, op.pub), "mode_info": map[string]any{"single": map[string]string{"mode": "SIGN_MODE_DIRECT"}}, "sequence": "0",
+				"public_key": key(keyType, op.pub),
+				"mode_info":  map[string]any{"single": map[string]string{"mode": "SIGN_MODE_DIRECT"}},
+				"sequence":   "0",
 			}},
 			"fee": map[string]any{"amount": fee, "gas_limit": fmt.Sprint(genesisGas)},
 		},
@@ -95,10 +98,10 @@ func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, 
 	return raw, nil
 }
 
-// atLeast raises the rate, and what bounds it, to the least that a chain allows.
-func (c commission) atLeast(least *big.Rat) commission {
-	if c.rate.Cmp(least) < 0 {
-		c.rate = least
+// atLeast raises the commission rate to a chain's minimum, and the maximum rate with it if necessary.
+func (c commission) atLeast(minimum *big.Rat) commission {
+	if c.rate.Cmp(minimum) < 0 {
+		c.rate = minimum
 	}
 	if c.maxRate.Cmp(c.rate) < 0 {
 		c.maxRate = c.rate
@@ -106,7 +109,7 @@ func (c commission) atLeast(least *big.Rat) commission {
 	return c
 }
 
-// Denom is what validators stake.
+// Denom returns the bond denomination.
 func (a *Adapter) Denom() string { return a.denom }
 
 // AccountPrefix is the Bech32 prefix of account addresses.

@@ -34,7 +34,7 @@ func TestTheHaltVariableFollowsTheBinary(t *testing.T) {
 	for binary, want := range map[string]string{
 		"gaiad": "GAIAD_HALT_HEIGHT", "celestia-appd.v4": "CELESTIA_APPD_V4_HALT_HEIGHT", "<appd>": "", "": "", "my chain": "", "rollcall": "",
 	} {
-		f.answers[pathNodeInfo] = message(nil).sub(2, message(nil).str(2, binary))
+		f.answers[pathNodeInfo] = message(nil).embed(2, message(nil).str(2, binary))
 		name, err := adapterFor(t, f).HaltVariable(t.Context(), f.Endpoint)
 		require.NoError(t, err)
 		require.Equal(t, want, name, binary)

@@ -17,53 +17,53 @@ const pathSlashing = "/cosmos.slashing.v1beta1.Query/Params"
 
 var errNoSlashing = errors.New("no x/slashing module")
 
-// decimals of the numbers below 1 in the SDK's parameters.
+// decimals is the number of fractional digits in an SDK decimal.
 const decimals = 18
 
-// patience is what x/slashing allows everybody to miss.
-type patience struct {
-	window int64    // blocks
-	signed *big.Int // least part of the window, times 10^18
+// slashingParams are the downtime parameters of x/slashing.
+type slashingParams struct {
+	window    int64    // signed_blocks_window
+	minSigned *big.Int // min_signed_per_window, times 10^18
 }
 
-func parsePatience(raw []byte) (patience, error) {
-	p := patience{signed: new(big.Int)}
-	inner, err := sub(raw, 1)
+func parseSlashingParams(raw []byte) (slashingParams, error) {
+	p := slashingParams{minSigned: new(big.Int)}
+	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return p, err
 	}
-	err = fields(inner, func(f field) (err error) {
+	err = forEachField(inner, func(f field) (err error) {
 		switch {
-		case f.is(1, protowire.VarintType):
+		case f.is(fieldSlashingWindow, protowire.VarintType):
 			p.window = int64(f.varint)
-		case f.is(2, protowire.BytesType):
-			p.signed, err = number(f.bytes)
+		case f.is(fieldSlashingMinSigned, protowire.BytesType):
+			p.minSigned, err = decodeInt(f.bytes)
 		}
 		return err
 	})
 	if err == nil && p.window <= 0 {
-		err = fmt.Errorf("%w: no signed blocks window", errWire)
+		err = fmt.Errorf("%w: no signed blocks window", errMalformed)
 	}
 	return p, err
 }
 
-// most is how many blocks of the window may be missed.
-func (p patience) most() int64 {
+// maxMissed returns how many blocks of the window a validator may miss.
+func (p slashingParams) maxMissed() int64 {
 	one := new(big.Int).Exp(big.NewInt(10), big.NewInt(decimals), nil)
-	need := new(big.Int).Mul(p.signed, big.NewInt(p.window))
-	// Rounded up, which is never more patient than the chain.
+	need := new(big.Int).Mul(p.minSigned, big.NewInt(p.window))
+	// Round the required blocks up, so that the result never exceeds what the chain allows.
 	need.Add(need, new(big.Int).Sub(one, big.NewInt(1))).Div(need, one)
 	return p.window - need.Int64()
 }
 
 // parseMissed reads how many blocks of the window a validator has missed.
 func parseMissed(raw []byte) (missed int64, err error) {
-	inner, err := sub(raw, 1)
+	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return 0, err
 	}
-	err = fields(inner, func(f field) error {
-		if f.is(6, protowire.VarintType) {
+	err = forEachField(inner, func(f field) error {
+		if f.is(fieldSigningMissedBlocks, protowire.VarintType) {
 			missed = int64(f.varint)
 		}
 		return nil
@@ -71,14 +71,14 @@ func parseMissed(raw []byte) (missed int64, err error) {
 	return missed, err
 }
 
-// MayMiss implements chain.Jailer. Blocks that leave the window meanwhile aren't counted: the
-// chain may allow more.
+// MayMiss implements chain.Jailer. The result is a lower bound, because earlier misses may leave the
+// window in the meantime.
 func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64, err error) {
 	d, err := a.Downtime(ctx, id)
 	if errors.Is(err, errNoSlashing) {
 		return -1, nil
 	}
-	return d.Left(), unanswered(err)
+	return d.Left(), transientIfImplemented(err)
 }
 
 // Downtime implements chain.DowntimeReporter.
@@ -88,25 +88,28 @@ func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (d chain.Down
 		return d, err
 	}
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		p, height, err := ask(ctx, a, e, pathSlashing, nil, 0, parsePatience)
+		p, height, err := queryAs(ctx, a, e, pathSlashing, nil, 0, parseSlashingParams)
 		if isUnknownPath(err) {
 			return fault.New(fault.Chain, "chain %s has %w", a.ChainID(), errNoSlashing)
 		}
 		if err != nil {
 			return err
 		}
-		missed, _, err := ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), height, parseMissed)
-		d = chain.Downtime{Missed: missed, Allowed: p.most(), Window: p.window}
+		missed, _, err := queryAs(ctx, a, e, pathSigning, signingRequest(valcons), height, parseMissed)
+		d = chain.Downtime{Missed: missed, Allowed: p.maxMissed(), Window: p.window}
 		return unlessNotFound(err)
 	})
 	return d, err
 }
 
-// unanswered makes the failure of a query that the application implements a fault.Transient, so that
-// a restart does not continue as if there were no jail deadline.
-func unanswered(err error) error {
+// transientIfImplemented converts the failure of a query to a fault.Transient, unless the application lacks
+// that query. Otherwise a restart would continue as if the validator could not be jailed.
+func transientIfImplemented(err error) error {
 	r, refused := errors.AsType[*Refusal](err)
-	if refused && fault.Is(err, fault.Chain) && !isUnknownPath(err) && !strings.Contains(r.Log, "code = Unimplemented") {
+	if !refused || !fault.Is(err, fault.Chain) {
+		return err
+	}
+	if !isUnknownPath(err) && !strings.Contains(r.Log, "code = Unimplemented") {
 		return fault.New(fault.Transient, "%w", r)
 	}
 	return err

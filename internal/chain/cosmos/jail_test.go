@@ -22,8 +22,8 @@ func TestHowManyBlocksMayBeMissed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
-			f.answers[pathSlashing] = message(nil).sub(1, message(nil).uint(1, c.window).str(2, c.signed))
-			f.answers[pathSigning] = message(nil).sub(1, message(nil).uint(6, c.missed))
+			f.answers[pathSlashing] = message(nil).embed(1, message(nil).uint(1, c.window).str(2, c.signed))
+			f.answers[pathSigning] = message(nil).embed(1, message(nil).uint(6, c.missed))
 			got, err := adapterWith(t, nil, f).MayMiss(t.Context(), mustOperator(t, nil, words12).identity())
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)

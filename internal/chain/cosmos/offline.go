@@ -17,30 +17,31 @@ import (
 
 var _ chain.OfflineSigner = (*Adapter)(nil)
 
-// signersGas covers what a simulation without the signers cannot count: the size, verification and
-// storage of seven keys and signatures, which is the default limit of x/auth.
+// signersGas is added to the gas of a simulation without signatures. It covers the size, verification and
+// storage of seven keys and signatures, which is the default tx_sig_limit of x/auth.
 const signersGas = 40_000
 
 // prepareAgain is the hint for a prepared transaction that can no longer be sent.
 var prepareAgain = remedy.New("%s; it prepares a new transaction if one is still needed", remedy.OperationAgain)
 
 // withoutSignature encodes a transaction for a simulation, which verifies no signature. The
-// signer's mode must fit the account's key; an account that has never signed gets any key.
+// sign mode must fit the account's key. An account that has never signed gets a placeholder key.
 func (u unsigned) withoutSignature(acc account) []byte {
 	var key message
 	mode := singleMode(signModeDirect)
 	switch acc.key {
 	case "":
-		key = packAny(u.keyType, message(nil).bytes(1, secp256k1.PrivKeyFromBytes([]byte{1}).PubKey().SerializeCompressed()))
+		placeholder := secp256k1.PrivKeyFromBytes([]byte{1}).PubKey().SerializeCompressed()
+		key = packAny(u.keyType, message(nil).bytes(fieldPubKeyKey, placeholder))
 	case urlMultisig:
 		// From SDK 0.55, the bit array must have one bit for each member, even if none has signed.
-		bits := message(nil).uint(1, acc.members%8).bytes(2, make([]byte, (acc.members+7)/8))
-		mode = message(nil).sub(2, message(nil).sub(1, bits))
+		bits := message(nil).uint(fieldBitArrayExtraBits, acc.members%8).bytes(fieldBitArrayElems, make([]byte, (acc.members+7)/8))
+		mode = message(nil).embed(fieldModeInfoMulti, message(nil).embed(fieldMultiBitArray, bits))
 	}
 	return txRaw(u.body(), u.authInfo(signerInfo(key, mode, u.sequence)), nil)
 }
 
-// prepare returns the SignatureRequired error with the transaction of a plan.
+// prepare builds a plan's transaction for offline signing, and returns it in a chain.SignatureRequired error.
 func (a *Adapter) prepare(ctx context.Context, op operator, p plan, origin chain.Origin) error {
 	tx, err := a.draft(ctx, op, p, origin)
 	if err != nil {
@@ -57,7 +58,8 @@ func (a *Adapter) prepare(ctx context.Context, op operator, p plan, origin chain
 		return fmt.Errorf("encode the transaction: %w", err)
 	}
 	fresh := chain.Unsigned{
-		JSON: string(text), Account: op.account, AccountNumber: strconv.FormatUint(tx.account, 10), Sequence: strconv.FormatUint(tx.sequence, 10),
+		JSON: string(text), Account: op.account,
+		AccountNumber: strconv.FormatUint(tx.account, 10), Sequence: strconv.FormatUint(tx.sequence, 10),
 	}
 	if earlier := origin.Offline.Prepared; earlier != nil && a.stillValid(*earlier, fresh, tx) {
 		fresh = *earlier
@@ -65,8 +67,8 @@ func (a *Adapter) prepare(ctx context.Context, op operator, p plan, origin chain
 	return &chain.SignatureRequired{Unsigned: fresh}
 }
 
-// stillValid reports whether an earlier transaction does the same as a fresh one, and still pays
-// enough for its gas.
+// stillValid reports whether a transaction that was prepared earlier has the same messages, account and
+// sequence as a fresh one, and whether its fee still meets the current gas price.
 func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, now unsigned) bool {
 	tx, changes, err := restore(earlier, now.msgs)
 	earlier.JSON = fresh.JSON
@@ -76,7 +78,7 @@ func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, now unsigned) bool {
 	if now.fee.Sign() == 0 {
 		return true
 	}
-	// The fee is rounded up, so one token less gives a price that is not too high.
+	// The fee was rounded up. Subtract one token, so that the computed minimum price is not too high.
 	least := new(big.Rat).SetFrac(new(big.Int).Sub(now.fee, big.NewInt(1)), new(big.Int).SetUint64(now.gas))
 	if a.gasPrice == nil {
 		least.Quo(least, headroom)
@@ -84,8 +86,8 @@ func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, now unsigned) bool {
 	return tx.feeDenom == now.feeDenom && tx.fee.Cmp(feeFor(tx.gas, price{amount: least})) >= 0
 }
 
-// restore returns the transaction with the given messages, and the memo and fee of a prepared one.
-// changes describes how the prepared messages differ; it is empty if they are the same.
+// restore builds a transaction from msgs and from the memo and fee of a prepared transaction.
+// changes describes how the prepared messages differ from msgs; it is empty if they are the same.
 func restore(prepared chain.Unsigned, msgs []message) (tx unsigned, changes string, err error) {
 	var file txJSON
 	if err := json.Unmarshal([]byte(prepared.JSON), &file); err != nil {
@@ -122,14 +124,15 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, cont
 		return nil, err
 	}
 	return file, a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		switch acc, err := a.info(ctx, e, prepared.Account); {
+		switch acc, err := a.queryAccount(ctx, e, prepared.Account); {
 		case err != nil:
 			return err
 		case acc.sequence < file.tx.AuthInfo.Signers[0].Sequence:
 			return fault.New(fault.Transient, "%s is behind: it has sequence %d for account %s", e, acc.sequence, prepared.Account)
 		case acc.sequence > file.tx.AuthInfo.Signers[0].Sequence:
 			return fault.New(fault.Refused, "the transaction is stale, or was already used").
-				Because("it is signed for sequence %s, but account %s is now at sequence %d", prepared.Sequence, prepared.Account, acc.sequence).
+				Because("it is signed for sequence %s, but account %s is now at sequence %d",
+					prepared.Sequence, prepared.Account, acc.sequence).
 				Hint("%s", prepareAgain)
 		}
 		return nil
@@ -161,12 +164,13 @@ func (a *Adapter) sendSigned(ctx context.Context, op operator, p plan, origin ch
 	}
 	ready := encoded(txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0]))
 	ready.signer, ready.sequence = op.account, file.tx.AuthInfo.Signers[0].Sequence
-	ready.timeout, ready.lasting = node.Height+a.timeoutBlocks, true
+	ready.timeout, ready.noTimeoutHeight = node.Height+a.timeoutBlocks, true
 	receipt, err := a.include(ctx, ready, p, origin)
 	return receipt, a.explainSigned(err, prepared)
 }
 
-// explainSigned makes a chain's refusal final: effect cannot retry without a new signature.
+// explainSigned rewrites the chain's refusal of an offline-signed transaction. The result is no *Refusal, so
+// that transact does not retry: a retry would need a new signature.
 func (a *Adapter) explainSigned(err error, prepared chain.Unsigned) error {
 	var r *Refusal
 	switch {
@@ -175,7 +179,8 @@ func (a *Adapter) explainSigned(err error, prepared chain.Unsigned) error {
 	case r.Stage == StageCheck && (r.isSDK(codeUnauthorized) || r.isSDK(codeInvalidPubKey)):
 		return fault.New(fault.Refused, "the signature is for another chain, account or transaction").
 			Because("the node did not admit it to its mempool: %s", r.Log).
-			Hint("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s", prepared.Account, a.ChainID(), prepared.AccountNumber, prepared.Sequence)
+			Hint("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s",
+				prepared.Account, a.ChainID(), prepared.AccountNumber, prepared.Sequence)
 	}
 	report := fault.Describe(err)
 	return report.Err(fault.CodeOf(err)).Hint("%s", remedy.Join("; then ", report.Advice(), prepareAgain))

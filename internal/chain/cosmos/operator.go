@@ -24,19 +24,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// operator is the account that owns a validator. It has no key if only its address is known, and
-// no account or valoper if that is unknown too.
+// operator is the account that owns a validator. key is nil if only the address is known.
+// account and valoper are empty if the address is unknown too.
 type operator struct {
 	key       *secp256k1.PrivateKey
-	raw       []byte // the address without a prefix
-	pub       []byte // compressed
-	ethereum  bool   // its address and its signatures are made as Ethereum does
-	account   string
-	valoper   string
-	valcons   string
+	raw       []byte // address bytes, before Bech32 encoding
+	pub       []byte // compressed public key
+	ethereum  bool   // addresses and signatures follow Ethereum's scheme
+	account   string // Bech32 account address
+	valoper   string // Bech32 operator address
+	valcons   string // Bech32 consensus address
 	consensus ed25519.PublicKey
-	address   string // consensus address, uppercase hex
-	from      keys.Validator
+	address   string         // consensus address, uppercase hex
+	from      keys.Validator // the keys from which this value was derived
 }
 
 // Format keeps the private key out of anything that is printed.
@@ -55,7 +55,7 @@ func (s settings) operator(k keys.Validator) (operator, error) {
 	return op, err
 }
 
-// signer is operator for an account that need not own a validator.
+// signer derives the key and the addresses of an account. Unlike operator, it needs no consensus key.
 func (s settings) signer(k keys.Validator) (operator, error) {
 	op := operator{ethereum: s.ethereum, from: k}
 	var err error
@@ -72,7 +72,8 @@ func (s settings) signer(k keys.Validator) (operator, error) {
 		}
 		op.pub = op.key.PubKey().SerializeCompressed()
 		expected := op.raw
-		if op.raw = op.accountBytes(); expected != nil && !bytes.Equal(expected, op.raw) {
+		op.raw = op.accountBytes()
+		if expected != nil && !bytes.Equal(expected, op.raw) {
 			return operator{}, fault.New(fault.Config, "%s holds the key of another operator than %s", k.Source, k.OperatorAddress).
 				Hint("store that operator's key, or correct the chain options coinType, operatorKey and operatorIndex")
 		}
@@ -91,11 +92,14 @@ func (s settings) signer(k keys.Validator) (operator, error) {
 
 // operatorBytes decodes an account address or a validator address; nil for an empty text.
 func (s settings) operatorBytes(address string) ([]byte, error) {
-	if address = strings.TrimSpace(address); address == "" {
+	address = strings.TrimSpace(address)
+	if address == "" {
 		return nil, nil
 	}
 	prefix, raw, err := bech32.DecodeToBase256(address)
-	if err != nil || prefix != s.prefix && prefix != s.valPrefix || len(raw) != 20 && len(raw) != 32 {
+	knownPrefix := prefix == s.prefix || prefix == s.valPrefix
+	validLength := len(raw) == 20 || len(raw) == 32
+	if err != nil || !knownPrefix || !validLength {
 		// The text is not quoted: it could be a mnemonic in the wrong place.
 		return nil, fault.New(fault.Config, "the operator address is not a valid %s1 or %s1 address", s.prefix, s.valPrefix).
 			Hint("use the address that the chain's keys show command prints")
@@ -103,8 +107,8 @@ func (s settings) operatorBytes(address string) ([]byte, error) {
 	return raw, nil
 }
 
-// accountBytes is the address of the key: RIPEMD-160 of SHA-256 of its compressed form,
-// or the end of Keccak-256 of its two coordinates.
+// accountBytes returns the key's address: RIPEMD-160 of SHA-256 of the compressed public key. For an
+// Ethereum-style key it is the last 20 bytes of Keccak-256 of the uncompressed coordinates.
 func (o operator) accountBytes() []byte {
 	if o.ethereum {
 		return keccak(o.key.PubKey().SerializeUncompressed()[1:])[12:]
@@ -115,14 +119,14 @@ func (o operator) accountBytes() []byte {
 	return h.Sum(nil)
 }
 
-// keccak is the hash of Ethereum, which pads otherwise than the SHA-3 that came of it.
+// keccak computes Ethereum's Keccak-256, whose padding differs from the standardized SHA3-256.
 func keccak(data []byte) []byte {
 	h := sha3.NewLegacyKeccak256()
 	_, _ = h.Write(data) // a hash's Write doesn't fail
 	return h.Sum(nil)
 }
 
-// wallet is the account in each form that wallets show.
+// wallet formats the account address as wallets show it, including the 0x form of an Ethereum-style account.
 func (o operator) wallet() string {
 	if o.ethereum {
 		return fmt.Sprintf("%s (0x%x)", o.account, o.raw)
@@ -130,7 +134,7 @@ func (o operator) wallet() string {
 	return o.account
 }
 
-// privateKey makes the key from its two forms: 64 hex digits, or BIP39 words.
+// privateKey parses a key in 64 hex digits, or derives it from a BIP39 mnemonic.
 func privateKey(secret keys.Secret, coinType, index uint32) (*secp256k1.PrivateKey, error) {
 	normal, err := keys.ParseOperator(secret)
 	if err != nil {
@@ -141,33 +145,36 @@ func privateKey(secret keys.Secret, coinType, index uint32) (*secp256k1.PrivateK
 		if err != nil {
 			return nil, errors.New("not hex")
 		}
-		return scalar(raw)
+		return parsePrivateKey(raw)
 	}
 	seed, err := seedOf(normal)
 	if err != nil {
 		return nil, err
 	}
-	const hard = 1 << 31
-	return derive(seed, []uint32{44 | hard, coinType | hard, hard, 0, index})
+	const hardened = 1 << 31
+	return derive(seed, []uint32{44 | hardened, coinType | hardened, hardened, 0, index})
 }
 
-// coinTypes are those of chains with x/staking (SLIP-44), the usual one first.
+// ethereumCoinType is Ethereum's SLIP-44 coin type.
+const ethereumCoinType = 60
+
+// coinTypes are the SLIP-44 coin types that Cosmos SDK chains use, the most common first.
 var coinTypes = []uint32{118, 60, 330, 394, 459, 494, 529, 564, 639, 852, 880, 990, 234, 371, 505, 931}
 
-// variant is who other options make of an operator's key, and which those are.
+// variant is the operator that the same secret derives with other chain options.
 type variant struct {
 	operator
-	options string // "coinType must be 60, not 118"
+	options string // the options to change, such as "coinType must be 60, not 118"
 }
 
-// variants returns who the same key would be with a type of key and the usual coin types.
+// variants derives the operator again with a key type and each known coin type. It omits the current address.
 func (s settings) variants(o operator, ethereum bool) (all []variant) {
 	seen := map[string]bool{o.valoper: true}
 	for _, t := range append([]uint32{s.coinType}, coinTypes...) {
 		other := s
 		other.ethereum, other.coinType = ethereum, t
 		op, err := other.signer(o.from)
-		if err != nil || seen[op.valoper] { // a key that isn't in words has one account
+		if err != nil || seen[op.valoper] { // a hex key has the same address for every coin type
 			continue
 		}
 		seen[op.valoper] = true
@@ -183,12 +190,11 @@ func (s settings) variants(o operator, ethereum bool) (all []variant) {
 	return all
 }
 
-// keyNames are what the option operatorKey is for Ethereum-style keys, and for others.
+// keyNames maps whether a key is Ethereum-style to the value of the option operatorKey.
 var keyNames = map[bool]string{true: ethsecp256k1, false: secp256k1Key}
 
-// scalar makes a private key of 32 bytes, which must be from 1 to the curve's
-// order less one.
-func scalar(raw []byte) (*secp256k1.PrivateKey, error) {
+// parsePrivateKey parses 32 bytes as a secp256k1 private key, which must be positive and below the curve's order.
+func parsePrivateKey(raw []byte) (*secp256k1.PrivateKey, error) {
 	if len(raw) != 32 {
 		return nil, fmt.Errorf("not a secp256k1 private key: %d bytes instead of 32", len(raw))
 	}
@@ -199,7 +205,7 @@ func scalar(raw []byte) (*secp256k1.PrivateKey, error) {
 	return secp256k1.NewPrivateKey(&s), nil
 }
 
-// seedOf follows BIP39, without a passphrase.
+// seedOf derives the BIP39 seed of a mnemonic, without a passphrase.
 func seedOf(mnemonic keys.Secret) ([]byte, error) {
 	const rounds, seedLen = 2048, 64
 	seed, err := pbkdf2.Key(sha512.New, string(mnemonic), []byte("mnemonic"), rounds, seedLen)
@@ -209,7 +215,7 @@ func seedOf(mnemonic keys.Secret) ([]byte, error) {
 	return seed, nil
 }
 
-// derive follows BIP32.
+// derive derives the BIP32 private key at a path.
 func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 	mac := func(key, data []byte) []byte {
 		h := hmac.New(sha512.New, key)
@@ -217,7 +223,7 @@ func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 		return h.Sum(nil)
 	}
 	node := mac([]byte("Bitcoin seed"), seed)
-	key, err := scalar(node[:32])
+	key, err := parsePrivateKey(node[:32])
 	if err != nil {
 		return nil, err
 	}
@@ -242,12 +248,12 @@ func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 	return key, nil
 }
 
-// sign returns R and S, 64 bytes; for Ethereum-style keys of another hash, and with the
-// number by which the public key can be told. The nonce is RFC 6979's and S is the low one,
-// as chains demand.
+// sign returns the 64-byte signature R || S over the SHA-256 of doc. An Ethereum-style key signs the
+// Keccak-256, and appends the recovery ID. The nonce follows RFC 6979, and S is in the lower half of the
+// order, as the SDK requires.
 func (o operator) sign(doc []byte) []byte {
 	if o.ethereum {
-		const compressed = 27 + 4 // what ecdsa adds to that number
+		const compressed = 27 + 4 // offset that SignCompact adds to the recovery ID
 		signature := ecdsa.SignCompact(o.key, keccak(doc), true)
 		return append(signature[1:], signature[0]-compressed)
 	}

@@ -6,12 +6,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Outcome implements chain.Adapter. One committed state of the account decides, so the answer
-// does not depend on a transaction index.
+// Outcome implements chain.Adapter. It decides from the account's sequence at one committed height, so it
+// works without a transaction index.
 func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (o chain.Outcome, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		acc, err := a.info(ctx, e, tx.Account)
-		switch o = (chain.Outcome{State: chain.TxPending, Height: acc.height}); {
+		acc, err := a.queryAccount(ctx, e, tx.Account)
+		o = chain.Outcome{State: chain.TxPending, Height: acc.height}
+		switch {
 		case err != nil:
 		case acc.sequence > tx.Sequence:
 			o.State = chain.TxSequenceUsed

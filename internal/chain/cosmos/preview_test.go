@@ -84,9 +84,9 @@ func TestAPreviewDoesNotWaitForAJailPeriod(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	f.record.jailed, f.still = true, true
-	f.answers[pathSigning] = message(nil).sub(1, message(nil).sub(4, message(nil).uint(1, 1700000100)))
+	f.answers[pathSigning] = message(nil).embed(1, message(nil).embed(4, message(nil).uint(1, 1700000100)))
 	a, tx := adapterFor(t, f), planned(t, chain.Unjail)
 	require.ErrorAs(t, a.Preview(t.Context(), tx), new(*chain.Temporary))
-	a.jail = time.Hour
+	a.maxJailWait = time.Hour
 	require.NoError(t, a.Preview(t.Context(), tx), "the transaction itself would wait")
 }

@@ -14,7 +14,7 @@ import (
 // CheckProfile implements chain.Profiler.
 func (a *Adapter) CheckProfile(ctx context.Context, moniker string, profile chain.Profile) error {
 	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		p, _, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+		p, _, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
 		if err == nil {
 			_, err = a.withProfile(moniker, profile, p)
 		}
@@ -22,8 +22,8 @@ func (a *Adapter) CheckProfile(ctx context.Context, moniker string, profile chai
 	})
 }
 
-// withProfile returns the settings with which one validator is created. It applies the rules of
-// x/staking, and reports every problem.
+// withProfile returns a copy of the settings with a new validator's description and commission. It validates
+// them by the rules of x/staking, and reports every problem.
 func (s settings) withProfile(moniker string, profile chain.Profile, p params) (settings, error) {
 	var problems []string
 	if moniker == "" {
@@ -57,16 +57,19 @@ func (s settings) withProfile(moniker string, profile chain.Profile, p params) (
 		maxChange: rate("commissionMaxChangeRate", profile.CommissionMaxChangeRate, s.commission.maxChange),
 	}
 	if c.rate.Cmp(p.minCommission) < 0 {
-		problems = append(problems, fmt.Sprintf("commissionRate %s is below the chain's minimum %s", rateText(c.rate), rateText(p.minCommission)))
+		problems = append(problems, fmt.Sprintf("commissionRate %s is below the chain's minimum %s",
+			rateText(c.rate), rateText(p.minCommission)))
 	}
 	if c.rate.Cmp(c.maxRate) > 0 {
 		problems = append(problems, fmt.Sprintf("commissionRate %s is above commissionMaxRate %s", rateText(c.rate), rateText(c.maxRate)))
 	}
 	if c.maxChange.Cmp(c.maxRate) > 0 {
-		problems = append(problems, fmt.Sprintf("commissionMaxChangeRate %s is above commissionMaxRate %s", rateText(c.maxChange), rateText(c.maxRate)))
+		problems = append(problems, fmt.Sprintf("commissionMaxChangeRate %s is above commissionMaxRate %s",
+			rateText(c.maxChange), rateText(c.maxRate)))
 	}
 	if problems != nil {
-		return s, fault.New(fault.Config, "the chain would reject validator %q", fault.Clip(moniker, 70)).Because("%s", strings.Join(problems, "; ")).
+		return s, fault.New(fault.Config, "the chain would reject validator %q", fault.Clip(moniker, 70)).
+			Because("%s", strings.Join(problems, "; ")).
 			Hint("%s", CorrectProfile)
 	}
 	s.profile, s.commission = profile, c
@@ -78,13 +81,13 @@ func rateText(r *big.Rat) string { return price{amount: r}.String() }
 // Delegated implements chain.Delegator.
 func (a *Adapter) Delegated(ctx context.Context, id chain.Identity) (amount string, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		f, err := a.read(ctx, e, id)
-		if err != nil || f.record == nil {
+		state, err := a.readState(ctx, e, id)
+		if err != nil || state.record == nil {
 			return err
 		}
 		// The conversion from shares to tokens can leave one token that belongs to no delegator.
-		if others := new(big.Int).Sub(f.record.tokens, f.own); others.Cmp(big.NewInt(1)) > 0 {
-			amount = others.String() + f.params.denom
+		if others := new(big.Int).Sub(state.record.tokens, state.selfDelegation); others.Cmp(big.NewInt(1)) > 0 {
+			amount = others.String() + state.params.denom
 		}
 		return nil
 	})

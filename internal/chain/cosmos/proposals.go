@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// proposalPaths are the forms of one query. They agree in all field numbers that are read here.
+// proposalPaths are the variants of the Proposals query. They agree in all field numbers that are read here.
 var proposalPaths = []string{pathProposals, "/atomone.gov.v1.Query/Proposals", "/cosmos.gov.v1beta1.Query/Proposals"}
 
 const (
@@ -20,10 +20,10 @@ const (
 	urlSoftwareUpgrade = "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade"
 	urlUpgradeProposal = "/cosmos.upgrade.v1beta1.SoftwareUpgradeProposal"
 
-	// runMetadata precedes the UID of the run in the metadata of its proposal.
+	// runMetadata starts the metadata of Rollcall's proposals. The UID of the workflow run follows it.
 	runMetadata = "rollcall run="
-	// recentProposals bounds the search. x/gov decodes every proposal to filter by status, and the
-	// node's consensus waits for that query.
+	// recentProposals limits the search. x/gov decodes every proposal to filter by status, and the
+	// query blocks the node's consensus meanwhile.
 	recentProposals = 100
 )
 
@@ -32,16 +32,18 @@ var _ chain.Governed = (*Adapter)(nil)
 // ProposedUpgradesAt implements chain.Governed for the newest proposals of x/gov.
 func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]chain.Proposal, error) {
 	for _, path := range proposalPaths {
-		page, height, err := ask(ctx, a, e, path, newestProposals(1), 0, parseProposals)
+		page, height, err := queryAs(ctx, a, e, path, newestProposals(1), 0, parseProposals)
 		if isUnknownPath(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
+		// x/gov stores proposals by big-endian ID, so this page key skips all but the recent proposals.
 		from := binary.BigEndian.AppendUint64(nil, page.next-min(page.next, recentProposals))
-		voting := message(nil).uint(1, uint64(chain.InVotingPeriod)).sub(4, message(nil).bytes(1, from).uint(3, recentProposals))
-		page, _, err = ask(ctx, a, e, path, voting, height, parseProposals)
+		pagination := message(nil).bytes(fieldPageKey, from).uint(fieldPageLimit, recentProposals)
+		voting := message(nil).uint(fieldProposalsStatus, uint64(chain.InVotingPeriod)).embed(fieldProposalsPagination, pagination)
+		page, _, err = queryAs(ctx, a, e, path, voting, height, parseProposals)
 		var all []chain.Proposal
 		for _, p := range page.upgrades {
 			all = append(all, p.Proposal)
@@ -51,24 +53,25 @@ func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]c
 	return nil, nil
 }
 
-// newestProposals requests so many proposals in reverse order.
+// newestProposals builds a request for the newest proposals, at most limit.
 func newestProposals(limit uint64) message {
-	return message(nil).sub(4, message(nil).uint(3, limit).uint(5, 1))
+	return message(nil).embed(fieldProposalsPagination, message(nil).uint(fieldPageLimit, limit).uint(fieldPageReverse, 1))
 }
 
 type proposalPage struct {
-	next     uint64 // above every ID of the page
+	next     uint64 // the page's highest proposal ID plus one
 	upgrades []chain.ProposalRecord
 }
 
 func parseProposals(raw []byte) (page proposalPage, err error) {
-	err = fields(raw, func(f field) error {
-		if !f.is(1, protowire.BytesType) {
+	err = forEachField(raw, func(f field) error {
+		if !f.is(fieldQueryResult, protowire.BytesType) {
 			return nil
 		}
 		p, plans, err := parseProposal(f.bytes)
 		page.next = max(page.next, p.ID+1)
-		for _, p.Upgrade = range plans {
+		for _, upgrade := range plans {
+			p.Upgrade = upgrade
 			page.upgrades = append(page.upgrades, p)
 		}
 		return err
@@ -76,29 +79,30 @@ func parseProposals(raw []byte) (page proposalPage, err error) {
 	return page, err
 }
 
-// parseProposal reads a cosmos.gov.v1.Proposal, and the plans among its messages.
+// parseProposal reads a cosmos.gov.v1.Proposal, and the upgrade plans in its messages.
 func parseProposal(raw []byte) (p chain.ProposalRecord, plans []chain.Upgrade, err error) {
-	err = fields(raw, func(f field) (err error) {
+	err = forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(1, protowire.VarintType):
+		case f.is(fieldProposalID, protowire.VarintType):
 			p.ID = f.varint
-		case f.is(2, protowire.BytesType):
+		case f.is(fieldProposalMessages, protowire.BytesType):
 			var u chain.Upgrade
-			if u, err = proposedPlan(f.bytes); u.Height > 0 {
+			u, err = proposedPlan(f.bytes)
+			if u.Height > 0 {
 				plans = append(plans, u)
 			}
 			p.Messages++
-		case f.is(3, protowire.VarintType):
+		case f.is(fieldProposalStatus, protowire.VarintType):
 			p.Status = chain.ProposalStatus(f.varint)
-		case f.is(9, protowire.BytesType):
-			p.VotingEnd, err = timestamp(f.bytes)
-		case f.is(10, protowire.BytesType):
+		case f.is(fieldProposalVotingEnd, protowire.BytesType):
+			p.VotingEnd, err = decodeTimestamp(f.bytes)
+		case f.is(fieldProposalMetadata, protowire.BytesType):
 			if run, marked := strings.CutPrefix(string(f.bytes), runMetadata); marked {
 				p.Run = run
 			}
-		case f.is(13, protowire.BytesType):
+		case f.is(fieldProposalProposer, protowire.BytesType):
 			p.Proposer = string(f.bytes)
-		case f.is(15, protowire.BytesType):
+		case f.is(fieldProposalFailedReason, protowire.BytesType):
 			p.Reason = fault.Clip(string(f.bytes), 500)
 		}
 		return err
@@ -110,7 +114,8 @@ func parseProposal(raw []byte) (p chain.ProposalRecord, plans []chain.Upgrade, e
 func proposedPlan(packed []byte) (chain.Upgrade, error) {
 	url, value, err := unpackAny(packed)
 	if err == nil && strings.HasSuffix(url, ".gov.v1.MsgExecLegacyContent") {
-		if packed, err = sub(value, 1); err == nil {
+		packed, err = bytesField(value, fieldLegacyContent)
+		if err == nil {
 			url, value, err = unpackAny(packed)
 		}
 	}
@@ -118,11 +123,11 @@ func proposedPlan(packed []byte) (chain.Upgrade, error) {
 	switch {
 	case err != nil:
 	case url == urlSoftwareUpgrade:
-		plan, err = sub(value, 2)
+		plan, err = bytesField(value, fieldUpgradePlan)
 	case url == urlUpgradeProposal:
-		plan, err = sub(value, 3)
+		plan, err = bytesField(value, fieldUpgradeProposalPlan)
 	case url == "/ibc.core.client.v1.MsgIBCSoftwareUpgrade":
-		plan, err = sub(value, 1)
+		plan, err = bytesField(value, fieldIBCUpgradePlan)
 	}
 	if err != nil {
 		return chain.Upgrade{}, err

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -32,7 +33,7 @@ const (
 
 var _ chain.Proposer = (*Adapter)(nil)
 
-// governance is what a proposal needs to know about x/gov and x/upgrade.
+// governance holds the parameters of x/gov and x/upgrade that a proposal needs.
 type governance struct {
 	chain.VoteRules
 	deposit   coins
@@ -40,9 +41,10 @@ type governance struct {
 }
 
 func (a *Adapter) governance(ctx context.Context, e chain.Endpoint) (governance, error) {
-	// SDK 0.47 requires a type of parameters, although it returns all of them.
-	g, _, err := ask(ctx, a, e, pathGovParams, message(nil).str(1, "voting"), 0, parseGovParams)
-	incomplete := err == nil && (g.Period <= 0 || g.Quorum == nil || g.Threshold == nil || g.Veto == nil)
+	// SDK 0.47 requires params_type in the request, although it returns all parameters.
+	g, _, err := queryAs(ctx, a, e, pathGovParams, message(nil).str(fieldGovParamsType, "voting"), 0, parseGovParams)
+	hasTally := g.Quorum != nil && g.Threshold != nil && g.Veto != nil
+	incomplete := err == nil && (g.Period <= 0 || !hasTally)
 	if isUnknownPath(err) || incomplete || a.stakeless {
 		return g, a.refuseProposal("that needs x/staking and the standard x/gov of Cosmos SDK 0.47 or later")
 	}
@@ -60,23 +62,23 @@ func (a *Adapter) refuseProposal(cause string) *fault.Error {
 
 // parseGovParams reads the cosmos.gov.v1.Params of a response, which has none before SDK 0.47.
 func parseGovParams(raw []byte) (g governance, err error) {
-	params, err := sub(raw, 4)
+	params, err := bytesField(raw, fieldGovParams)
 	if err != nil {
 		return g, err
 	}
-	shares := map[protowire.Number]**big.Rat{4: &g.Quorum, 5: &g.Threshold, 6: &g.Veto}
-	err = fields(params, func(f field) error {
+	shares := map[protowire.Number]**big.Rat{fieldGovQuorum: &g.Quorum, fieldGovThreshold: &g.Threshold, fieldGovVetoThreshold: &g.Veto}
+	err = forEachField(params, func(f field) error {
 		switch {
 		case f.typ != protowire.BytesType:
-		case f.num == 1:
-			denom, _ := sub(f.bytes, 1) // readAmount reports a malformed coin
+		case f.num == fieldGovMinDeposit:
+			denom, _ := bytesField(f.bytes, fieldCoinDenom) // readAmount reports a malformed coin
 			amount, err := readAmount(f.bytes)
 			if err != nil {
 				return err
 			}
 			g.deposit = g.deposit.plus(string(denom), amount)
-		case f.num == 3:
-			sinceEpoch, err := timestamp(f.bytes) // a Duration has the same fields
+		case f.num == fieldGovVotingPeriod:
+			sinceEpoch, err := decodeTimestamp(f.bytes) // a Duration has the same fields
 			g.Period = sinceEpoch.Sub(time.Unix(0, 0))
 			return err
 		case shares[f.num] != nil:
@@ -101,7 +103,7 @@ func (a *Adapter) VoteRules(ctx context.Context) (rules chain.VoteRules, err err
 // UpgradeProposals implements chain.Proposer.
 func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (all []chain.ProposalRecord, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		page, height, err := ask(ctx, a, e, pathProposals, newestProposals(recentProposals), 0, parseProposals)
+		page, height, err := queryAs(ctx, a, e, pathProposals, newestProposals(recentProposals), 0, parseProposals)
 		if err != nil {
 			return err
 		}
@@ -117,7 +119,7 @@ func (a *Adapter) PreflightProposal(ctx context.Context, r chain.ProposeRequest)
 	if err != nil {
 		return err
 	}
-	_, err = a.effect(ctx, op, a.proposing(op, r), func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
+	_, err = a.transact(ctx, op, a.proposalPlanner(op, r), func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
 		_, err := a.simulateCosts(ctx, op, p, voteGas, "the deposit with the fees")
 		return chain.Receipt{}, err
 	})
@@ -130,12 +132,12 @@ func (a *Adapter) Propose(ctx context.Context, r chain.ProposeRequest) (chain.Re
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, op, a.proposing(op, r), a.sending(op, r.Origin))
+	return a.transact(ctx, op, a.proposalPlanner(op, r), a.sender(op, r.Origin))
 }
 
-func (a *Adapter) proposing(op operator, r chain.ProposeRequest) decision {
+func (a *Adapter) proposalPlanner(op operator, r chain.ProposeRequest) planner {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		acc, err := a.account(ctx, e, op.account)
+		acc, err := a.operatorAccount(ctx, e, op.account)
 		if err != nil {
 			return plan{}, err
 		}
@@ -144,15 +146,15 @@ func (a *Adapter) proposing(op operator, r chain.ProposeRequest) decision {
 			page    proposalPage
 			planned chain.Upgrade
 		)
-		err = atOnce(
+		err = concurrent.All(
 			func() error { return refuseOlder(e, acc.height, r.MinHeight) },
 			func() (err error) { g, err = a.governance(ctx, e); return err },
 			func() (err error) {
-				page, _, err = ask(ctx, a, e, pathProposals, newestProposals(recentProposals), acc.height, parseProposals)
+				page, _, err = queryAs(ctx, a, e, pathProposals, newestProposals(recentProposals), acc.height, parseProposals)
 				return err
 			},
 			func() (err error) {
-				planned, _, err = ask(ctx, a, e, pathUpgrade, nil, acc.height, parseUpgrade)
+				planned, _, err = queryAs(ctx, a, e, pathUpgrade, nil, acc.height, parseUpgrade)
 				return err
 			},
 		)
@@ -160,24 +162,31 @@ func (a *Adapter) proposing(op operator, r chain.ProposeRequest) decision {
 			return plan{}, err
 		}
 		name := r.Upgrade.Name
-		// Any account can leave a proposal in its deposit period, so only the proposer's own counts there.
+		// Any account can submit a proposal without the full deposit. In the deposit period, only this proposer's counts.
 		same := func(p chain.ProposalRecord) bool {
-			return p.Name == name && (p.Status == chain.InVotingPeriod || p.Open() && p.Proposer == op.account)
+			ownOpen := p.Open() && p.Proposer == op.account
+			return p.Name == name && (p.Status == chain.InVotingPeriod || ownOpen)
 		}
 		if planned.Name == name || slices.ContainsFunc(page.upgrades, same) {
-			return already("upgrade %q is already proposed", name), nil
+			return nothingToDo("upgrade %q is already proposed", name), nil
 		}
 		p := plan{action: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, g, r)}, transfers: g.deposit, sequence: &acc.sequence}
 		return p, a.requireFunds(ctx, e, op, g.deposit, "the deposit")
 	}
 }
 
-// msgProposeUpgrade leaves out the image, because a proposal is public and the registry may not be.
+// msgProposeUpgrade encodes the proposal. It omits the container image, because a proposal is public and the registry may be private.
 func msgProposeUpgrade(op operator, g governance, r chain.ProposeRequest) message {
 	u := r.Upgrade
-	upgrade := packAny(urlSoftwareUpgrade, message(nil).str(1, g.authority).sub(2, message(nil).str(1, u.Name).uint(3, uint64(u.Height))))
-	return packAny(urlSubmitProposal, message(nil).sub(1, upgrade).coins(2, g.deposit).str(3, op.account).str(4, runMetadata+r.Origin.Run).
-		str(5, "Upgrade "+u.Name).str(6, fmt.Sprintf("Software upgrade %s at height %d.", u.Name, u.Height)))
+	upgradePlan := message(nil).str(fieldPlanName, u.Name).uint(fieldPlanHeight, uint64(u.Height))
+	upgrade := message(nil).str(fieldUpgradeAuthority, g.authority).embed(fieldUpgradePlan, upgradePlan)
+	return packAny(urlSubmitProposal, message(nil).
+		embed(fieldSubmitMessages, packAny(urlSoftwareUpgrade, upgrade)).
+		coins(fieldSubmitDeposit, g.deposit).
+		str(fieldSubmitProposer, op.account).
+		str(fieldSubmitMetadata, runMetadata+r.Origin.Run).
+		str(fieldSubmitTitle, "Upgrade "+u.Name).
+		str(fieldSubmitSummary, fmt.Sprintf("Software upgrade %s at height %d.", u.Name, u.Height)))
 }
 
 // PreflightVote implements chain.Proposer.
@@ -187,7 +196,7 @@ func (a *Adapter) PreflightVote(ctx context.Context, k keys.Validator) error {
 		return err
 	}
 	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		cost, err := a.price(ctx, e)
+		cost, err := a.currentGasPrice(ctx, e)
 		if err != nil {
 			return err
 		}
@@ -201,33 +210,33 @@ func (a *Adapter) Vote(ctx context.Context, r chain.VoteRequest) (chain.Receipt,
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, op, func(ctx context.Context, e chain.Endpoint) (plan, error) {
+	return a.transact(ctx, op, func(ctx context.Context, e chain.Endpoint) (plan, error) {
 		return a.planVote(ctx, e, op, r.Proposal)
-	}, a.sending(op, r.Origin))
+	}, a.sender(op, r.Origin))
 }
 
 func (a *Adapter) planVote(ctx context.Context, e chain.Endpoint, op operator, id uint64) (plan, error) {
-	// The response has the form of a page with one proposal.
-	page, height, err := ask(ctx, a, e, pathProposal, message(nil).uint(1, id), 0, parseProposals)
+	// A QueryProposalResponse is encoded like a list with one proposal.
+	page, height, err := queryAs(ctx, a, e, pathProposal, message(nil).uint(fieldProposalRequestID, id), 0, parseProposals)
 	switch {
 	case isNotFound(err):
 		return plan{}, fault.New(fault.Transient, "%s does not have proposal %d", e, id)
 	case err != nil:
 		return plan{}, err
 	case len(page.upgrades) == 0 || page.upgrades[0].Status != chain.InVotingPeriod:
-		return already("proposal %d is not in its voting period", id), nil
+		return nothingToDo("proposal %d is not in its voting period", id), nil
 	}
-	voter := message(nil).uint(1, id).str(2, op.account)
+	voter := message(nil).uint(fieldVoteProposalID, id).str(fieldVoteVoter, op.account)
 	switch _, _, err := a.query(ctx, e, pathVote, voter, height); {
 	case err == nil:
-		return already("%s has already voted", op.account), nil
+		return nothingToDo("%s has already voted", op.account), nil
 	case !isMissingVote(err):
 		return plan{}, err
 	}
-	return plan{action: "MsgVote", msgs: []message{packAny(urlVote, voter.uint(3, voteYes))}}, nil
+	return plan{action: "MsgVote", msgs: []message{packAny(urlVote, voter.uint(fieldVoteOption, voteYes))}}, nil
 }
 
-// isMissingVote reads the text, because x/gov reports a missing vote as an invalid argument.
+// isMissingVote matches the error text, because x/gov reports a missing vote as an invalid argument.
 func isMissingVote(err error) bool {
 	var r *Refusal
 	return isNotFound(err) || errors.As(err, &r) && strings.Contains(r.Log, "not found for proposal")

@@ -29,7 +29,7 @@ func TestAVoteThatCannotScheduleAnUpgradeIsRefused(t *testing.T) {
 	)
 	gov, council := moduleAccount(t, "gov"), moduleAccount(t, "council")
 	text := func(s string) message { return message(nil).str(1, s) }
-	sixthParam := func(m message) message { return message(nil).sub(1, message(nil).sub(6, m)) }
+	sixthParam := func(m message) message { return message(nil).embed(1, message(nil).embed(6, m)) }
 	for name, c := range map[string]struct {
 		answers map[string]message
 		refusal string
@@ -44,13 +44,13 @@ func TestAVoteThatCannotScheduleAnUpgradeIsRefused(t *testing.T) {
 		"x/gov overrides another":      {answers: map[string]message{pathAuthority: text(council), consensus: sixthParam(text(gov))}},
 		"an empty override":            {answers: map[string]message{consensus: sixthParam(nil)}},
 		"an empty override of another": {map[string]message{pathAuthority: text(council), consensus: sixthParam(nil)}, council},
-		"CometBFT 1.0's synchrony":     {answers: map[string]message{consensus: sixthParam(message(nil).sub(1, message(nil).uint(2, 505_000_000)))}},
+		"CometBFT 1.0's synchrony":     {answers: map[string]message{consensus: sixthParam(message(nil).embed(1, message(nil).uint(2, 505_000_000)))}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
-			params := message(nil).sub(3, message(nil).uint(1, 30)).str(4, "0.334").str(5, "0.5").str(6, "0.334")
-			f.answers[pathGovParams], f.answers[pathAuthority] = message(nil).sub(4, params), text(gov)
+			params := message(nil).embed(3, message(nil).uint(1, 30)).str(4, "0.334").str(5, "0.5").str(6, "0.334")
+			f.answers[pathGovParams], f.answers[pathAuthority] = message(nil).embed(4, params), text(gov)
 			for path, answer := range c.answers {
 				f.answers[path] = answer
 			}

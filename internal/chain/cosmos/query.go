@@ -23,17 +23,16 @@ const (
 	pathUnbonding  = "/cosmos.staking.v1beta1.Query/UnbondingDelegation"
 	pathSigning    = "/cosmos.slashing.v1beta1.Query/SigningInfo"
 	pathBalance    = "/cosmos.bank.v1beta1.Query/Balance"
-	// Every SDK application has this path; that of the gRPC service of the same
-	// purpose is there only when a node has its gRPC or REST server on, and it
-	// loses a refusal's code.
+	// Every SDK application serves this path. The gRPC Simulate service needs the node's gRPC or
+	// REST server, and loses the code of a refusal.
 	pathSimulate = "/app/simulate"
 
 	validatorsPerPage = 200
 	maxValidatorPages = 100
 )
 
-// query asks the application of one node; height 0 means its latest state. It
-// returns the height of the state that answered.
+// query sends an ABCI query to one node; height 0 selects its latest state. It also returns the
+// height of the state that was read.
 func (a *Adapter) query(ctx context.Context, e chain.Endpoint, path string, request message, height int64) ([]byte, int64, error) {
 	q, err := a.ABCIQuery(ctx, e, path, request, height)
 	if err != nil {
@@ -49,8 +48,10 @@ func (a *Adapter) query(ctx context.Context, e chain.Endpoint, path string, requ
 	return q.Value, q.Height, nil
 }
 
-// ask is query with a parser for the answer.
-func ask[T any](ctx context.Context, a *Adapter, e chain.Endpoint, path string, request message, height int64, parse func([]byte) (T, error)) (T, int64, error) {
+// queryAs runs query, and parses the response.
+func queryAs[T any](
+	ctx context.Context, a *Adapter, e chain.Endpoint, path string, request message, height int64, parse func([]byte) (T, error),
+) (T, int64, error) {
 	raw, at, err := a.query(ctx, e, path, request, height)
 	if err != nil {
 		var none T
@@ -64,6 +65,21 @@ func ask[T any](ctx context.Context, a *Adapter, e chain.Endpoint, path string, 
 	return v, at, nil
 }
 
+// validatorRequest encodes a QueryValidatorRequest.
+func validatorRequest(valoper string) message {
+	return message(nil).str(fieldValidatorRequestAddress, valoper)
+}
+
+// delegationRequest encodes a QueryDelegationRequest or a QueryUnbondingDelegationRequest.
+func delegationRequest(account, valoper string) message {
+	return message(nil).str(fieldDelegationRequestDelegator, account).str(fieldDelegationRequestValidator, valoper)
+}
+
+// signingRequest encodes a QuerySigningInfoRequest.
+func signingRequest(valcons string) message {
+	return message(nil).str(fieldSigningRequestAddress, valcons)
+}
+
 // Bond statuses (cosmos.staking.v1beta1.BondStatus).
 const (
 	bondUnbonded  = 1
@@ -71,46 +87,47 @@ const (
 	bondBonded    = 3
 )
 
-// validator is a record of x/staking.
+// validator is a cosmos.staking.v1beta1.Validator.
 type validator struct {
 	operator string
-	pubKey   []byte // of an ed25519 consensus key; nil for another type
+	pubKey   []byte // ed25519 consensus key; nil for another key type
 	jailed   bool
 	status   uint64
 	tokens   *big.Int
-	minSelf  *big.Int
+	minSelf  *big.Int // minimum self-delegation
 	moniker  string
-	// unbondingHeight is the block after which it left the set; 0 if it never did.
+	// unbondingHeight is the height at which the validator last left the active set; 0 if it never did.
 	unbondingHeight int64
 }
 
 func parseValidator(raw []byte) (validator, error) {
 	v := validator{tokens: new(big.Int), minSelf: new(big.Int)}
-	err := fields(raw, func(f field) (err error) {
+	err := forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(1, protowire.BytesType):
+		case f.is(fieldValidatorOperator, protowire.BytesType):
 			v.operator = string(f.bytes)
-		case f.is(2, protowire.BytesType):
+		case f.is(fieldValidatorConsensusPubKey, protowire.BytesType):
 			v.pubKey, err = ed25519Any(f.bytes)
-		case f.is(3, protowire.VarintType):
+		case f.is(fieldValidatorJailed, protowire.VarintType):
 			v.jailed = f.varint != 0
-		case f.is(4, protowire.VarintType):
+		case f.is(fieldValidatorStatus, protowire.VarintType):
 			v.status = f.varint
-		case f.is(5, protowire.BytesType):
-			v.tokens, err = number(f.bytes)
-		case f.is(7, protowire.BytesType):
+		case f.is(fieldValidatorTokens, protowire.BytesType):
+			v.tokens, err = decodeInt(f.bytes)
+		case f.is(fieldValidatorDescription, protowire.BytesType):
 			var moniker []byte
-			moniker, err = sub(f.bytes, 1)
+			moniker, err = bytesField(f.bytes, fieldDescriptionMoniker)
 			v.moniker = string(moniker)
-		case f.is(8, protowire.VarintType):
+		case f.is(fieldValidatorUnbondingHeight, protowire.VarintType):
 			v.unbondingHeight = int64(f.varint)
-		case f.is(11, protowire.BytesType):
-			v.minSelf, err = number(f.bytes)
+		case f.is(fieldValidatorMinSelfDelegation, protowire.BytesType):
+			v.minSelf, err = decodeInt(f.bytes)
 		}
 		return err
 	})
-	if err == nil && (v.operator == "" || v.status < bondUnbonded || v.status > bondBonded) {
-		err = fmt.Errorf("%w: a validator without address or status", errWire)
+	validStatus := v.status >= bondUnbonded && v.status <= bondBonded
+	if err == nil && (v.operator == "" || !validStatus) {
+		err = fmt.Errorf("%w: a validator without address or status", errMalformed)
 	}
 	return v, err
 }
@@ -121,15 +138,15 @@ func ed25519Any(raw []byte) ([]byte, error) {
 	if err != nil || url != urlEd25519 {
 		return nil, err
 	}
-	return sub(value, 1)
+	return bytesField(value, fieldPubKeyKey)
 }
 
 func unpackAny(raw []byte) (url string, value []byte, err error) {
-	err = fields(raw, func(f field) error {
+	err = forEachField(raw, func(f field) error {
 		switch {
-		case f.is(1, protowire.BytesType):
+		case f.is(fieldAnyTypeURL, protowire.BytesType):
 			url = string(f.bytes)
-		case f.is(2, protowire.BytesType):
+		case f.is(fieldAnyValue, protowire.BytesType):
 			value = f.bytes
 		}
 		return nil
@@ -138,7 +155,7 @@ func unpackAny(raw []byte) (url string, value []byte, err error) {
 }
 
 func parseValidatorResponse(raw []byte) (validator, error) {
-	v, err := sub(raw, 1)
+	v, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return validator{}, err
 	}
@@ -151,39 +168,41 @@ type validatorPage struct {
 }
 
 func parseValidatorsResponse(raw []byte) (p validatorPage, err error) {
-	err = fields(raw, func(f field) (err error) {
+	err = forEachField(raw, func(f field) (err error) {
 		switch {
-		case f.is(1, protowire.BytesType):
+		case f.is(fieldQueryResult, protowire.BytesType):
 			var v validator
 			v, err = parseValidator(f.bytes)
 			p.validators = append(p.validators, v)
-		case f.is(2, protowire.BytesType):
-			p.next, err = sub(f.bytes, 1)
+		case f.is(fieldValidatorsPagination, protowire.BytesType):
+			p.next, err = bytesField(f.bytes, fieldPageNextKey)
 		}
 		return err
 	})
 	return p, err
 }
 
-// validators returns every record of x/staking at a height.
+// validators returns all of x/staking's validators at a height, whatever their status.
 func (a *Adapter) validators(ctx context.Context, e chain.Endpoint, height int64) ([]validator, error) {
 	var all []validator
 	var next []byte
 	for range maxValidatorPages {
-		request := message(nil).sub(2, message(nil).bytes(1, next).uint(3, validatorsPerPage))
-		p, _, err := ask(ctx, a, e, pathValidators, request, height, parseValidatorsResponse)
+		pagination := message(nil).bytes(fieldPageKey, next).uint(fieldPageLimit, validatorsPerPage)
+		request := message(nil).embed(fieldValidatorsPagination, pagination)
+		p, _, err := queryAs(ctx, a, e, pathValidators, request, height, parseValidatorsResponse)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, p.validators...)
-		if next = p.next; len(next) == 0 {
+		next = p.next
+		if len(next) == 0 {
 			return all, nil
 		}
 	}
 	return nil, fault.New(fault.Chain, "%s lists more than %d validators", e, maxValidatorPages*validatorsPerPage)
 }
 
-// params are those of x/staking.
+// params are the parameters of x/staking.
 type params struct {
 	unbondingTime time.Duration
 	maxValidators int
@@ -194,73 +213,74 @@ type params struct {
 
 func parseParams(raw []byte) (p params, err error) {
 	p.minCommission = new(big.Rat)
-	inner, err := sub(raw, 1)
+	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return p, err
 	}
-	err = fields(inner, func(f field) (err error) {
+	err = forEachField(inner, func(f field) (err error) {
 		switch {
-		case f.is(1, protowire.BytesType):
+		case f.is(fieldStakingUnbondingTime, protowire.BytesType):
 			var t time.Time
 			// A Duration has the fields of a Timestamp.
-			t, err = timestamp(f.bytes)
+			t, err = decodeTimestamp(f.bytes)
 			p.unbondingTime = time.Duration(t.Unix())*time.Second + time.Duration(t.Nanosecond())
-		case f.is(2, protowire.VarintType):
+		case f.is(fieldStakingMaxValidators, protowire.VarintType):
 			p.maxValidators = int(min(f.varint, 1<<31))
-		case f.is(3, protowire.VarintType):
+		case f.is(fieldStakingMaxEntries, protowire.VarintType):
 			p.maxEntries = int(min(f.varint, 1<<31))
-		case f.is(5, protowire.BytesType):
+		case f.is(fieldStakingBondDenom, protowire.BytesType):
 			p.denom = string(f.bytes)
-		case f.is(6, protowire.BytesType):
+		case f.is(fieldStakingMinCommissionRate, protowire.BytesType):
 			var n *big.Int
-			if n, err = number(f.bytes); err == nil {
+			n, err = decodeInt(f.bytes)
+			if err == nil {
 				p.minCommission.SetFrac(n, new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil))
 			}
 		}
 		return err
 	})
 	if err == nil && (p.denom == "" || p.maxValidators == 0) {
-		err = fmt.Errorf("%w: parameters without bond_denom or max_validators", errWire)
+		err = fmt.Errorf("%w: parameters without bond_denom or max_validators", errMalformed)
 	}
 	return p, err
 }
 
-// parseDelegation returns the tokens that a delegation stands for.
+// parseDelegation returns a delegation's balance in tokens.
 func parseDelegation(raw []byte) (*big.Int, error) {
-	response, err := sub(raw, 1)
+	response, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return nil, err
 	}
-	balance, err := sub(response, 2)
+	balance, err := bytesField(response, fieldDelegationBalance)
 	if err != nil {
 		return nil, err
 	}
 	if balance == nil {
-		return nil, fmt.Errorf("%w: a delegation without balance", errWire)
+		return nil, fmt.Errorf("%w: a delegation without balance", errMalformed)
 	}
 	amount, err := readAmount(balance)
 	return amount, err
 }
 
-// parseUnbonding returns the withdrawals under way.
-func parseUnbonding(raw []byte) (all []withdrawal, err error) {
-	inner, err := sub(raw, 1)
+// parseUnbonding returns the entries of an unbonding delegation.
+func parseUnbonding(raw []byte) (all []unbondingEntry, err error) {
+	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return nil, err
 	}
-	err = fields(inner, func(f field) error {
-		if !f.is(3, protowire.BytesType) {
+	err = forEachField(inner, func(f field) error {
+		if !f.is(fieldUnbondingEntries, protowire.BytesType) {
 			return nil
 		}
-		w := withdrawal{tokens: new(big.Int)}
-		err := fields(f.bytes, func(f field) (err error) {
+		w := unbondingEntry{tokens: new(big.Int)}
+		err := forEachField(f.bytes, func(f field) (err error) {
 			switch {
-			case f.is(1, protowire.VarintType):
+			case f.is(fieldEntryCreationHeight, protowire.VarintType):
 				w.height = int64(f.varint)
-			case f.is(2, protowire.BytesType):
-				w.end, err = timestamp(f.bytes)
-			case f.is(4, protowire.BytesType):
-				w.tokens, err = number(f.bytes)
+			case f.is(fieldEntryCompletionTime, protowire.BytesType):
+				w.end, err = decodeTimestamp(f.bytes)
+			case f.is(fieldEntryBalance, protowire.BytesType):
+				w.tokens, err = decodeInt(f.bytes)
 			}
 			return err
 		})
@@ -270,22 +290,22 @@ func parseUnbonding(raw []byte) (all []withdrawal, err error) {
 	return all, err
 }
 
-// signing is a validator's account in x/slashing.
+// signing holds the fields of x/slashing's ValidatorSigningInfo that decide whether a validator can be unjailed.
 type signing struct {
 	jailedUntil time.Time
 	tombstoned  bool
 }
 
 func parseSigning(raw []byte) (s signing, err error) {
-	inner, err := sub(raw, 1)
+	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return s, err
 	}
-	err = fields(inner, func(f field) (err error) {
+	err = forEachField(inner, func(f field) (err error) {
 		switch {
-		case f.is(4, protowire.BytesType):
-			s.jailedUntil, err = timestamp(f.bytes)
-		case f.is(5, protowire.VarintType):
+		case f.is(fieldSigningJailedUntil, protowire.BytesType):
+			s.jailedUntil, err = decodeTimestamp(f.bytes)
+		case f.is(fieldSigningTombstoned, protowire.VarintType):
 			s.tombstoned = f.varint != 0
 		}
 		return err
@@ -294,8 +314,9 @@ func parseSigning(raw []byte) (s signing, err error) {
 }
 
 func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address, denom string, height int64) (*big.Int, error) {
-	amount, _, err := ask(ctx, a, e, pathBalance, message(nil).str(1, address).str(2, denom), height, func(raw []byte) (*big.Int, error) {
-		balance, err := sub(raw, 1)
+	request := message(nil).str(fieldBalanceRequestAddress, address).str(fieldBalanceRequestDenom, denom)
+	amount, _, err := queryAs(ctx, a, e, pathBalance, request, height, func(raw []byte) (*big.Int, error) {
+		balance, err := bytesField(raw, fieldQueryResult)
 		if err != nil {
 			return nil, err
 		}
@@ -305,7 +326,7 @@ func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address, denom 
 	return amount, err
 }
 
-// parseSimulation returns the gas that a rehearsal used.
+// parseSimulation returns the gas that a simulation used.
 func parseSimulation(raw []byte) (uint64, error) {
 	var r struct {
 		Gas struct {

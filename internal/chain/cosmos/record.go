@@ -10,77 +10,78 @@ import (
 	"github.com/decred/dcrd/bech32"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// facts is everything about one validator at one height.
-type facts struct {
-	height    int64
-	now       time.Time // time of the node's latest block, which may be a later one
-	params    params
-	record    *validator // nil: there is none
-	own       *big.Int   // tokens of the operator's own delegation
-	unbonding []withdrawal
-	signing   signing
+// validatorState is a validator's state in x/staking and x/slashing at one height.
+type validatorState struct {
+	height         int64
+	now            time.Time // time of the node's latest block, which may be above height
+	params         params
+	record         *validator // nil if the validator does not exist
+	selfDelegation *big.Int   // in tokens
+	unbonding      []unbondingEntry
+	signing        signing
 }
 
-// withdrawal is a part of the operator's own stake that isn't free yet.
-type withdrawal struct {
-	height int64 // of the block with the transaction
+// unbondingEntry is a part of the operator's self-delegation that is still unbonding.
+type unbondingEntry struct {
+	height int64 // height of the undelegation
 	end    time.Time
 	tokens *big.Int
 }
 
-// read collects the facts from one node.
-func (a *Adapter) read(ctx context.Context, e chain.Endpoint, id chain.Identity) (facts, error) {
-	f := facts{own: new(big.Int)}
+// readState reads a validator's state from one node.
+func (a *Adapter) readState(ctx context.Context, e chain.Endpoint, id chain.Identity) (validatorState, error) {
+	state := validatorState{selfDelegation: new(big.Int)}
 	valcons, err := a.valcons(id.Address)
 	if err != nil {
-		return f, err
+		return state, err
 	}
 	account, err := a.accountOf(id.Operator)
 	if err != nil {
-		return f, err
+		return state, err
 	}
-	// The parameters come first, since their answer tells the height.
-	if f.params, f.height, err = ask(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
-		return f, err
+	// Read the parameters first. Their response fixes the height for the other queries.
+	if state.params, state.height, err = queryAs(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+		return state, err
 	}
-	self := message(nil).str(1, account).str(2, id.Operator)
-	err = atOnce(
+	self := delegationRequest(account, id.Operator)
+	err = concurrent.All(
 		func() error {
 			n, err := a.Status(ctx, e)
-			f.now = n.BlockTime
+			state.now = n.BlockTime
 			return err
 		},
 		func() error {
-			v, _, err := ask(ctx, a, e, pathValidator, message(nil).str(1, id.Operator), f.height, parseValidatorResponse)
+			v, _, err := queryAs(ctx, a, e, pathValidator, validatorRequest(id.Operator), state.height, parseValidatorResponse)
 			if err == nil {
-				f.record = &v
+				state.record = &v
 			}
 			return unlessNotFound(err)
 		},
 		func() error {
-			own, _, err := ask(ctx, a, e, pathDelegation, self, f.height, parseDelegation)
+			own, _, err := queryAs(ctx, a, e, pathDelegation, self, state.height, parseDelegation)
 			if err == nil {
-				f.own = own
+				state.selfDelegation = own
 			}
 			return unlessNotFound(err)
 		},
 		func() (err error) {
-			f.unbonding, _, err = ask(ctx, a, e, pathUnbonding, self, f.height, parseUnbonding)
+			state.unbonding, _, err = queryAs(ctx, a, e, pathUnbonding, self, state.height, parseUnbonding)
 			return unlessNotFound(err)
 		},
 		func() (err error) {
-			f.signing, _, err = ask(ctx, a, e, pathSigning, message(nil).str(1, valcons), f.height, parseSigning)
+			state.signing, _, err = queryAs(ctx, a, e, pathSigning, signingRequest(valcons), state.height, parseSigning)
 			if isUnknownPath(err) { // without x/slashing there is neither a jail time nor a tombstone
 				return nil
 			}
 			return unlessNotFound(err)
 		},
 	)
-	return f, err
+	return state, err
 }
 
 func unlessNotFound(err error) error {
@@ -90,7 +91,7 @@ func unlessNotFound(err error) error {
 	return err
 }
 
-// valcons is a consensus address in the chain's own form.
+// valcons converts a consensus address from hex to Bech32.
 func (s settings) valcons(address string) (string, error) {
 	raw, err := hex.DecodeString(address)
 	if err != nil || len(raw) != 20 {
@@ -103,7 +104,7 @@ func (s settings) valcons(address string) (string, error) {
 	return text, nil
 }
 
-// accountOf is the account of an operator: the same bytes under another prefix.
+// accountOf converts an operator address to its account address, which has the same bytes and another prefix.
 func (s settings) accountOf(operator string) (string, error) {
 	hrp, raw, err := bech32.DecodeToBase256(operator)
 	if err != nil || hrp != s.valPrefix {
@@ -116,37 +117,38 @@ func (s settings) accountOf(operator string) (string, error) {
 	return text, nil
 }
 
-// foreign reports whether the operator's record is for another consensus key.
-func (f facts) foreign(id chain.Identity) bool {
+// hasOtherKey reports whether the operator's validator has another consensus key than id.
+func (f validatorState) hasOtherKey(id chain.Identity) bool {
 	if f.record == nil {
 		return false
 	}
 	return keys.Address(f.record.pubKey) != id.Address
 }
 
-// left reports whether the validator left voluntarily: it withdrew so much
-// of its own stake that the chain put it out, which looks like being jailed. A
-// part is left of the stake of one that was slashed below its minimum, too: that one has
-// a time in jail, and its set was left at another height than that of a withdrawal.
-func (f facts) left() bool {
-	if f.record == nil || f.own.Cmp(f.record.minSelf) >= 0 {
+// leftVoluntarily reports whether the validator withdrew its self-delegation, fully or to below its minimum.
+// x/staking jails such a validator, so the jailed flag alone does not distinguish it from a punished validator.
+//
+// Slashing can also push a self-delegation below the minimum. A slashed validator has a jail time in
+// x/slashing, and it left the active set at another height than that of any of its undelegations.
+func (f validatorState) leftVoluntarily() bool {
+	if f.record == nil || f.selfDelegation.Cmp(f.record.minSelf) >= 0 {
 		return false
 	}
-	if f.own.Sign() == 0 {
+	if f.selfDelegation.Sign() == 0 {
 		return true
 	}
-	return slices.ContainsFunc(f.unbonding, func(w withdrawal) bool {
+	return slices.ContainsFunc(f.unbonding, func(w unbondingEntry) bool {
 		return f.signing.jailedUntil.Unix() <= 0 || w.height == f.record.unbondingHeight
 	})
 }
 
-// status follows the table of what records mean. A record that says bonded isn't
-// proof of being in the set: a change is effective two blocks later.
-func (f facts) status() chain.Status {
+// status maps the state to a chain.Status. Bonded does not prove membership in the consensus set,
+// because a change takes effect two blocks later.
+func (f validatorState) status() chain.Status {
 	switch {
 	case f.signing.tombstoned:
 		return chain.Tombstoned
-	case f.record == nil || f.left():
+	case f.record == nil || f.leftVoluntarily():
 		if len(f.unbonding) > 0 {
 			return chain.Unstaking
 		}
@@ -161,11 +163,10 @@ func (f facts) status() chain.Status {
 	return chain.Waiting
 }
 
-// Record implements chain.Adapter. All of it is of one height, from one node.
+// Record implements chain.Adapter. All values come from one node at one height.
 //
-// Of a validator that isn't jailed its own record tells everything, in one
-// question: the chain jails whoever withdraws so much that it is out, and never
-// lets a tombstoned one go.
+// One query is enough for a validator that is not jailed. The chain jails a validator that withdraws its
+// self-delegation, and never unjails a tombstoned validator.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
 	if _, err := a.valcons(id.Address); err != nil {
 		return chain.Record{}, err
@@ -179,31 +180,31 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 	if _, err := a.accountOf(id.Operator); err != nil {
 		return chain.Record{}, err
 	}
-	var f facts
+	var state validatorState
 	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		v, height, err := ask(ctx, a, e, pathValidator, message(nil).str(1, id.Operator), 0, parseValidatorResponse)
+		v, height, err := queryAs(ctx, a, e, pathValidator, validatorRequest(id.Operator), 0, parseValidatorResponse)
 		if err == nil && !v.jailed {
-			f = facts{height: height, record: &v, own: v.tokens}
+			state = validatorState{height: height, record: &v, selfDelegation: v.tokens}
 			return nil
 		}
 		if unlessNotFound(err) != nil {
 			return err
 		}
-		f, err = a.read(ctx, e, id)
+		state, err = a.readState(ctx, e, id)
 		return err
 	})
 	if err != nil {
 		return chain.Record{}, err
 	}
-	r := chain.Record{Status: f.status(), Tokens: "0", Height: f.height, Foreign: f.foreign(id)}
-	if f.record != nil && len(f.record.pubKey) > 0 {
-		r.Address = keys.Address(f.record.pubKey)
+	r := chain.Record{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherKey(id)}
+	if state.record != nil && len(state.record.pubKey) > 0 {
+		r.Address = keys.Address(state.record.pubKey)
 	}
-	if f.record != nil {
-		r.Operator, r.Tokens, r.Power = f.record.operator, f.record.tokens.String(), a.power(f.record.tokens)
+	if state.record != nil {
+		r.Operator, r.Tokens, r.Power = state.record.operator, state.record.tokens.String(), a.power(state.record.tokens)
 	}
-	if f.signing.jailedUntil.Unix() > 0 {
-		r.JailedUntil = f.signing.jailedUntil
+	if state.signing.jailedUntil.Unix() > 0 {
+		r.JailedUntil = state.signing.jailedUntil
 	}
 	return r, nil
 }
@@ -213,7 +214,7 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 func (a *Adapter) recordOfKey(ctx context.Context, id chain.Identity) (chain.Record, error) {
 	var height int64
 	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
-		if _, height, err = ask(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+		if _, height, err = queryAs(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
 			return err
 		}
 		all, err := a.validators(ctx, e, height)

@@ -15,42 +15,42 @@ import (
 func TestStatusOfARecord(t *testing.T) {
 	t.Parallel()
 	const putOut = 77 // the height at which records say that their validator left the set
-	entry, oldEntry := []withdrawal{{height: putOut}}, []withdrawal{{height: 5}}
+	entry, oldEntry := []unbondingEntry{{height: putOut}}, []unbondingEntry{{height: 5}}
 	inJail := signing{jailedUntil: time.Unix(1700000000, 0)}
 	record := func(status uint64, jailed bool, tokens int64) *validator {
 		return &validator{status: status, jailed: jailed, tokens: big.NewInt(tokens), minSelf: big.NewInt(10), unbondingHeight: putOut}
 	}
 	for name, c := range map[string]struct {
-		facts facts
-		own   int64
-		want  chain.Status
+		state          validatorState
+		selfDelegation int64
+		want           chain.Status
 	}{
-		"no record":                               {facts{}, 0, chain.Unstaked},
-		"no record, funds still locked":           {facts{unbonding: entry}, 0, chain.Unstaking},
-		"bonded":                                  {facts{record: record(bondBonded, false, 100)}, 100, chain.Bonded},
-		"bonded, part of the stake withdrawn":     {facts{record: record(bondBonded, false, 50), unbonding: entry}, 50, chain.Bonded},
-		"staked outside a full set":               {facts{record: record(bondUnbonded, false, 100)}, 100, chain.Waiting},
-		"pushed out of a full set":                {facts{record: record(bondUnbonding, false, 100)}, 100, chain.Waiting},
-		"everything withdrawn":                    {facts{record: record(bondUnbonding, true, 0), unbonding: entry}, 0, chain.Unstaking},
-		"everything withdrawn, others delegated":  {facts{record: record(bondUnbonding, true, 500), unbonding: entry}, 0, chain.Unstaking},
-		"withdrawn long ago, others delegated":    {facts{record: record(bondUnbonded, true, 500)}, 0, chain.Unstaked},
-		"nearly everything withdrawn":             {facts{record: record(bondUnbonding, true, 5), unbonding: entry}, 5, chain.Unstaking},
-		"jailed":                                  {facts{record: record(bondUnbonding, true, 99)}, 99, chain.Jailed},
-		"jailed with an old withdrawal under way": {facts{record: record(bondUnbonding, true, 99), unbonding: entry}, 99, chain.Jailed},
-		"jailed and slashed below the minimum":    {facts{record: record(bondUnbonding, true, 9)}, 9, chain.Jailed},
-		"jailed and slashed below the minimum, with an old withdrawal under way": {facts{record: record(bondUnbonding, true, 9), unbonding: oldEntry, signing: inJail}, 9, chain.Jailed},
-		"nearly everything withdrawn, jailed long before":                        {facts{record: record(bondUnbonding, true, 5), unbonding: entry, signing: inJail}, 5, chain.Unstaking},
-		"tombstoned":                                     {facts{record: record(bondUnbonding, true, 95), signing: signing{tombstoned: true}}, 95, chain.Tombstoned},
-		"tombstoned and withdrawn":                       {facts{record: record(bondUnbonding, true, 0), unbonding: entry, signing: signing{tombstoned: true}}, 0, chain.Tombstoned},
-		"tombstoned, record gone":                        {facts{signing: signing{tombstoned: true}}, 0, chain.Tombstoned},
-		"a record without tokens that nobody jailed":     {facts{record: record(bondUnbonded, false, 0)}, 10, chain.Unstaked},
-		"others delegated, own stake at the minimum":     {facts{record: record(bondBonded, false, 510)}, 10, chain.Bonded},
-		"own stake below the minimum without withdrawal": {facts{record: record(bondBonded, false, 505)}, 5, chain.Bonded},
+		"no record":                               {validatorState{}, 0, chain.Unstaked},
+		"no record, funds still locked":           {validatorState{unbonding: entry}, 0, chain.Unstaking},
+		"bonded":                                  {validatorState{record: record(bondBonded, false, 100)}, 100, chain.Bonded},
+		"bonded, part of the stake withdrawn":     {validatorState{record: record(bondBonded, false, 50), unbonding: entry}, 50, chain.Bonded},
+		"staked outside a full set":               {validatorState{record: record(bondUnbonded, false, 100)}, 100, chain.Waiting},
+		"pushed out of a full set":                {validatorState{record: record(bondUnbonding, false, 100)}, 100, chain.Waiting},
+		"everything withdrawn":                    {validatorState{record: record(bondUnbonding, true, 0), unbonding: entry}, 0, chain.Unstaking},
+		"everything withdrawn, others delegated":  {validatorState{record: record(bondUnbonding, true, 500), unbonding: entry}, 0, chain.Unstaking},
+		"withdrawn long ago, others delegated":    {validatorState{record: record(bondUnbonded, true, 500)}, 0, chain.Unstaked},
+		"nearly everything withdrawn":             {validatorState{record: record(bondUnbonding, true, 5), unbonding: entry}, 5, chain.Unstaking},
+		"jailed":                                  {validatorState{record: record(bondUnbonding, true, 99)}, 99, chain.Jailed},
+		"jailed with an old withdrawal under way": {validatorState{record: record(bondUnbonding, true, 99), unbonding: entry}, 99, chain.Jailed},
+		"jailed and slashed below the minimum":    {validatorState{record: record(bondUnbonding, true, 9)}, 9, chain.Jailed},
+		"jailed and slashed below the minimum, with an old withdrawal under way": {validatorState{record: record(bondUnbonding, true, 9), unbonding: oldEntry, signing: inJail}, 9, chain.Jailed},
+		"nearly everything withdrawn, jailed long before":                        {validatorState{record: record(bondUnbonding, true, 5), unbonding: entry, signing: inJail}, 5, chain.Unstaking},
+		"tombstoned":                                     {validatorState{record: record(bondUnbonding, true, 95), signing: signing{tombstoned: true}}, 95, chain.Tombstoned},
+		"tombstoned and withdrawn":                       {validatorState{record: record(bondUnbonding, true, 0), unbonding: entry, signing: signing{tombstoned: true}}, 0, chain.Tombstoned},
+		"tombstoned, record gone":                        {validatorState{signing: signing{tombstoned: true}}, 0, chain.Tombstoned},
+		"a record without tokens that nobody jailed":     {validatorState{record: record(bondUnbonded, false, 0)}, 10, chain.Unstaked},
+		"others delegated, own stake at the minimum":     {validatorState{record: record(bondBonded, false, 510)}, 10, chain.Bonded},
+		"own stake below the minimum without withdrawal": {validatorState{record: record(bondBonded, false, 505)}, 5, chain.Bonded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c.facts.own = big.NewInt(c.own)
-			require.Equal(t, c.want, c.facts.status())
+			c.state.selfDelegation = big.NewInt(c.selfDelegation)
+			require.Equal(t, c.want, c.state.status())
 		})
 	}
 }
@@ -76,11 +76,11 @@ func TestRecordNeedsNoKeys(t *testing.T) {
 func TestEachWithdrawalHasItsHeightAndItsEnd(t *testing.T) {
 	t.Parallel()
 	entry := func(height, end uint64) message {
-		return message(nil).uint(1, height).sub(2, message(nil).uint(1, end)).str(4, "1").uint(5, 9) // with a balance and an unbonding ID
+		return message(nil).uint(1, height).embed(2, message(nil).uint(1, end)).str(4, "1").uint(5, 9) // with a balance and an unbonding ID
 	}
-	all, err := parseUnbonding(message(nil).sub(1, message(nil).str(1, "delegator").sub(3, entry(5, 1000)).sub(3, entry(77, 2000))))
+	all, err := parseUnbonding(message(nil).embed(1, message(nil).str(1, "delegator").embed(3, entry(5, 1000)).embed(3, entry(77, 2000))))
 	require.NoError(t, err)
-	require.Equal(t, []withdrawal{{height: 5, end: time.Unix(1000, 0).UTC(), tokens: big.NewInt(1)}, {height: 77, end: time.Unix(2000, 0).UTC(), tokens: big.NewInt(1)}}, all)
+	require.Equal(t, []unbondingEntry{{height: 5, end: time.Unix(1000, 0).UTC(), tokens: big.NewInt(1)}, {height: 77, end: time.Unix(2000, 0).UTC(), tokens: big.NewInt(1)}}, all)
 }
 
 func TestWithdrawalsAreLimitedByTheChain(t *testing.T) {
@@ -96,8 +96,8 @@ func TestWithdrawalsAreLimitedByTheChain(t *testing.T) {
 
 func TestAccountsThatEmbedAnother(t *testing.T) {
 	t.Parallel()
-	base := message(nil).str(1, "cosmos1x").sub(2, packAny(urlSecp256k1, nil)).uint(3, 5).uint(4, 9)
-	wrap := func(m message) message { return message(nil).sub(1, m).uint(2, 77) }
+	base := message(nil).str(1, "cosmos1x").embed(2, packAny(urlSecp256k1, nil)).uint(3, 5).uint(4, 9)
+	wrap := func(m message) message { return message(nil).embed(1, m).uint(2, 77) }
 	for url, value := range map[string]message{
 		"/cosmos.auth.v1beta1.BaseAccount":                 base,
 		"/cosmos.auth.v1beta1.ModuleAccount":               wrap(base),
@@ -109,11 +109,11 @@ func TestAccountsThatEmbedAnother(t *testing.T) {
 		"/ethermint.types.v1.EthAccount":                   wrap(base),
 		"/injective.types.v1beta1.EthAccount":              wrap(base),
 	} {
-		got, err := parseAccount(message(nil).sub(1, packAny(url, value)))
+		got, err := parseAccount(message(nil).embed(1, packAny(url, value)))
 		require.NoError(t, err, url)
 		require.Equal(t, account{number: 5, sequence: 9, key: urlSecp256k1}, got, url)
 	}
-	for _, bad := range []message{nil, message(nil).sub(1, packAny("/cosmos.other.v1.Account", wrap(base))), message(nil).sub(1, packAny("/cosmos.auth.v1beta1.BaseAccount", nil))} {
+	for _, bad := range []message{nil, message(nil).embed(1, packAny("/cosmos.other.v1.Account", wrap(base))), message(nil).embed(1, packAny("/cosmos.auth.v1beta1.BaseAccount", nil))} {
 		_, err := parseAccount(bad)
 		require.Error(t, err)
 	}
@@ -135,13 +135,13 @@ func TestPlacesInAFullSetGoByPowerThenAddress(t *testing.T) {
 // What a node says is foreign: no bytes make a parser panic, and what is taken
 // has the limits that the rest relies on.
 func FuzzParsers(f *testing.F) {
-	v := message(nil).str(1, "cosmosvaloper1x").sub(2, packAny(urlEd25519, message(nil).bytes(1, make([]byte, 32)))).uint(3, 1).uint(4, 3).str(5, "100").str(11, "1")
-	f.Add([]byte(message(nil).sub(1, v)))
-	f.Add([]byte(message(nil).sub(1, v).sub(1, v).sub(2, message(nil).bytes(1, []byte("next")))))
-	f.Add([]byte(message(nil).sub(1, message(nil).sub(1, message(nil).uint(1, 20).uint(2, 1<<40)).uint(2, 20).uint(3, 7).str(5, "stake").str(6, "50000000000000000"))))
-	f.Add([]byte(message(nil).sub(1, message(nil).sub(1, nil).sub(2, coin("stake", big.NewInt(5))))))
-	f.Add([]byte(message(nil).sub(1, message(nil).sub(4, message(nil).uint(1, 1<<63)).uint(5, 1))))
-	f.Add([]byte(message(nil).sub(1, packAny("/cosmos.vesting.v1beta1.DelayedVestingAccount", message(nil).sub(1, message(nil).sub(1, nil))))))
+	v := message(nil).str(1, "cosmosvaloper1x").embed(2, packAny(urlEd25519, message(nil).bytes(1, make([]byte, 32)))).uint(3, 1).uint(4, 3).str(5, "100").str(11, "1")
+	f.Add([]byte(message(nil).embed(1, v)))
+	f.Add([]byte(message(nil).embed(1, v).embed(1, v).embed(2, message(nil).bytes(1, []byte("next")))))
+	f.Add([]byte(message(nil).embed(1, message(nil).embed(1, message(nil).uint(1, 20).uint(2, 1<<40)).uint(2, 20).uint(3, 7).str(5, "stake").str(6, "50000000000000000"))))
+	f.Add([]byte(message(nil).embed(1, message(nil).embed(1, nil).embed(2, coin("stake", big.NewInt(5))))))
+	f.Add([]byte(message(nil).embed(1, message(nil).embed(4, message(nil).uint(1, 1<<63)).uint(5, 1))))
+	f.Add([]byte(message(nil).embed(1, packAny("/cosmos.vesting.v1beta1.DelayedVestingAccount", message(nil).embed(1, message(nil).embed(1, nil))))))
 	f.Add([]byte(`{"gas_info":{"gas_used":"5"}}`))
 	f.Add(protowire.AppendTag(nil, 1, protowire.StartGroupType))
 	f.Fuzz(func(t *testing.T, raw []byte) {

@@ -11,21 +11,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Codes of the codespaces "sdk", "staking" and "slashing" (types/errors of the
-// Cosmos SDK) that decide something here.
+// The error codes of the codespace "sdk" (types/errors of the Cosmos SDK), and the codespaces, that the adapter handles.
 const (
-	codeUnauthorized    = 4
-	codeInsufficient    = 5
-	codeUnknownRequest  = 6
-	codeInvalidPubKey   = 8
-	codeOutOfGas        = 11
-	codeInsufficientFee = 13
-	codeInCache         = 19
-	codeMempoolFull     = 20
-	codeNotFound        = 22
-	codeInvalidHeight   = 26
-	codeSequence        = 32
-	codeNotFoundLater   = 38
+	codeUnauthorized      = 4
+	codeInsufficientFunds = 5
+	codeUnknownRequest    = 6
+	codeInvalidPubKey     = 8
+	codeOutOfGas          = 11
+	codeInsufficientFee   = 13
+	codeInCache           = 19
+	codeMempoolFull       = 20
+	codeKeyNotFound       = 22 // ErrKeyNotFound, which BaseApp returns for gRPC's NotFound
+	codeInvalidHeight     = 26
+	codeSequence          = 32
+	codeNotFound          = 38 // ErrNotFound
 
 	spaceSDK      = "sdk"
 	spaceStaking  = "staking"
@@ -34,26 +33,26 @@ const (
 
 // Stages at which a chain refuses.
 const (
-	StageQuery    = "query"    // a question
-	StageSimulate = "simulate" // a rehearsal: nothing was sent
-	StageCheck    = "check"    // on the way into the mempool: nothing will be in a block
-	StageBlock    = "block"    // in a block: only the fee was taken
+	StageQuery    = "query"    // an ABCI query
+	StageSimulate = "simulate" // a simulation: nothing was sent
+	StageCheck    = "check"    // CheckTx: the transaction did not enter the mempool
+	StageBlock    = "block"    // execution in a block: only the fee was charged
 )
 
-// Refusal is a chain's "no". It is always wrapped in a fault.Error with the code
-// fault.Chain.
+// Refusal is a nonzero ABCI result code for a query or a transaction. It is always wrapped in a fault.Error,
+// usually with the code fault.Chain.
 type Refusal struct {
 	Stage     string
-	What      string // what was asked, e.g. a query's path or a message's name
+	What      string // a query's path or a message's name
 	Codespace string
 	Code      uint32
 	Log       string
-	Hash      string // of the transaction, if one was signed
-	Height    int64  // of the block, for StageBlock
+	Hash      string // hash of the transaction, if one was signed
+	Height    int64  // height of the block, for StageBlock
 	GasUsed   int64
 }
 
-// Error tells stage, codespace, code and log.
+// Error includes the stage, the codespace, the code and the log.
 func (r *Refusal) Error() string {
 	text := fmt.Sprintf("the chain refused %s at stage %s: %s code %d: %s", r.What, r.Stage, r.Codespace, r.Code, r.Log)
 	if r.Hash != "" {
@@ -71,58 +70,62 @@ func (r *Refusal) isSDK(code uint32) bool {
 	return r.Codespace == spaceSDK && r.Code == code
 }
 
-// stateGone is a node that has pruned the state of the height it was asked about.
-// It has the code of what doesn't exist.
-func (r *Refusal) stateGone() bool {
+// statePruned reports whether the node has pruned the state at the requested height. The code can be the
+// same as for an object that does not exist.
+func (r *Refusal) statePruned() bool {
 	return r.Stage == StageQuery && strings.Contains(r.Log, "failed to load state at height")
 }
 
-// notFound is how an SDK application says that there is no such thing.
+// notFound reports whether the queried object does not exist.
 func (r *Refusal) notFound() bool {
-	return !r.stateGone() && (r.isSDK(codeNotFound) || r.isSDK(codeNotFoundLater) ||
-		r.Stage == StageQuery && strings.Contains(r.Log, "code = NotFound"))
+	if r.statePruned() {
+		return false
+	}
+	grpcNotFound := r.Stage == StageQuery && strings.Contains(r.Log, "code = NotFound")
+	return r.isSDK(codeKeyNotFound) || r.isSDK(codeNotFound) || grpcNotFound
 }
 
-// unavailable is a node that can't answer at the moment: its application is
-// starting, or a block behind its block store, or has gone on since it was asked
-// for the height.
+// unavailable reports whether a node cannot serve a query at the moment. Its application is starting, is one
+// block behind its block store, or has pruned the requested height in the meantime.
 func (r *Refusal) unavailable() bool {
-	return r.Stage == StageQuery && (r.isSDK(codeInvalidHeight) || r.stateGone() ||
+	if r.Stage != StageQuery {
+		return false
+	}
+	return r.isSDK(codeInvalidHeight) ||
+		r.statePruned() ||
 		strings.Contains(r.Log, "context did not contain latest block height") ||
-		strings.Contains(r.Log, "is not ready; please wait for first block"))
+		strings.Contains(r.Log, "is not ready; please wait for first block")
 }
 
-// notYet is a node that can't take a transaction before its next block: its
-// mempool is full, or it has just started and checks signatures as if this were
-// the genesis, where every account has the number 0.
-func (r *Refusal) notYet() bool {
+// needsNextBlock reports whether a node cannot accept a transaction before its next block. Its mempool is full,
+// or it has just started and still verifies signatures as at genesis, with account number 0.
+func (r *Refusal) needsNextBlock() bool {
 	return r.isSDK(codeMempoolFull) || r.isSDK(codeUnauthorized) && strings.Contains(r.Log, "account number (0)")
 }
 
 func (r *Refusal) wrongSequence() bool { return r.isSDK(codeSequence) }
 
-// aboutState says that the refusal may come from a change of the state between
-// reading and sending.
-func (r *Refusal) aboutState() bool {
+// stateMayHaveChanged reports whether a state change between the query and the transaction may explain the refusal.
+func (r *Refusal) stateMayHaveChanged() bool {
 	return r.Codespace == spaceStaking || r.Codespace == spaceSlashing
 }
 
 // feeSpaces are the codespaces of modules that refuse fees by rules of their own.
 var feeSpaces = []string{"feemarket", "dynamicfee", "txfees", "photon"}
 
-// aboutFee reports whether the fee is what the chain doesn't like.
-func (r *Refusal) aboutFee() bool {
+// rejectsFee reports whether the chain refused the transaction's fee.
+func (r *Refusal) rejectsFee() bool {
 	return r.isSDK(codeInsufficientFee) || slices.Contains(feeSpaces, r.Codespace)
 }
 
-// What the SDK says of an address with another chain's prefix, in its two forms.
-var prefixes = regexp.MustCompile(`(?:invalid Bech32 prefix; expected |hrp does not match bech32 prefix: expected ')([a-z0-9]+)(?:, got |' got ')([a-z0-9]+)`)
+// wrongPrefixPattern matches the SDK's two messages for an address with another chain's prefix.
+var wrongPrefixPattern = regexp.MustCompile(`(?:invalid Bech32 prefix; expected |hrp does not match bech32 prefix: expected ')([a-z0-9]+)(?:, got |' got ')([a-z0-9]+)`)
 
-var sequenceForm = regexp.MustCompile(`expected ([0-9]+), got ([0-9]+)`)
+var sequencePattern = regexp.MustCompile(`expected ([0-9]+), got ([0-9]+)`)
 
-// expected returns the sequence number that the chain wants.
-func (r *Refusal) expected() (uint64, bool) {
-	m := sequenceForm.FindStringSubmatch(r.Log)
+// expectedSequence returns the sequence number that the chain expects.
+func (r *Refusal) expectedSequence() (uint64, bool) {
+	m := sequencePattern.FindStringSubmatch(r.Log)
 	if m == nil {
 		return 0, false
 	}
@@ -130,20 +133,20 @@ func (r *Refusal) expected() (uint64, bool) {
 	return n, err == nil
 }
 
-// fault gives the refusal its code, and advice where there is some.
+// fault wraps the refusal in a fault.Error, with a hint if the cause is known.
 func (r *Refusal) fault() error {
 	e := fault.New(fault.Chain, "%w", r)
-	if m := prefixes.FindStringSubmatch(r.Log); m != nil {
+	if m := wrongPrefixPattern.FindStringSubmatch(r.Log); m != nil {
 		return fault.New(fault.Config, "%w", r).
 			Hint("set the chain options bech32Prefix, validatorPrefix and consensusPrefix to match the chain: "+
 				"its addresses begin with %s1, not %s1", m[1], m[2])
 	}
 	switch {
-	case r.unavailable(), r.notYet():
+	case r.unavailable(), r.needsNextBlock():
 		return fault.New(fault.Transient, "%w", r)
-	case r.isSDK(codeInsufficient):
+	case r.isSDK(codeInsufficientFunds):
 		return e.Hint("send more funds to the operator account")
-	case r.aboutFee():
+	case r.rejectsFee():
 		return e.Hint("set the chain option gasPrice to at least the required price, in a denomination that the chain accepts for fees")
 	case r.isSDK(codeInvalidPubKey):
 		return e.Hint("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
@@ -159,10 +162,13 @@ func (r *Refusal) fault() error {
 	return e
 }
 
-// isUnknownPath reports whether a chain doesn't know a question.
+// isUnknownPath reports whether a chain does not implement a query, usually because it lacks the module.
 func isUnknownPath(err error) bool {
 	var r *Refusal
-	return errors.As(err, &r) && r.Stage == StageQuery && r.isSDK(codeUnknownRequest) && strings.Contains(r.Log, "unknown query path")
+	if !errors.As(err, &r) || r.Stage != StageQuery {
+		return false
+	}
+	return r.isSDK(codeUnknownRequest) && strings.Contains(r.Log, "unknown query path")
 }
 
 func isNotFound(err error) bool {

@@ -11,44 +11,45 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// urlRotate is known to chains with a Cosmos SDK from 0.55 on.
+// urlRotate requires Cosmos SDK 0.55 or later.
 const urlRotate = "/cosmos.staking.v1beta1.MsgRotateConsPubKey"
 
 // PreflightRotate implements chain.Rotator.
 func (a *Adapter) PreflightRotate(ctx context.Context, r chain.UnstakeRequest) error {
 	op, err := a.operator(r.Keys)
 	if err == nil {
-		_, err = a.effect(ctx, op, a.rotating(op), a.rehearsing(op, r.Origin))
+		_, err = a.transact(ctx, op, a.rotationPlanner(op), a.simulator(op, r.Origin))
 	}
 	return a.explainRotation(err)
 }
 
-// Rotate implements chain.Rotator. The record names the new key two blocks later, and until
-// then the chain refuses a second transaction: effect looks again after each block.
+// Rotate implements chain.Rotator. x/staking shows the new key two blocks later, and refuses a second
+// rotation until then. After such a refusal, transact reads the state again at the next block.
 func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
 	op, err := a.operator(r.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt, err := a.effect(ctx, op, a.rotating(op), a.sending(op, r.Origin))
+	receipt, err := a.transact(ctx, op, a.rotationPlanner(op), a.sender(op, r.Origin))
 	return receipt, a.explainRotation(err)
 }
 
-func (a *Adapter) rotating(op operator) decision {
+func (a *Adapter) rotationPlanner(op operator) planner {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		f, err := a.read(ctx, e, op.identity())
+		state, err := a.readState(ctx, e, op.identity())
 		switch {
 		case err != nil:
 			return plan{}, err
-		case f.record == nil:
+		case state.record == nil:
 			return plan{}, fault.New(fault.Refused, "cannot rotate the key: operator %s has no validator on the chain", op.valoper).
 				Hint("stake a validator with this key: %s", remedy.ScaleN())
-		case !f.foreign(op.identity()):
-			return already("validator %s already has consensus key %s", op.valoper, op.address), nil
-		case f.signing.tombstoned:
-			return plan{}, tombstoned(op)
-		case f.record.jailed:
-			return plan{}, fault.New(fault.Refused, "validator %s is jailed, and the chain does not rotate the key of a jailed validator", op.valoper).
+		case !state.hasOtherKey(op.identity()):
+			return nothingToDo("validator %s already has consensus key %s", op.valoper, op.address), nil
+		case state.signing.tombstoned:
+			return plan{}, refuseTombstoned(op)
+		case state.record.jailed:
+			return plan{}, fault.New(fault.Refused, "validator %s is jailed, and the chain does not rotate the key of a jailed validator",
+				op.valoper).
 				Hint("%s, unjail the validator, and rerun", remedy.RestoreKey.As("restore the old key"))
 		}
 		return plan{
@@ -59,10 +60,11 @@ func (a *Adapter) rotating(op operator) decision {
 }
 
 func msgRotate(op operator) message {
-	return packAny(urlRotate, message(nil).str(1, op.valoper).sub(2, packAny(urlEd25519, message(nil).bytes(1, op.consensus))))
+	key := packAny(urlEd25519, message(nil).bytes(fieldPubKeyKey, op.consensus))
+	return packAny(urlRotate, message(nil).str(fieldRotateValidator, op.valoper).embed(fieldRotateNewPubKey, key))
 }
 
-// explainRotation says what helps when the chain refuses a new key.
+// explainRotation adds a hint to the error of a key rotation.
 func (a *Adapter) explainRotation(err error) error {
 	const back = "restore the old key in the Secret; the validator's pod still uses that key"
 	var r *Refusal
@@ -71,11 +73,13 @@ func (a *Adapter) explainRotation(err error) error {
 		return fault.ReplaceHints(err, "%s", back)
 	case !fault.Is(err, fault.Chain):
 		return err
-	case !errors.As(err, &r): // too little for the fees
+	case !errors.As(err, &r): // insufficient funds for the fees
 		return fault.New(fault.Chain, "%w", err).Hint("or " + back)
 	case strings.Contains(r.Log, "unable to resolve type URL "+urlRotate):
-		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later", a.ChainID()).
-			Hint("%s; to replace the validator with one that has new keys, run %s", remedy.RestoreKey.As("restore the old key"), remedy.Replace("NAME"))
+		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later",
+			a.ChainID()).
+			Hint("%s; to replace the validator with one that has new keys, run %s",
+				remedy.RestoreKey.As("restore the old key"), remedy.Replace("NAME"))
 	case r.Codespace == spaceStaking:
 		return fault.New(fault.Chain, "%w", r).Hint(back)
 	}

@@ -27,7 +27,7 @@ func TestWhoGetsANewConsensusKey(t *testing.T) {
 		}, fault.Config, "requires Cosmos SDK 0.55 or later"},
 		"one that got a key lately": {func(f *fakeNode) { f.simulated = []outcome{lately, lately, lately} }, fault.Chain, "restore the old key in the Secret"},
 		"one that can't pay for it": {func(f *fakeNode) {
-			f.simulated = []outcome{{codespace: spaceSDK, code: codeInsufficient, log: "spendable balance 5stake is smaller than 1000000stake: insufficient funds"}}
+			f.simulated = []outcome{{codespace: spaceSDK, code: codeInsufficientFunds, log: "spendable balance 5stake is smaller than 1000000stake: insufficient funds"}}
 		}, fault.Chain, "send more funds to the operator account; or restore the old key in the Secret; the validator's pod still uses that key"},
 		"one that the chain swaps at this moment": {func(f *fakeNode) { f.simulated = []outcome{lately, lately} }, fault.OK, ""},
 	} {

@@ -7,15 +7,16 @@ import (
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// settle is after how many blocks a transaction whose sequence number was used is in none:
-// a node's index follows its blocks.
-const settle = 2
+// indexLagBlocks is how many blocks the adapter still searches for a transaction after its sequence number was
+// used, because a node indexes a block after it commits the block. After that, another transaction has used the number.
+const indexLagBlocks = 2
 
-// draft fills in everything of a transaction: account, sequence, and, from a
-// rehearsal on a node, gas and fee.
+// draft builds a plan's unsigned transaction. It queries the account number and the sequence, and derives
+// the gas limit and the fee from a simulation.
 func (a *Adapter) draft(ctx context.Context, op operator, p plan, origin chain.Origin) (unsigned, error) {
 	tx := unsigned{chainID: a.ChainID(), msgs: p.msgs, memo: origin.Memo(), fee: new(big.Int)}
 	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
@@ -25,26 +26,26 @@ func (a *Adapter) draft(ctx context.Context, op operator, p plan, origin chain.O
 			used uint64
 			node chain.Node
 		)
-		err := atOnce(
+		err := concurrent.All(
 			func() (err error) { tx.keyType, err = a.keyType(ctx, e); return err },
-			func() (err error) { acc, err = a.account(ctx, e, op.account); return err },
-			func() (err error) { cost, err = a.price(ctx, e); return err },
+			func() (err error) { acc, err = a.operatorAccount(ctx, e, op.account); return err },
+			func() (err error) { cost, err = a.currentGasPrice(ctx, e); return err },
 			func() (err error) { node, err = a.Status(ctx, e); return err },
 		)
 		if err != nil {
 			return err
 		}
-		if p.sequence != nil { // if it is outdated, the simulation fails and effect decides again
+		if p.sequence != nil { // if it is outdated, the simulation fails and transact plans again
 			acc.sequence = *p.sequence
 		}
 		tx.account, tx.sequence, tx.timeout = acc.number, acc.sequence, node.Height+a.timeoutBlocks
 		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), cost.denom
-		// A rehearsal checks the sequence but not the signature.
+		// A simulation checks the sequence but not the signature.
 		raw, uncounted := tx.withoutSignature(acc), uint64(signersGas)
 		if op.key != nil {
 			raw, uncounted = tx.sign(op).raw, 0
 		}
-		if used, _, err = ask(ctx, a, e, pathSimulate, raw, 0, parseSimulation); err != nil {
+		if used, _, err = queryAs(ctx, a, e, pathSimulate, raw, 0, parseSimulation); err != nil {
 			return err
 		}
 		tx.gas = scale(used+uncounted, a.gasAdjustment)
@@ -74,8 +75,7 @@ func ceil(r *big.Rat) *big.Int {
 	return n.Sub(n, big.NewInt(1)).Quo(n, r.Denom())
 }
 
-// send makes the transaction of a plan and sees it into a block. moreGas doubles
-// the gas.
+// send signs a plan's transaction, and waits until a block includes it. moreGas doubles the gas limit and the fee.
 func (a *Adapter) send(ctx context.Context, op operator, p plan, origin chain.Origin, moreGas bool) (chain.Receipt, error) {
 	switch {
 	case origin.Offline != nil && origin.Offline.Signed != nil:
@@ -83,7 +83,8 @@ func (a *Adapter) send(ctx context.Context, op operator, p plan, origin chain.Or
 	case origin.Offline != nil:
 		return chain.Receipt{}, a.prepare(ctx, op, p, origin)
 	case op.key == nil:
-		return chain.Receipt{}, fault.New(fault.Config, "%s needs the operator key of %s, which is not in the cluster", p.action, op.valoper).
+		return chain.Receipt{}, fault.New(fault.Config, "%s needs the operator key of %s, which is not in the cluster",
+			p.action, op.valoper).
 			Hint("store the key in a Secret, or set spec.keys.offline to sign outside the cluster")
 	}
 	tx, err := a.draft(ctx, op, p, origin)
@@ -115,26 +116,29 @@ func (a *Adapter) include(ctx context.Context, tx signed, p plan, origin chain.O
 	return receipt, nil
 }
 
-// deliver sees a signed transaction into a block. Its sequence number lets it in once, and
-// tells when another transaction of the account came first.
+// deliver broadcasts a signed transaction, and waits for its result. The sequence number ensures that it is
+// executed at most once. It also reveals that another transaction of the account has replaced this one.
 func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (chain.Receipt, *comet.TxResult, error) {
 	var (
 		result  *comet.TxResult
-		scanned = tx.timeout - a.timeoutBlocks - 1 // blocks up to here don't hold it
-		taken   int64                              // height at which the sequence number was seen to be used
+		scanned = tx.timeout - a.timeoutBlocks - 1 // blocks up to this height do not include the transaction
+		usedAt  int64                              // height at which the sequence number was first seen as used
 	)
 	refusal := func(r comet.CheckResult) error {
-		no := &Refusal{Stage: StageCheck, What: "the transaction", Codespace: r.Codespace, Code: r.Code, Log: r.Log, Hash: tx.hash}
-		if no.isSDK(codeInCache) {
+		refused := &Refusal{Stage: StageCheck, What: "the transaction", Codespace: r.Codespace, Code: r.Code, Log: r.Log, Hash: tx.hash}
+		if refused.isSDK(codeInCache) {
 			return nil
 		}
-		return no.fault()
+		return refused.fault()
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
-		InFlight:  chain.InFlight{Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence, From: max(scanned, 0), Until: tx.timeout, Expires: !tx.lasting},
+		InFlight: chain.InFlight{
+			Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence,
+			From: max(scanned, 0), Until: tx.timeout, Expires: !tx.noTimeoutHeight,
+		},
 		Broadcast: func(e chain.Endpoint) (bool, error) { return a.Broadcast(ctx, e, tx.raw, refusal) },
 		Find: func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
-			acc, err := a.account(ctx, e, tx.signer)
+			acc, err := a.operatorAccount(ctx, e, tx.signer)
 			if err != nil {
 				return nil, err
 			}
@@ -144,9 +148,9 @@ func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (
 				return nil, err
 			case result != nil:
 				return &chain.TxResult{Height: result.Height}, nil
-			case taken == 0:
-				taken = height
-			case height >= taken+settle:
+			case usedAt == 0:
+				usedAt = height
+			case height >= usedAt+indexLagBlocks:
 				return &chain.TxResult{Err: refusal(comet.CheckResult{
 					Codespace: spaceSDK, Code: codeSequence,
 					Log: fmt.Sprintf("account sequence was used by another transaction: expected %d, got %d", acc.sequence, tx.sequence),

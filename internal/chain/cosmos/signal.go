@@ -10,22 +10,22 @@ import (
 
 const pathSignal = "/celestia.signal.v1.Query/GetUpgrade"
 
-// SignalledUpgrade implements chain.Signaller by Celestia's x/signal.
+// SignalledUpgrade implements chain.Signaller with Celestia's x/signal.
 func (a *Adapter) SignalledUpgrade(ctx context.Context, e chain.Endpoint) (chain.Signal, error) {
-	s, _, err := ask(ctx, a, e, pathSignal, nil, 0, parseSignal)
+	s, _, err := queryAs(ctx, a, e, pathSignal, nil, 0, parseSignal)
 	return s, err
 }
 
 func parseSignal(raw []byte) (s chain.Signal, err error) {
-	upgrade, err := sub(raw, 1)
+	upgrade, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return s, err
 	}
-	err = fields(upgrade, func(f field) error {
+	err = forEachField(upgrade, func(f field) error {
 		switch {
-		case f.is(1, protowire.VarintType):
+		case f.is(fieldSignalAppVersion, protowire.VarintType):
 			s.Version = f.varint
-		case f.is(2, protowire.VarintType):
+		case f.is(fieldSignalHeight, protowire.VarintType):
 			s.Height = int64(f.varint)
 		}
 		return nil

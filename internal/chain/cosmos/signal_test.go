@@ -10,7 +10,7 @@ import (
 
 func TestASignalledUpgradeIsDecoded(t *testing.T) {
 	t.Parallel()
-	s, err := parseSignal(message{}.sub(1, message{}.uint(1, 4).uint(2, 6680339)))
+	s, err := parseSignal(message{}.embed(1, message{}.uint(1, 4).uint(2, 6680339)))
 	require.NoError(t, err)
 	require.Equal(t, chain.Signal{Version: 4, Height: 6680339}, s)
 	s, err = parseSignal(nil)

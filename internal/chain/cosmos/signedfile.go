@@ -18,15 +18,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// MaxSignedSize is the size limit of a signed transaction's file, in bytes. One with seven
-// signatures has about 4000.
+// MaxSignedSize is the size limit of a signed transaction's file, in bytes. A transaction with seven
+// signatures has about 4000 bytes.
 const MaxSignedSize = 64 << 10
 
 // SignedFile is a transaction that a chain's tx sign or tx multisign has written.
 type SignedFile struct {
 	text   []byte
 	tx     txJSON
-	signer message
+	signer message // encoded SignerInfo
 }
 
 // ReadSigned parses a file in UTF-8 or UTF-16, with or without a byte order mark. Its error is a
@@ -97,11 +97,11 @@ func offlineMemo(chainID string, origin chain.Origin) string {
 	return cmp.Or(origin.Memo(), "rollcall") + " chain=" + chainID
 }
 
-var offlineMemoForm = regexp.MustCompile(`^rollcall(?: token=\d+ run=\S+)? chain=(.+)$`)
+var offlineMemoPattern = regexp.MustCompile(`^rollcall(?: token=\d+ run=\S+)? chain=(.+)$`)
 
 // RefuseOtherChain returns an error if the transaction was prepared for another chain.
 func (f *SignedFile) RefuseOtherChain(chainID string) error {
-	if m := offlineMemoForm.FindStringSubmatch(f.tx.Body.Memo); len(m) > 1 && m[1] != chainID {
+	if m := offlineMemoPattern.FindStringSubmatch(f.tx.Body.Memo); len(m) > 1 && m[1] != chainID {
 		return fault.New(fault.Refused, "the transaction is for another chain").
 			Because("it was prepared for %.64q, but the network's chain is %q", m[1], chainID).
 			Hint("select the network that prepared the transaction with --context, -n or --network")
@@ -121,21 +121,24 @@ func (f *SignedFile) Match(prepared chain.Unsigned) error {
 	if err != nil {
 		return fmt.Errorf("read the signed transaction: %w", err)
 	}
-	if f.tx.Body.Memo != want["body.memo"] && offlineMemoForm.MatchString(f.tx.Body.Memo) {
-		return fault.New(fault.Refused, "the transaction is stale").Because("another run has since prepared a new transaction for the validator").Hint("%s", again)
+	if f.tx.Body.Memo != want["body.memo"] && offlineMemoPattern.MatchString(f.tx.Body.Memo) {
+		return fault.New(fault.Refused, "the transaction is stale").
+			Because("another run has since prepared a new transaction for the validator").
+			Hint("%s", again)
 	}
 	if differences := differences(got, want); differences != "" {
 		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", differences).Hint("%s", again)
 	}
 	if sequence := strconv.FormatUint(f.tx.AuthInfo.Signers[0].Sequence, 10); sequence != prepared.Sequence {
-		return fault.New(fault.Refused, "the transaction is signed for sequence %s, but was prepared for sequence %s", sequence, prepared.Sequence).
+		return fault.New(fault.Refused, "the transaction is signed for sequence %s, but was prepared for sequence %s",
+			sequence, prepared.Sequence).
 			Hint("sign it again with --sequence %s", prepared.Sequence)
 	}
 	return nil
 }
 
-// signedFields returns a transaction's values by path, except for its signers. Default values are
-// left out, because a CLI adds those of its own SDK version.
+// signedFields flattens a transaction to a map from JSON path to value, without its signer_infos. It omits
+// default values, because each CLI adds the empty fields of its own SDK version.
 func signedFields(text []byte) (map[string]string, error) {
 	var tx map[string]any
 	d := json.NewDecoder(bytes.NewReader(text))

@@ -43,7 +43,8 @@ type modeJSON struct {
 
 func (s signerJSON) encode() (message, error) {
 	if s.Mode.Multi != nil && uint64(len(s.Mode.Multi.Modes)) < s.Key.Threshold {
-		return nil, fmt.Errorf("it has %d of the %d signatures that the multisig account requires", len(s.Mode.Multi.Modes), s.Key.Threshold)
+		return nil, fmt.Errorf("it has %d of the %d signatures that the multisig account requires",
+			len(s.Mode.Multi.Modes), s.Key.Threshold)
 	}
 	mode, err := s.Mode.encode()
 	return signerInfo(s.Key.encode(), mode, s.Sequence), err
@@ -51,11 +52,11 @@ func (s signerJSON) encode() (message, error) {
 
 func (k keyJSON) encode() message {
 	if k.Type != urlMultisig {
-		return packAny(k.Type, message(nil).bytes(1, k.Key))
+		return packAny(k.Type, message(nil).bytes(fieldPubKeyKey, k.Key))
 	}
-	m := message(nil).uint(1, k.Threshold)
+	m := message(nil).uint(fieldMultisigThreshold, k.Threshold)
 	for _, member := range k.Members {
-		m = m.sub(2, member.encode())
+		m = m.embed(fieldMultisigPublicKeys, member.encode())
 	}
 	return packAny(k.Type, m)
 }
@@ -71,19 +72,22 @@ func (m modeJSON) encode() (message, error) {
 	case m.Multi == nil:
 		return nil, errors.New("its signer has no mode_info")
 	}
-	multi := message(nil).sub(1, message(nil).uint(1, m.Multi.Bits.Extra).bytes(2, m.Multi.Bits.Elems))
+	bits := message(nil).uint(fieldBitArrayExtraBits, m.Multi.Bits.Extra).bytes(fieldBitArrayElems, m.Multi.Bits.Elems)
+	multi := message(nil).embed(fieldMultiBitArray, bits)
 	for _, member := range m.Multi.Modes {
 		mode, err := member.encode()
 		if err != nil {
 			return nil, err
 		}
-		multi = multi.sub(2, mode)
+		multi = multi.embed(fieldMultiModeInfos, mode)
 	}
-	return message(nil).sub(2, multi), nil
+	return message(nil).embed(fieldModeInfoMulti, multi), nil
 }
 
-func singleMode(mode uint64) message { return message(nil).sub(1, message(nil).uint(1, mode)) }
+func singleMode(mode uint64) message {
+	return message(nil).embed(fieldModeInfoSingle, message(nil).uint(fieldSingleMode, mode))
+}
 
 func signerInfo(key, mode message, sequence uint64) message {
-	return message(nil).bytes(1, key).sub(2, mode).uint(3, sequence)
+	return message(nil).bytes(fieldSignerPublicKey, key).embed(fieldSignerModeInfo, mode).uint(fieldSignerSequence, sequence)
 }

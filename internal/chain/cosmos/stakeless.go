@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// SetOption is the option that specifies where the members of the consensus set are read. It is an
-// option, and not detected by each run, so that one node's wrong answer cannot hide every stake.
+// SetOption is the chain option that specifies whether x/staking determines the consensus set. It is configured,
+// and not detected each time, so that one node's wrong response cannot hide every stake.
 const SetOption = "validatorSet"
 
 // The values of SetOption.
@@ -22,7 +22,7 @@ const (
 
 const stakelessHint = "to operate the validators without transactions, set the chain option " + SetOption + " to " + fromConsensus
 
-var errOtherSet = errors.New("does not come from its x/staking module")
+var errSetNotFromStaking = errors.New("does not come from its x/staking module")
 
 // Stakeless reports whether the options describe a chain whose set does not come from x/staking.
 func Stakeless(options map[string]string) bool {
@@ -39,16 +39,17 @@ func (a *Adapter) checkStakeless(ctx context.Context, e chain.Endpoint) error {
 	return err
 }
 
-// surveyStaking reads x/staking. decides is false only if the options specify so, if the application
-// answers that it has no such module, or if the module's validators are not those of the set.
-func (a *Adapter) surveyStaking(ctx context.Context, e chain.Endpoint) (s stakingState, decides bool, err error) {
+// surveyStaking reads x/staking, and reports whether that module determines the consensus set. fromModule is
+// false only if the options specify so, if the chain has no x/staking, or if its validators are not those of the set.
+func (a *Adapter) surveyStaking(ctx context.Context, e chain.Endpoint) (s stakingState, fromModule bool, err error) {
 	if a.stakeless {
 		return s, false, nil
 	}
-	if s, err = a.readStaking(ctx, e); err == nil {
-		err = a.chosen(ctx, e, s.records, s.height)
+	s, err = a.readStaking(ctx, e)
+	if err == nil {
+		err = a.checkSetFromStaking(ctx, e, s.records, s.height)
 	}
-	if isUnknownPath(err) || errors.Is(err, errOtherSet) {
+	if isUnknownPath(err) || errors.Is(err, errSetNotFromStaking) {
 		return s, false, nil
 	}
 	return s, true, err

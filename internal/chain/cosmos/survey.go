@@ -6,40 +6,42 @@ import (
 	"math/big"
 	"strings"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Survey returns the options that the chain itself determines: the address prefixes, the
-// denomination, the power reduction and the type of the operators' keys. Of the adapter's own
-// options it depends only on SetOption. It omits values that are the default for the others.
+// Survey detects the chain options from a running chain: the address prefixes, the denomination, the power
+// reduction and the type of the operators' keys. Except for bech32Prefix and denom, it omits default values.
+// SetOption is the only configured option that affects the result.
 func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		s, decides, err := a.surveyStaking(ctx, e)
+		s, fromModule, err := a.surveyStaking(ctx, e)
 		if err != nil {
 			return err
 		}
-		begins, err := a.prefixes(ctx, e, s.records)
+		prefixes, err := a.queryPrefixes(ctx, e, s.records)
 		if err != nil {
 			return err
 		}
-		if !decides {
-			options = stakelessOptions(begins)
+		if !fromModule {
+			options = stakelessOptions(prefixes)
 			return nil
 		}
 		// Before version 0.46 the SDK does not report the prefix of accounts.
-		begins.account = cmp.Or(begins.account, strings.TrimSuffix(begins.operator, "valoper"))
-		key, err := a.usedKey(ctx, e, s.records, begins)
+		prefixes.account = cmp.Or(prefixes.account, strings.TrimSuffix(prefixes.operator, "valoper"))
+		key, err := a.usedKey(ctx, e, s.records, prefixes)
 		if err != nil {
 			return err
 		}
-		options = map[string]string{"bech32Prefix": begins.account, "denom": s.denom}
+		options = map[string]string{"bech32Prefix": prefixes.account, "denom": s.denom}
 		add := func(name, value, usual string) {
 			if value != "" && value != usual {
 				options[name] = value
 			}
 		}
-		add("validatorPrefix", begins.operator, begins.account+"valoper")
-		add("consensusPrefix", begins.consensus, begins.account+"valcons")
+		add("validatorPrefix", prefixes.operator, prefixes.account+"valoper")
+		add("consensusPrefix", prefixes.consensus, prefixes.account+"valcons")
 		add("operatorKey", key, secp256k1Key)
 		if reduction := a.reduction(s.records, s.set); reduction != nil {
 			add("powerReduction", reduction.String(), defaults["powerReduction"])
@@ -49,7 +51,7 @@ func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err er
 	return options, err
 }
 
-// Terms are what a validator's operator has chosen.
+// Terms are a validator's self-delegation and commission.
 type Terms struct {
 	// SelfDelegation is in the smallest unit of the staked denomination.
 	SelfDelegation *big.Int
@@ -64,10 +66,12 @@ func (a *Adapter) TermsOf(ctx context.Context, operator string) (t Terms, err er
 		return t, err
 	}
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
-		if t.Commission, _, err = ask(ctx, a, e, pathValidator, message(nil).str(1, operator), 0, parseCommissionOptions); err != nil {
+		t.Commission, _, err = queryAs(ctx, a, e, pathValidator, validatorRequest(operator), 0, parseCommissionOptions)
+		if err != nil {
 			return err
 		}
-		if t.SelfDelegation, _, err = ask(ctx, a, e, pathDelegation, message(nil).str(1, account).str(2, operator), 0, parseDelegation); err != nil {
+		t.SelfDelegation, _, err = queryAs(ctx, a, e, pathDelegation, delegationRequest(account, operator), 0, parseDelegation)
+		if err != nil {
 			t.SelfDelegation = new(big.Int)
 		}
 		return unlessNotFound(err)
@@ -79,18 +83,20 @@ func (a *Adapter) TermsOf(ctx context.Context, operator string) (t Terms, err er
 func parseCommissionOptions(raw []byte) (map[string]string, error) {
 	one := new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil)
 	options := map[string]string{}
-	for name, read := range map[string]func([]byte) (string, error){
-		"commissionRate": textAt(1, 10, 1, 1), "commissionMaxRate": textAt(1, 10, 1, 2), "commissionMaxChangeRate": textAt(1, 10, 1, 3),
+	for name, rateField := range map[string]protowire.Number{
+		"commissionRate":          fieldRatesRate,
+		"commissionMaxRate":       fieldRatesMaxRate,
+		"commissionMaxChangeRate": fieldRatesMaxChangeRate,
 	} {
-		digits, err := read(raw)
+		digits, err := stringAt(fieldQueryResult, fieldValidatorCommission, fieldCommissionRates, rateField)(raw)
 		if err != nil {
 			return nil, err
 		}
-		scaled, err := number([]byte(cmp.Or(digits, "0")))
+		scaled, err := decodeInt([]byte(cmp.Or(digits, "0")))
 		if err != nil {
 			return nil, err
 		}
-		if rate := decText(new(big.Rat).SetFrac(scaled, one)); rate != defaults[name] {
+		if rate := formatDec(new(big.Rat).SetFrac(scaled, one)); rate != defaults[name] {
 			options[name] = rate
 		}
 	}

@@ -19,30 +19,46 @@ const (
 )
 
 func (s settings) msgCreateValidator(op operator, moniker string, amount *big.Int) message {
-	rates := message(nil).str(1, dec18(s.commission.rate)).str(2, dec18(s.commission.maxRate)).str(3, dec18(s.commission.maxChange))
-	p := s.profile
+	description := message(nil).
+		str(fieldDescriptionMoniker, moniker).
+		str(fieldDescriptionIdentity, s.profile.Identity).
+		str(fieldDescriptionWebsite, s.profile.Website).
+		str(fieldDescriptionSecurityContact, s.profile.SecurityContact).
+		str(fieldDescriptionDetails, s.profile.Details)
+	rates := message(nil).
+		str(fieldRatesRate, encodeDec(s.commission.rate)).
+		str(fieldRatesMaxRate, encodeDec(s.commission.maxRate)).
+		str(fieldRatesMaxChangeRate, encodeDec(s.commission.maxChange))
 	m := message(nil).
-		sub(1, message(nil).str(1, moniker).str(2, p.Identity).str(3, p.Website).str(4, p.SecurityContact).str(5, p.Details)).
-		sub(2, rates).
-		str(3, s.minSelf.String()).
-		// Deprecated since SDK 0.50, demanded before.
-		str(4, op.account).
-		str(5, op.valoper).
-		sub(6, packAny(urlEd25519, message(nil).bytes(1, op.consensus))).
-		sub(7, coin(s.denom, amount))
+		embed(fieldCreateDescription, description).
+		embed(fieldCreateCommission, rates).
+		str(fieldCreateMinSelfDelegation, s.minSelf.String()).
+		// Deprecated since SDK 0.50, but required by earlier versions.
+		str(fieldCreateDelegator, op.account).
+		str(fieldCreateValidator, op.valoper).
+		embed(fieldCreatePubKey, packAny(urlEd25519, message(nil).bytes(fieldPubKeyKey, op.consensus))).
+		embed(fieldCreateValue, coin(s.denom, amount))
 	return packAny(urlCreateValidator, m)
 }
 
 func (s settings) msgDelegate(op operator, amount *big.Int) message {
-	return packAny(urlDelegate, message(nil).str(1, op.account).str(2, op.valoper).sub(3, coin(s.denom, amount)))
+	return packAny(urlDelegate, s.selfDelegationFields(op, amount))
 }
 
 func (s settings) msgUndelegate(op operator, amount *big.Int) message {
-	return packAny(urlUndelegate, message(nil).str(1, op.account).str(2, op.valoper).sub(3, coin(s.denom, amount)))
+	return packAny(urlUndelegate, s.selfDelegationFields(op, amount))
+}
+
+// selfDelegationFields encodes a MsgDelegate or a MsgUndelegate, which have the same fields.
+func (s settings) selfDelegationFields(op operator, amount *big.Int) message {
+	return message(nil).
+		str(fieldDelegateDelegator, op.account).
+		str(fieldDelegateValidator, op.valoper).
+		embed(fieldDelegateAmount, coin(s.denom, amount))
 }
 
 func msgUnjail(op operator) message {
-	return packAny(urlUnjail, message(nil).str(1, op.valoper))
+	return packAny(urlUnjail, message(nil).str(fieldUnjailValidator, op.valoper))
 }
 
 // unsigned is a transaction before it is signed.
@@ -50,10 +66,10 @@ type unsigned struct {
 	chainID  string
 	msgs     []message
 	memo     string
-	timeout  int64 // last height that may include it
-	account  uint64
+	timeout  int64  // last height that may include it
+	account  uint64 // account number
 	sequence uint64
-	keyType  string // of the signer's key; empty: secp256k1
+	keyType  string // type URL of the signer's key; empty for secp256k1
 	gas      uint64
 	fee      *big.Int // nil or zero: none
 	feeDenom string
@@ -67,15 +83,20 @@ type signed struct {
 	signer    string // account address
 	sequence  uint64
 	timeout   int64
-	// lasting is true if the transaction has no timeout height; timeout then only ends the wait.
-	lasting bool
+	// noTimeoutHeight is true if the transaction never expires. timeout then only ends the adapter's wait.
+	noTimeoutHeight bool
 }
 
 // sign encodes and signs in SIGN_MODE_DIRECT (cosmos.tx.v1beta1.SignDoc).
 func (u unsigned) sign(op operator) signed {
-	key := packAny(cmp.Or(u.keyType, urlSecp256k1), message(nil).bytes(1, op.pub))
+	key := packAny(cmp.Or(u.keyType, urlSecp256k1), message(nil).bytes(fieldPubKeyKey, op.pub))
 	body, auth := u.body(), u.authInfo(signerInfo(key, singleMode(signModeDirect), u.sequence))
-	signature := op.sign(message(nil).bytes(1, body).bytes(2, auth).str(3, u.chainID).uint(4, u.account))
+	signDoc := message(nil).
+		bytes(fieldSignDocBody, body).
+		bytes(fieldSignDocAuthInfo, auth).
+		str(fieldSignDocChainID, u.chainID).
+		uint(fieldSignDocAccountNumber, u.account)
+	signature := op.sign(signDoc)
 	tx := encoded(txRaw(body, auth, signature))
 	tx.signature, tx.signer, tx.sequence, tx.timeout = signature, op.account, u.sequence, u.timeout
 	return tx
@@ -86,21 +107,21 @@ func encoded(raw []byte) signed { return signed{raw: raw, hash: comet.Hash(raw)}
 // body encodes a cosmos.tx.v1beta1.TxBody.
 func (u unsigned) body() (body message) {
 	for _, m := range u.msgs {
-		body = body.sub(1, m)
+		body = body.embed(fieldBodyMessages, m)
 	}
-	return body.str(2, u.memo).uint(3, uint64(u.timeout))
+	return body.str(fieldBodyMemo, u.memo).uint(fieldBodyTimeoutHeight, uint64(u.timeout))
 }
 
 // authInfo encodes a cosmos.tx.v1beta1.AuthInfo.
 func (u unsigned) authInfo(signer message) message {
 	var fee message
 	if u.fee != nil && u.fee.Sign() > 0 {
-		fee = fee.sub(1, coin(u.feeDenom, u.fee))
+		fee = fee.embed(fieldFeeAmount, coin(u.feeDenom, u.fee))
 	}
-	return message(nil).sub(1, signer).sub(2, fee.uint(2, u.gas))
+	return message(nil).embed(fieldAuthInfoSignerInfos, signer).embed(fieldAuthInfoFee, fee.uint(fieldFeeGasLimit, u.gas))
 }
 
-// txRaw encodes a cosmos.tx.v1beta1.TxRaw. An empty signature is included: a simulation counts it.
+// txRaw encodes a cosmos.tx.v1beta1.TxRaw. It keeps an empty signature, because a simulation needs one entry per signer.
 func txRaw(body, auth message, signature []byte) []byte {
-	return message(nil).bytes(1, body).bytes(2, auth).sub(3, signature)
+	return message(nil).bytes(fieldTxRawBody, body).bytes(fieldTxRawAuthInfo, auth).embed(fieldTxRawSignatures, signature)
 }

@@ -162,7 +162,7 @@ func TestNodePrices(t *testing.T) {
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	s := mustSettings(t, map[string]string{"bech32Prefix": "pokt", "denom": "upokt", "gasPrice": "0.001upokt", "powerReduction": "1", "commissionRate": "0.05"})
-	require.Equal(t, "50000000000000000", dec18(s.commission.rate))
+	require.Equal(t, "50000000000000000", encodeDec(s.commission.rate))
 	require.Equal(t, "upokt", s.gasPrice.denom)
 	require.Nil(t, mustSettings(t, nil).gasPrice, "the node's price")
 

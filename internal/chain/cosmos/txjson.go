@@ -71,7 +71,7 @@ func stringJSON(b []byte) (json.RawMessage, error) { return json.Marshal(string(
 func bytesJSON(b []byte) (json.RawMessage, error) { return json.Marshal(b) }
 
 func decJSON(b []byte) (json.RawMessage, error) {
-	r, err := fromDec(b)
+	r, err := decodeDec(b)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (l layout) json(raw []byte) (json.RawMessage, error) {
 }
 
 func (l layout) jsonWith(object map[string]json.RawMessage, raw []byte) (json.RawMessage, error) {
-	err := fields(raw, func(f field) (err error) {
+	err := forEachField(raw, func(f field) (err error) {
 		known, ok := l[f.num]
 		if !ok {
 			return fmt.Errorf("field %d has no JSON form", f.num)
@@ -116,23 +116,42 @@ func anyJSON(raw []byte) (json.RawMessage, error) {
 
 func layoutOf(url string) layout {
 	text := func(name string) fieldLayout { return fieldLayout{name, stringJSON} }
-	coin := layout{1: text("denom"), 2: text("amount")}.json
+	coin := layout{fieldCoinDenom: text("denom"), fieldCoinAmount: text("amount")}.json
 	switch url {
 	case urlCreateValidator:
-		description := layout{1: text("moniker"), 2: text("identity"), 3: text("website"), 4: text("security_contact"), 5: text("details")}
-		rates := layout{1: {"rate", decJSON}, 2: {"max_rate", decJSON}, 3: {"max_change_rate", decJSON}}
+		description := layout{
+			fieldDescriptionMoniker:         text("moniker"),
+			fieldDescriptionIdentity:        text("identity"),
+			fieldDescriptionWebsite:         text("website"),
+			fieldDescriptionSecurityContact: text("security_contact"),
+			fieldDescriptionDetails:         text("details"),
+		}
+		rates := layout{
+			fieldRatesRate:          {"rate", decJSON},
+			fieldRatesMaxRate:       {"max_rate", decJSON},
+			fieldRatesMaxChangeRate: {"max_change_rate", decJSON},
+		}
 		return layout{
-			1: {"description", description.json}, 2: {"commission", rates.json}, 3: text("min_self_delegation"),
-			4: text("delegator_address"), 5: text("validator_address"), 6: {"pubkey", anyJSON}, 7: {"value", coin},
+			fieldCreateDescription:       {"description", description.json},
+			fieldCreateCommission:        {"commission", rates.json},
+			fieldCreateMinSelfDelegation: text("min_self_delegation"),
+			fieldCreateDelegator:         text("delegator_address"),
+			fieldCreateValidator:         text("validator_address"),
+			fieldCreatePubKey:            {"pubkey", anyJSON},
+			fieldCreateValue:             {"value", coin},
 		}
 	case urlDelegate, urlUndelegate:
-		return layout{1: text("delegator_address"), 2: text("validator_address"), 3: {"amount", coin}}
+		return layout{
+			fieldDelegateDelegator: text("delegator_address"),
+			fieldDelegateValidator: text("validator_address"),
+			fieldDelegateAmount:    {"amount", coin},
+		}
 	case urlUnjail:
-		return layout{1: text("validator_addr")}
+		return layout{fieldUnjailValidator: text("validator_addr")}
 	case urlRotate:
-		return layout{1: text("validator_address"), 2: {"new_pubkey", anyJSON}}
+		return layout{fieldRotateValidator: text("validator_address"), fieldRotateNewPubKey: {"new_pubkey", anyJSON}}
 	case urlEd25519:
-		return layout{1: {"key", bytesJSON}}
+		return layout{fieldPubKeyKey: {"key", bytesJSON}}
 	}
 	return nil
 }

@@ -11,29 +11,30 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// outlivesItsVotes refuses a withdrawal that would stop the chain for good. A validator still
-// votes on the block after the one that it withdraws in, and the chain looks up whoever voted
-// one block later. Its record ends with the withdrawal, so that must take longer: see
-// x/slashing and x/distribution, which fail the block otherwise.
-func (a *Adapter) outlivesItsVotes(ctx context.Context, e chain.Endpoint, f facts, op operator) error {
-	others := new(big.Int).Sub(f.record.tokens, f.own)
-	if others.Cmp(big.NewInt(1)) > 0 { // 1 may be left of a division
-		return nil // the record stays, for their sake
+// checkUnbondingTime refuses an undelegation that would halt the chain permanently.
+//
+// A validator that undelegates in block H still votes on block H+1. In block H+2, x/slashing and x/distribution
+// look up that voter, and fail the block if it does not exist. x/staking deletes a validator without delegations
+// when its unbonding ends, so the unbonding time must be at least two block intervals.
+func (a *Adapter) checkUnbondingTime(ctx context.Context, e chain.Endpoint, state validatorState, op operator) error {
+	others := new(big.Int).Sub(state.record.tokens, state.selfDelegation)
+	if others.Cmp(big.NewInt(1)) > 0 { // the conversion from shares can leave one token
+		return nil // other delegators keep the validator from being deleted
 	}
-	pace, err := a.pace(ctx, e, f.height)
-	if err != nil || f.params.unbondingTime >= 2*pace {
+	interval, err := a.shortestBlockInterval(ctx, e, state.height)
+	if err != nil || state.params.unbondingTime >= 2*interval {
 		return err
 	}
 	return fault.New(fault.Refused, "undelegating the stake of validator %s would halt chain %s permanently: "+
 		"unbonding takes %s and a block takes %s, so the chain would delete the validator before processing its last vote",
-		op.valoper, a.ChainID(), f.params.unbondingTime, pace.Round(time.Millisecond)).
+		op.valoper, a.ChainID(), state.params.unbondingTime, interval.Round(time.Millisecond)).
 		Hint("first raise the staking parameter unbonding_time to more than two block times, with a governance proposal")
 }
 
-// explainUnbonding adds the operator's unbonding tokens to the refusal of an account that lacks tokens. The
-// refusal is complete without them, so a failed query leaves it as it is.
+// explainUnbonding adds the operator's unbonding tokens to an error about insufficient funds. That detail is
+// optional, so a failed query leaves the error unchanged.
 func (a *Adapter) explainUnbonding(ctx context.Context, e chain.Endpoint, op operator, missing *big.Int, refusal *fault.Error) error {
-	entries, _, err := ask(ctx, a, e, pathUnbonding, message(nil).str(1, op.account).str(2, op.valoper), 0, parseUnbonding)
+	entries, _, err := queryAs(ctx, a, e, pathUnbonding, delegationRequest(op.account, op.valoper), 0, parseUnbonding)
 	if err != nil || len(entries) == 0 {
 		return refusal
 	}
@@ -57,37 +58,38 @@ func (a *Adapter) explainUnbonding(ctx context.Context, e chain.Endpoint, op ope
 }
 
 // refuseAnotherEntry is the refusal of an operator that has reached max_entries.
-func refuseAnotherEntry(f facts, op operator) error {
-	first := slices.MinFunc(f.unbonding, byEnd)
-	refusal := fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows (max_entries)", op.valoper, len(f.unbonding)).
+func refuseAnotherEntry(state validatorState, op operator) error {
+	first := slices.MinFunc(state.unbonding, byEnd)
+	refusal := fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows (max_entries)",
+		op.valoper, len(state.unbonding)).
 		Hint("wait until %s, when the first entry completes", formatEnd(first.end))
-	return &chain.Temporary{Err: refusal, Left: first.end.Sub(f.now)}
+	return &chain.Temporary{Err: refusal, Left: first.end.Sub(state.now)}
 }
 
-func byEnd(x, y withdrawal) int { return x.end.Compare(y.end) }
+func byEnd(x, y unbondingEntry) int { return x.end.Compare(y.end) }
 
 // formatEnd rounds up, so that an entry has ended at the printed time.
 func formatEnd(end time.Time) string { return end.Add(time.Second - 1).Format(time.RFC3339) }
 
-// pace is the shortest of the last few times between two blocks: a longer one may have been
-// a pause. A chain's first block doesn't count, since it has the time of the genesis; a chain
-// that has made only one more tells no pace yet.
-func (a *Adapter) pace(ctx context.Context, e chain.Endpoint, height int64) (pace time.Duration, err error) {
+// shortestBlockInterval returns the shortest of the last few block intervals, because a longer one may have been
+// a halt. It ignores the chain's first block, which has the genesis time. It returns 0 until there are two more blocks.
+func (a *Adapter) shortestBlockInterval(ctx context.Context, e chain.Endpoint, height int64) (shortest time.Duration, err error) {
 	const blocks = 4
 	var last time.Time
 	for h := max(2, height-blocks); h <= height; h++ {
 		t, err := a.Time(ctx, e, h)
-		if p := (chain.Pruned{}); errors.As(err, &p) && p.Lowest > h { // perhaps its first block
-			h = p.Lowest
+		var pruned chain.Pruned
+		if errors.As(err, &pruned) && pruned.Lowest > h {
+			h = pruned.Lowest // the loop skips that block too, because it may be the chain's first
 			continue
 		}
 		if err != nil {
 			return 0, err
 		}
-		if d := t.Sub(last); !last.IsZero() && (pace == 0 || d < pace) {
-			pace = d
+		if d := t.Sub(last); !last.IsZero() && (shortest == 0 || d < shortest) {
+			shortest = d
 		}
 		last = t
 	}
-	return pace, nil
+	return shortest, nil
 }

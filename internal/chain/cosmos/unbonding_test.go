@@ -24,7 +24,7 @@ func TestThePaceOfANewChain(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
 			f.first = c.first
-			got, err := adapterFor(t, f).pace(t.Context(), f.Endpoint, c.height)
+			got, err := adapterFor(t, f).shortestBlockInterval(t.Context(), f.Endpoint, c.height)
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})

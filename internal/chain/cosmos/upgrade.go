@@ -16,10 +16,10 @@ const (
 	pathApplied = "/cosmos.upgrade.v1beta1.Query/AppliedPlan"
 )
 
-// PlannedUpgrade implements chain.Upgrader by x/upgrade's plan, of which there is one at most.
+// PlannedUpgrade implements chain.Upgrader. x/upgrade has at most one plan.
 func (a *Adapter) PlannedUpgrade(ctx context.Context) (u chain.Upgrade, err error) {
 	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) (err error) {
-		u, _, err = ask(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
+		u, _, err = queryAs(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
 		return err
 	})
 	return u, a.explainUpgrade(err)
@@ -27,15 +27,16 @@ func (a *Adapter) PlannedUpgrade(ctx context.Context) (u chain.Upgrade, err erro
 
 // PlannedUpgradeAt implements chain.Upgrader.
 func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
-	u, _, err := ask(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
+	u, _, err := queryAs(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
 	return u, a.explainUpgrade(err)
 }
 
 // AppliedUpgrade implements chain.UpgradeHistory.
 func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
-	height, _, err := ask(ctx, a, e, pathApplied, message(nil).str(1, name), 0, func(raw []byte) (height int64, err error) {
-		err = fields(raw, func(f field) error {
-			if f.is(1, protowire.VarintType) {
+	request := message(nil).str(fieldAppliedRequestName, name)
+	height, _, err := queryAs(ctx, a, e, pathApplied, request, 0, func(raw []byte) (height int64, err error) {
+		err = forEachField(raw, func(f field) error {
+			if f.is(fieldQueryResult, protowire.VarintType) {
 				height = int64(f.varint)
 			}
 			return nil
@@ -54,23 +55,23 @@ func (a *Adapter) explainUpgrade(err error) error {
 }
 
 func parseUpgrade(raw []byte) (u chain.Upgrade, err error) {
-	plan, err := sub(raw, 1)
+	plan, err := bytesField(raw, fieldQueryResult)
 	if err != nil || plan == nil {
 		return u, err
 	}
 	u, err = parsePlan(plan)
 	if err == nil && (u.Name == "" || u.Height <= 0) {
-		err = fmt.Errorf("%w: an upgrade without name or height", errWire)
+		err = fmt.Errorf("%w: an upgrade without name or height", errMalformed)
 	}
 	return u, err
 }
 
 func parsePlan(plan []byte) (u chain.Upgrade, err error) {
-	err = fields(plan, func(f field) error {
+	err = forEachField(plan, func(f field) error {
 		switch {
-		case f.is(1, protowire.BytesType):
+		case f.is(fieldPlanName, protowire.BytesType):
 			u.Name = string(f.bytes)
-		case f.is(3, protowire.VarintType):
+		case f.is(fieldPlanHeight, protowire.VarintType):
 			u.Height = int64(f.varint)
 		}
 		return nil

@@ -23,12 +23,12 @@ func TestThePlannedUpgrade(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, u)
 
-	f.answers[pathUpgrade] = message(nil).sub(1, message(nil).str(1, "v2").sub(2, nil).uint(3, 5000).str(4, "about it"))
+	f.answers[pathUpgrade] = message(nil).embed(1, message(nil).str(1, "v2").embed(2, nil).uint(3, 5000).str(4, "about it"))
 	u, err = a.PlannedUpgrade(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, chain.Upgrade{Name: "v2", Height: 5000}, u)
 
-	f.answers[pathUpgrade] = message(nil).sub(1, message(nil).str(1, "v2"))
+	f.answers[pathUpgrade] = message(nil).embed(1, message(nil).str(1, "v2"))
 	_, err = a.PlannedUpgrade(t.Context())
 	require.ErrorContains(t, err, "an upgrade without name or height")
 }

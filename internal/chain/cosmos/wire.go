@@ -8,22 +8,21 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// message builds a protobuf message field by field. As proto3 demands, and as
-// SIGN_MODE_DIRECT relies on, empty scalars are left out and fields are added in
-// the order of their numbers.
+// message builds a protobuf message field by field. SIGN_MODE_DIRECT needs the canonical encoding, so the
+// methods omit empty scalars, and callers must add fields in numerical order.
 type message []byte
 
 func (m message) bytes(n protowire.Number, b []byte) message {
 	if len(b) == 0 {
 		return m
 	}
-	return m.sub(n, b)
+	return m.embed(n, b)
 }
 
 func (m message) str(n protowire.Number, s string) message { return m.bytes(n, []byte(s)) }
 
-// sub adds an embedded message, which is there even when it is empty.
-func (m message) sub(n protowire.Number, b message) message {
+// embed adds an embedded message, even an empty one.
+func (m message) embed(n protowire.Number, b message) message {
 	return protowire.AppendBytes(protowire.AppendTag(m, n, protowire.BytesType), b)
 }
 
@@ -35,14 +34,14 @@ func (m message) uint(n protowire.Number, v uint64) message {
 }
 
 func packAny(typeURL string, value message) message {
-	return message(nil).str(1, typeURL).bytes(2, value)
+	return message(nil).str(fieldAnyTypeURL, typeURL).bytes(fieldAnyValue, value)
 }
 
 func coin(denom string, amount *big.Int) message {
-	return message(nil).str(1, denom).str(2, amount.String())
+	return message(nil).str(fieldCoinDenom, denom).str(fieldCoinAmount, amount.String())
 }
 
-var errWire = errors.New("malformed protobuf")
+var errMalformed = errors.New("malformed protobuf")
 
 // field is one field of a message that was read.
 type field struct {
@@ -52,13 +51,13 @@ type field struct {
 	bytes  []byte // for BytesType
 }
 
-// fields hands the fields of a message to visit, in order. Fields of other types
-// than varint and bytes are skipped, since nothing read here has any.
-func fields(raw []byte, visit func(f field) error) error {
+// forEachField calls visit for each field of a message, in order. It skips wire types other than
+// varint and bytes, which the adapter never needs.
+func forEachField(raw []byte, visit func(f field) error) error {
 	for len(raw) > 0 {
 		num, typ, n := protowire.ConsumeTag(raw)
 		if n < 0 {
-			return errWire
+			return errMalformed
 		}
 		raw = raw[n:]
 		f := field{num: num, typ: typ}
@@ -71,7 +70,7 @@ func fields(raw []byte, visit func(f field) error) error {
 			n = protowire.ConsumeFieldValue(num, typ, raw)
 		}
 		if n < 0 {
-			return errWire
+			return errMalformed
 		}
 		raw = raw[n:]
 		if typ != protowire.VarintType && typ != protowire.BytesType {
@@ -87,10 +86,9 @@ func fields(raw []byte, visit func(f field) error) error {
 // is reports whether the field has the number and the type.
 func (f field) is(num protowire.Number, typ protowire.Type) bool { return f.num == num && f.typ == typ }
 
-// sub returns the bytes field num of a message, the last one if there are
-// several, nil if there is none.
-func sub(raw []byte, num protowire.Number) (found []byte, err error) {
-	err = fields(raw, func(f field) error {
+// bytesField returns a string, bytes or message field. It returns the last of several values, and nil if there is none.
+func bytesField(raw []byte, num protowire.Number) (found []byte, err error) {
+	err = forEachField(raw, func(f field) error {
 		if f.is(num, protowire.BytesType) {
 			found = f.bytes
 			if found == nil {
@@ -102,38 +100,59 @@ func sub(raw []byte, num protowire.Number) (found []byte, err error) {
 	return found, err
 }
 
-// timestamp reads a google.protobuf.Timestamp.
-func timestamp(raw []byte) (time.Time, error) {
+// stringAt returns a parser for a nested string. path has the field number at each level.
+func stringAt(path ...protowire.Number) func([]byte) (string, error) {
+	return func(raw []byte) (string, error) {
+		for _, n := range path {
+			var err error
+			if raw, err = bytesField(raw, n); err != nil {
+				return "", err
+			}
+		}
+		return string(raw), nil
+	}
+}
+
+// The range of a google.protobuf.Timestamp: the years 1 to 9999.
+const (
+	minTimestampSeconds = -62135596800
+	maxTimestampSeconds = 253402300799
+)
+
+// decodeTimestamp reads a google.protobuf.Timestamp.
+func decodeTimestamp(raw []byte) (time.Time, error) {
 	var seconds, nanos int64
-	err := fields(raw, func(f field) error {
+	err := forEachField(raw, func(f field) error {
 		switch {
-		case f.is(1, protowire.VarintType):
+		case f.is(fieldSeconds, protowire.VarintType):
 			seconds = int64(f.varint)
-		case f.is(2, protowire.VarintType):
+		case f.is(fieldNanos, protowire.VarintType):
 			nanos = int64(f.varint)
 		}
 		return nil
 	})
-	if err == nil && (nanos < 0 || nanos > 999_999_999 || seconds < -62135596800 || seconds > 253402300799) {
-		err = errWire
+	validNanos := nanos >= 0 && nanos <= 999_999_999
+	validSeconds := seconds >= minTimestampSeconds && seconds <= maxTimestampSeconds
+	if err == nil && !(validNanos && validSeconds) {
+		err = errMalformed
 	}
 	return time.Unix(seconds, nanos).UTC(), err
 }
 
-// number reads a whole number that is written as text.
-func number(b []byte) (*big.Int, error) {
+// decodeInt decodes an SDK integer, which is encoded as decimal digits.
+func decodeInt(b []byte) (*big.Int, error) {
 	if n, ok := parseInt(string(b)); ok {
 		return n, nil
 	}
-	return nil, errWire
+	return nil, errMalformed
 }
 
 // readAmount reads the amount of a Coin.
 func readAmount(raw []byte) (amount *big.Int, err error) {
 	amount = new(big.Int)
-	err = fields(raw, func(f field) (err error) {
-		if f.is(2, protowire.BytesType) {
-			amount, err = number(f.bytes)
+	err = forEachField(raw, func(f field) (err error) {
+		if f.is(fieldCoinAmount, protowire.BytesType) {
+			amount, err = decodeInt(f.bytes)
 		}
 		return err
 	})

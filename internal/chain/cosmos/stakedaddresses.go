@@ -9,7 +9,7 @@ import (
 )
 
 // StakedAddresses returns the consensus address in every record of x/staking, including those of
-// jailed and unbonded validators. It asks one node and needs none of the chain's options.
+// jailed and unbonded validators. It queries one node and needs none of the chain's options.
 func StakedAddresses(ctx context.Context, client *comet.Client, e chain.Endpoint) (addresses []string, err error) {
 	a := &Adapter{Nodes: &comet.Nodes{Client: client}}
 	all, err := a.validators(ctx, e, 0)

@@ -19,7 +19,7 @@ var (
 
 func (v validator) bonded() bool { return v.status == bondBonded && !v.jailed }
 
-// Excluded implements chain.Capped. It compares the next block's set with the state that has decided it.
+// Excluded implements chain.Capped. It compares the next block's set with the x/staking state that determined that set.
 func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded bool, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		node, err := a.Status(ctx, e)
@@ -30,7 +30,7 @@ func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded boo
 		if _, member := set.Find(id.Address); err != nil || member {
 			return err
 		}
-		v, _, err := ask(ctx, a, e, pathValidator, message(nil).str(1, id.Operator), set.Height-comet.ChangeDelay, parseValidatorResponse)
+		v, _, err := queryAs(ctx, a, e, pathValidator, validatorRequest(id.Operator), set.Height-comet.ChangeDelay, parseValidatorResponse)
 		excluded = err == nil && v.bonded() && keys.Address(v.pubKey) == id.Address
 		return unlessNotFound(err)
 	})
@@ -44,7 +44,7 @@ func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.Member, er
 	}
 	var all []validator
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		_, height, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+		_, height, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
 		if err == nil {
 			all, err = a.validators(ctx, e, height)
 		}
@@ -65,24 +65,25 @@ func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.Member, er
 // setLimit is the size of a full consensus set.
 type setLimit struct {
 	size int
-	name string // of the parameter
+	name string // name of the parameter that sets the limit, for messages
 }
 
-// limitOf returns the lowest limit that the chain declares or shows. records are those of f.height.
-func (a *Adapter) limitOf(ctx context.Context, e chain.Endpoint, f facts, records []validator) (setLimit, error) {
-	limit := setLimit{f.params.maxValidators, "max_validators"}
-	declared, _, err := ask(ctx, a, e, pathProvider, nil, f.height, parseProviderLimit)
+// activeSetLimit returns the maximum size of the consensus set. That is max_validators, unless the Interchain
+// Security provider module sets a lower limit, or the set omits bonded validators. records are the validators at state.height.
+func (a *Adapter) activeSetLimit(ctx context.Context, e chain.Endpoint, state validatorState, records []validator) (setLimit, error) {
+	limit := setLimit{state.params.maxValidators, "max_validators"}
+	declared, _, err := queryAs(ctx, a, e, pathProvider, nil, state.height, parseProviderLimit)
 	if err != nil && !isUnknownPath(err) {
 		return limit, err
 	}
 	if declared > 0 && declared < limit.size {
 		return setLimit{declared, "max_provider_consensus_validators"}, nil
 	}
-	set, err := a.Client.Set(ctx, e, f.height+1)
-	if err != nil || countBonded(records) <= len(set.Members) || f.height < comet.ChangeDelay {
+	set, err := a.Client.Set(ctx, e, state.height+1)
+	if err != nil || countBonded(records) <= len(set.Members) || state.height < comet.ChangeDelay {
 		return limit, err
 	}
-	// A validator that was bonded in the last block is only on its way into the set.
+	// A validator that was bonded in the last block is not in the set yet, so count those of the earlier state.
 	earlier, err := a.validators(ctx, e, set.Height-comet.ChangeDelay)
 	if size := len(set.Members); size > 0 && countBonded(earlier) > size {
 		limit = setLimit{size, "consensus set size"}
@@ -101,12 +102,12 @@ func countBonded(records []validator) (n int) {
 
 // parseProviderLimit reads max_provider_consensus_validators; 0 for a version without it.
 func parseProviderLimit(raw []byte) (limit int, err error) {
-	inner, err := sub(raw, 1)
+	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return 0, err
 	}
-	err = fields(inner, func(f field) error {
-		if f.is(12, protowire.VarintType) {
+	err = forEachField(inner, func(f field) error {
+		if f.is(fieldProviderMaxValidators, protowire.VarintType) {
 			limit = int(min(f.varint, 1<<30))
 		}
 		return nil

@@ -11,33 +11,36 @@ import (
 )
 
 const (
-	// maxSequences is how often a sequence number that somebody else took is
-	// replaced by the next.
+	// maxSequences limits the attempts when other transactions of the account use the sequence number first.
 	maxSequences = 5
-	// maxRefusals is how often the state is read again after a refusal that a
-	// change of the state may explain.
+	// maxRefusals limits the retries after a refusal that a concurrent state change may explain.
 	maxRefusals = 2
-	// pendingBlocks is how long another transaction of the account may take to
-	// get into a block.
+	// pendingBlocks is how many blocks the adapter waits for another transaction of the account, or for a
+	// node whose state is behind.
 	pendingBlocks = 5
 )
 
-// Preflight implements chain.Adapter. Beyond its own checks it has the node
-// rehearse the transaction.
+// planner reads the chain's state from one node, and returns the transaction to send.
+type planner func(context.Context, chain.Endpoint) (plan, error)
+
+// executor sends or simulates the transaction of a plan. moreGas doubles the gas limit.
+type executor func(ctx context.Context, p plan, moreGas bool) (chain.Receipt, error)
+
+// Preflight implements chain.Adapter. After the adapter's own checks, a node simulates the transaction.
 func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
-	op, amount, err := a.request(r)
+	op, amount, err := a.parseStakeRequest(r)
 	if err != nil {
 		return err
 	}
-	_, err = a.effect(ctx, op, a.staking(op, r, amount), a.rehearsing(op, r.Origin))
+	_, err = a.transact(ctx, op, a.stakePlanner(op, r, amount), a.simulator(op, r.Origin))
 	if err != nil {
-		a.giveUpPlace(op)
+		a.releasePlace(op)
 	}
 	return err
 }
 
-// rehearsing has a node rehearse a transaction, and checks that the account can pay for it.
-func (a *Adapter) rehearsing(op operator, origin chain.Origin) func(context.Context, plan, bool) (chain.Receipt, error) {
+// simulator returns an executor that simulates the transaction, and checks that the account can pay for it.
+func (a *Adapter) simulator(op operator, origin chain.Origin) executor {
 	return func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
 		draft, err := a.draft(ctx, op, p, origin)
 		if err != nil {
@@ -50,16 +53,16 @@ func (a *Adapter) rehearsing(op operator, origin chain.Origin) func(context.Cont
 			case err != nil:
 				return err
 			case denom == a.denom && spends.Sign() > 0:
-				return a.enough(ctx, e, op, has, spends, draft.fee)
+				return a.checkStakeAndFee(ctx, e, op, has, spends, draft.fee)
 			case has.Cmp(draft.fee) < 0:
-				return a.poor(ctx, e, op, denom, has, draft.fee, fmt.Sprintf("the fee is %s%s", draft.fee, denom))
+				return a.insufficientFunds(ctx, e, op, denom, has, draft.fee, fmt.Sprintf("the fee is %s%s", draft.fee, denom))
 			}
 			return nil
 		})
 	}
 }
 
-func (a *Adapter) request(r chain.StakeRequest) (operator, *big.Int, error) {
+func (a *Adapter) parseStakeRequest(r chain.StakeRequest) (operator, *big.Int, error) {
 	op, err := a.operator(r.Keys)
 	if err != nil {
 		return operator{}, nil, err
@@ -68,68 +71,64 @@ func (a *Adapter) request(r chain.StakeRequest) (operator, *big.Int, error) {
 	return op, amount, err
 }
 
-// Stake implements chain.Adapter: it creates the validator, or brings one back
-// that withdrew its stake. A jailed one is refused: see Unjail.
+// Stake implements chain.Adapter. It creates the validator, or delegates again to a validator that
+// has withdrawn its stake. It refuses a validator that was jailed for a fault: see Unjail.
 func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	op, amount, err := a.request(r)
+	op, amount, err := a.parseStakeRequest(r)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, op, a.staking(op, r, amount), a.sending(op, r.Origin))
+	return a.transact(ctx, op, a.stakePlanner(op, r, amount), a.sender(op, r.Origin))
 }
 
-// Unstake implements chain.Adapter: it undelegates exactly what the operator has
-// delegated to its own validator. That puts the validator out of the set even if
-// others have delegated to it, since its own share falls below the minimum.
+// Unstake implements chain.Adapter. It undelegates the operator's whole self-delegation. That removes the
+// validator from the set even if it has other delegators, because the self-delegation falls below its minimum.
 func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
 	op, err := a.operator(r.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	a.giveUpPlace(op)
-	return a.effect(ctx, op, a.unstaking(op), a.sending(op, r.Origin))
+	a.releasePlace(op)
+	return a.transact(ctx, op, a.unstakePlanner(op), a.sender(op, r.Origin))
 }
 
-// Unjail implements chain.Adapter. It waits up to two minutes for the jail to
-// open, by the chain's clock, if the context lasts that long.
+// Unjail implements chain.Adapter. It waits up to two minutes, by the chain's clock, for the jail period
+// to end, if the context's deadline allows that.
 func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
 	op, err := a.operator(r.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.effect(ctx, op, a.unjailing(op, r.Displace), a.sending(op, r.Origin))
+	return a.transact(ctx, op, a.unjailPlanner(op, r.Displace), a.sender(op, r.Origin))
 }
 
-// decision reads the state and makes a plan for it.
-type decision func(context.Context, chain.Endpoint) (plan, error)
-
-func (a *Adapter) staking(op operator, r chain.StakeRequest, amount *big.Int) decision {
+func (a *Adapter) stakePlanner(op operator, r chain.StakeRequest, amount *big.Int) planner {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
 		return a.planStake(ctx, e, op, r, amount)
 	}
 }
 
-func (a *Adapter) unstaking(op operator) decision {
+func (a *Adapter) unstakePlanner(op operator) planner {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
 		return a.planUnstake(ctx, e, op)
 	}
 }
 
-func (a *Adapter) unjailing(op operator, displace chain.Displace) decision {
+func (a *Adapter) unjailPlanner(op operator, displace chain.Displace) planner {
 	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
 		return a.planUnjail(ctx, e, op, displace)
 	}
 }
 
-func (a *Adapter) sending(op operator, origin chain.Origin) func(context.Context, plan, bool) (chain.Receipt, error) {
+func (a *Adapter) sender(op operator, origin chain.Origin) executor {
 	return func(ctx context.Context, p plan, moreGas bool) (chain.Receipt, error) {
 		return a.send(ctx, op, p, origin, moreGas)
 	}
 }
 
-// effect reads the state, decides, and does what was decided, and begins again when
-// what came back says that the state has changed in between.
-func (a *Adapter) effect(ctx context.Context, op operator, decide decision, do func(_ context.Context, p plan, moreGas bool) (chain.Receipt, error)) (chain.Receipt, error) {
+// transact plans a transaction from the chain's state, and executes the plan. It starts over with fresh
+// state if the chain refuses the transaction for a stale sequence, a state change, or too little gas.
+func (a *Adapter) transact(ctx context.Context, op operator, decide planner, execute executor) (chain.Receipt, error) {
 	if a.stakeless {
 		return chain.Receipt{}, chain.RefuseStakeless("send a transaction for consensus key " + op.address)
 	}
@@ -149,10 +148,10 @@ func (a *Adapter) effect(ctx context.Context, op operator, decide decision, do f
 		if p.action == "" {
 			return chain.Receipt{Detail: p.detail}, nil
 		}
-		receipt, err := do(ctx, p, moreGas)
+		receipt, err := execute(ctx, p, moreGas)
 		var unknown *unknownResult
 		if errors.As(err, &unknown) {
-			return a.settle(ctx, decide, unknown.Receipt)
+			return a.resolveUnknownResult(ctx, decide, unknown.Receipt)
 		}
 		var refusal *Refusal
 		if err == nil || !errors.As(err, &refusal) {
@@ -164,7 +163,7 @@ func (a *Adapter) effect(ctx context.Context, op operator, decide decision, do f
 			err = a.awaitSequence(ctx, op, refusal)
 		case refusal.isSDK(codeOutOfGas) && refusal.Stage == StageBlock && !moreGas:
 			moreGas, err = true, nil
-		case refusal.aboutState() && refusals < maxRefusals:
+		case refusal.stateMayHaveChanged() && refusals < maxRefusals:
 			refusals++
 			err = a.AwaitBlock(ctx, 1, nil)
 		}
@@ -174,19 +173,19 @@ func (a *Adapter) effect(ctx context.Context, op operator, decide decision, do f
 	}
 }
 
-// unknownResult is a transaction that a block holds, of which no node has kept the result.
+// unknownResult is the error for a transaction that a block includes, but whose result no node has stored.
 type unknownResult struct{ chain.Receipt }
 
 func (u *unknownResult) Error() string {
 	return fmt.Sprintf("transaction %s is in block %d, but no node stored its result", u.Hash, u.Height)
 }
 
-// settle tells by the state whether such a transaction had its effect. One that hadn't
-// failed; it isn't sent again, since it would take another fee for the same reason.
-func (a *Adapter) settle(ctx context.Context, decide decision, r chain.Receipt) (chain.Receipt, error) {
+// resolveUnknownResult plans again, from a state that includes the transaction's block. If nothing is left to do,
+// the transaction succeeded. Otherwise it failed. It is not sent again, because it would fail again and cost another fee.
+func (a *Adapter) resolveUnknownResult(ctx context.Context, decide planner, r chain.Receipt) (chain.Receipt, error) {
 	var p plan
 	err := a.AwaitBlock(ctx, pendingBlocks, func(ctx context.Context, e chain.Endpoint) (bool, error) {
-		_, at, err := ask(ctx, a, e, pathParams, nil, 0, parseParams)
+		_, at, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
 		if err != nil || at < r.Height {
 			return false, err
 		}
@@ -205,16 +204,15 @@ func (a *Adapter) settle(ctx context.Context, decide decision, r chain.Receipt) 
 			`enable the transaction index (tx_index.indexer = "kv") or store results (storage.discard_abci_responses = false)`)
 }
 
-// awaitSequence waits until the account's transaction that took a sequence
-// number is in a block, so that the state which is read next includes it. It is
-// no error if that doesn't happen: such a transaction can be dropped.
+// awaitSequence waits until the transaction that used the sequence number is in a block, so that the next
+// plan sees its changes. It gives up without an error, because a mempool can drop that transaction.
 func (a *Adapter) awaitSequence(ctx context.Context, op operator, r *Refusal) error {
-	want, ok := r.expected()
+	want, ok := r.expectedSequence()
 	if !ok {
 		return a.AwaitBlock(ctx, 1, nil)
 	}
 	return a.AwaitBlock(ctx, pendingBlocks, func(ctx context.Context, e chain.Endpoint) (bool, error) {
-		acc, err := a.account(ctx, e, op.account)
+		acc, err := a.operatorAccount(ctx, e, op.account)
 		return acc.sequence >= want, err
 	})
 }

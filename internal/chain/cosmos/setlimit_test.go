@@ -26,7 +26,7 @@ func TestNoStakeIsSentForAPlaceOutsideTheConsensusSet(t *testing.T) {
 	}
 	for cause, change := range map[string]func(*fakeNode){
 		"consensus set size 2":                outsider,
-		"max_provider_consensus_validators 2": func(f *fakeNode) { f.answers[pathProvider] = message(nil).sub(1, message(nil).uint(12, 2)) },
+		"max_provider_consensus_validators 2": func(f *fakeNode) { f.answers[pathProvider] = message(nil).embed(1, message(nil).uint(12, 2)) },
 		"read error":                          func(f *fakeNode) { f.refusals = map[string]outcome{pathProvider: failedQuery} },
 	} {
 		f := capped(change)
@@ -53,7 +53,7 @@ func TestAValidatorThatWasJustBondedIsNotExcluded(t *testing.T) {
 	id := mustOperator(t, nil, words12).identity()
 	for want, earlier := range map[bool]map[string]message{
 		true:  nil,
-		false: {pathValidator: message(nil).sub(1, message(nil).str(1, id.Operator).uint(4, bondUnbonded))},
+		false: {pathValidator: message(nil).embed(1, message(nil).str(1, id.Operator).uint(4, bondUnbonded))},
 	} {
 		f := newFake(t)
 		f.record.status, f.earlier = bondBonded, earlier

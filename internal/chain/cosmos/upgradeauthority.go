@@ -22,12 +22,6 @@ const (
 	pathAuthority       = "/cosmos.upgrade.v1beta1.Query/Authority"
 	pathConsensusParams = "/cosmos.consensus.v1.Query/Params"
 	pathDisabledList    = "/cosmos.circuit.v1.Query/DisabledList"
-
-	fieldAuthorityAddress  = 1 // of cosmos.upgrade.v1beta1.QueryAuthorityResponse
-	fieldConsensusParams   = 1 // of cosmos.consensus.v1.QueryParamsResponse
-	fieldAuthorityParams   = 6 // of tendermint.types.ConsensusParams
-	fieldOverrideAuthority = 1 // of tendermint.types.AuthorityParams
-	fieldDisabledList      = 1 // of cosmos.circuit.v1.DisabledListResponse
 )
 
 // upgradeAuthority returns the account of x/gov. It refuses a chain on which that account cannot schedule an upgrade.
@@ -35,11 +29,11 @@ func (a *Adapter) upgradeAuthority(ctx context.Context, e chain.Endpoint) (strin
 	if err := a.refuseSignalling(ctx, e); err != nil {
 		return "", err
 	}
-	authority, _, err := ask(ctx, a, e, pathAuthority, nil, 0, textAt(fieldAuthorityAddress))
+	authority, _, err := queryAs(ctx, a, e, pathAuthority, nil, 0, stringAt(fieldQueryResult))
 	if err != nil {
 		return "", a.explainUpgrade(err)
 	}
-	override, _, err := ask(ctx, a, e, pathConsensusParams, nil, 0, parseAuthorityOverride)
+	override, _, err := queryAs(ctx, a, e, pathConsensusParams, nil, 0, parseAuthorityOverride)
 	if err != nil && !isUnavailable(err) {
 		return "", err
 	}
@@ -65,11 +59,12 @@ func (a *Adapter) refuseSignalling(ctx context.Context, e chain.Endpoint) error 
 		return err
 	}
 	return a.refuseProposal("the chain upgrades by signalling, without a vote or a halt").
-		Hint("put the new image into the pod template, and deploy it with %s; then signal its version with the chain's own CLI", remedy.Roll())
+		Hint("put the new image into the pod template, and deploy it with %s; then signal its version with the chain's own CLI",
+			remedy.Roll())
 }
 
 func (a *Adapter) refuseDisabledMessages(ctx context.Context, e chain.Endpoint) error {
-	disabled, _, err := ask(ctx, a, e, pathDisabledList, nil, 0, parseDisabledList)
+	disabled, _, err := queryAs(ctx, a, e, pathDisabledList, nil, 0, parseDisabledList)
 	if isUnavailable(err) {
 		return nil
 	}
@@ -88,7 +83,7 @@ func (a *Adapter) refuseDisabledMessages(ctx context.Context, e chain.Endpoint) 
 // parseAuthorityOverride returns the consensus parameter that replaces every module's authority from
 // Cosmos SDK 0.54 on; empty if it is not set.
 func parseAuthorityOverride(raw []byte) (string, error) {
-	text, err := textAt(fieldConsensusParams, fieldAuthorityParams, fieldOverrideAuthority)(raw)
+	text, err := stringAt(fieldQueryResult, fieldConsensusAuthorityParams, fieldAuthorityParamsAuthority)(raw)
 	// CometBFT 1.0 has an encoded duration under the same field numbers.
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", nil
@@ -97,8 +92,8 @@ func parseAuthorityOverride(raw []byte) (string, error) {
 }
 
 func parseDisabledList(raw []byte) (urls []string, err error) {
-	err = fields(raw, func(f field) error {
-		if f.is(fieldDisabledList, protowire.BytesType) {
+	err = forEachField(raw, func(f field) error {
+		if f.is(fieldQueryResult, protowire.BytesType) {
 			urls = append(urls, string(f.bytes))
 		}
 		return nil

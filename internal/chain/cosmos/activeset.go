@@ -21,11 +21,11 @@ type entrant struct {
 	operator
 	tokens   *big.Int
 	displace chain.Displace
-	// mayWait is true if the transaction is useful although the validator stays outside the set.
+	// mayWait is true if the transaction should be sent even if the validator stays outside the set, as for an unjail.
 	mayWait bool
 }
 
-// seat is a claim to a place in the active set.
+// seat is a validator that holds a place in the active set, or competes for a place.
 type seat struct {
 	operator string
 	power    int64
@@ -40,21 +40,21 @@ func byRank(x, y seat) int {
 	return cmp.Or(cmp.Compare(y.power, x.power), bytes.Compare(rawX, rawY), cmp.Compare(x.operator, y.operator))
 }
 
-// place checks that a validator gets a place in the active set, and that no other validator uses
-// its consensus key. The place is reserved, because validators are staked concurrently.
-func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, v entrant) error {
+// reservePlace checks that a validator gets a place in the active set, and that no other validator uses its
+// consensus key. It reserves the place in the adapter, because validators are staked concurrently.
+func (a *Adapter) reservePlace(ctx context.Context, e chain.Endpoint, state validatorState, v entrant) error {
 	self := seat{operator: v.valoper, power: a.power(v.tokens)}
 	if self.power == 0 {
 		return fault.New(fault.Config, "%s%s gives no voting power: one unit is %s%s", v.tokens, a.denom, a.powerReduction, a.denom)
 	}
-	all, err := a.validators(ctx, e, f.height)
+	all, err := a.validators(ctx, e, state.height)
 	if err != nil {
 		return err
 	}
-	if err := a.chosen(ctx, e, all, f.height); err != nil {
+	if err := a.checkSetFromStaking(ctx, e, all, state.height); err != nil {
 		return err
 	}
-	limit, err := a.limitOf(ctx, e, f, all)
+	limit, err := a.activeSetLimit(ctx, e, state, all)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,8 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, v entran
 		switch {
 		case other.operator == v.valoper:
 		case bytes.Equal(other.pubKey, v.consensus):
-			return fault.New(fault.Refused, "consensus key %s is used by another validator, %s (%s)", v.address, other.operator, other.moniker).
+			return fault.New(fault.Refused, "consensus key %s is used by another validator, %s (%s)",
+				v.address, other.operator, other.moniker).
 				Hint("give this validator its own consensus key; two validators must never share a key")
 		case other.bonded():
 			seats = append(seats, seat{other.operator, a.power(other.tokens), &all[i]})
@@ -92,7 +93,8 @@ func (a *Adapter) place(ctx context.Context, e chain.Endpoint, f facts, v entran
 	return nil
 }
 
-// refuseFullSet returns an error unless all of the ranked seats beyond limit may be displaced.
+// refuseFullSet handles more seats than the limit allows. It returns nil only if every seat beyond the limit
+// is a bonded validator that displace allows to drop out. ranked is sorted by byRank.
 func refuseFullSet(self seat, ranked []seat, limit setLimit, displace chain.Displace) error {
 	last, out := ranked[limit.size-1], ranked[limit.size:]
 	full := func(format string, args ...any) *fault.Error {
@@ -112,7 +114,8 @@ func refuseFullSet(self seat, ranked []seat, limit setLimit, displace chain.Disp
 		addresses = append(addresses, keys.Address(s.record.pubKey))
 	}
 	lowest := out[len(out)-1]
-	refusal := full("power %d would displace validator %s (%s) with power %d", self.power, lowest.operator, lowest.record.moniker, lowest.power)
+	refusal := full("power %d would displace validator %s (%s) with power %d",
+		self.power, lowest.operator, lowest.record.moniker, lowest.power)
 	if displace == nil {
 		return refusal.Hint("unstake a validator first, or raise the chain's %s", limit.name)
 	}
@@ -122,8 +125,8 @@ func refuseFullSet(self seat, ranked []seat, limit setLimit, displace chain.Disp
 	return nil
 }
 
-// giveUpPlace cancels the reservation that place has made.
-func (a *Adapter) giveUpPlace(op operator) {
+// releasePlace cancels the reservation of reservePlace.
+func (a *Adapter) releasePlace(op operator) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.places, op.valoper)

@@ -1,0 +1,90 @@
+package cosmos
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+)
+
+// latestTxs is how many of an account's latest transactions are searched.
+const latestTxs = 10
+
+// These maps list the messages that add stake to a validator or remove it. The value is the field with the
+// validator's address.
+var (
+	addingMessages = map[string]protowire.Number{
+		urlCreateValidator: fieldCreateValidator,
+		urlDelegate:        fieldDelegateValidator,
+	}
+	removingMessages = map[string]protowire.Number{
+		urlUndelegate: fieldDelegateValidator,
+		"/cosmos.staking.v1beta1.MsgBeginRedelegate": fieldRedelegateSource,
+	}
+)
+
+// refusePendingStake returns an error if the operator's last stake succeeded, but x/staking does not show it yet.
+// Some chains queue staking messages until the end of an epoch, and a second stake would lock the tokens twice.
+// The check is skipped if a query fails, as it does on a node without a transaction index.
+func (a *Adapter) refusePendingStake(ctx context.Context, e chain.Endpoint, state validatorState, op operator) error {
+	txs, err := a.LatestTxs(ctx, e, fmt.Sprintf("message.sender='%s'", op.account), latestTxs)
+	if err != nil {
+		return ctx.Err()
+	}
+	for _, tx := range txs {
+		adds, removes := stakeChange(tx.Raw, op.valoper)
+		switch {
+		case tx.Code != 0 || !adds && !removes:
+			continue
+		case removes, tx.Height >= state.height: // the state that was read may be older than the transaction
+			return nil
+		}
+		at, err := a.Time(ctx, e, tx.Height)
+		// A stake that is older than the unbonding time may have been withdrawn in a way that this search misses.
+		if err != nil || state.now.Sub(at) >= state.params.unbondingTime {
+			return ctx.Err()
+		}
+		return fault.New(fault.TimedOut, "the stake of validator %s was accepted in block %d (transaction %s) but is not "+
+			"applied as of block %d: this chain changes its validators at the end of an epoch",
+			op.valoper, tx.Height, tx.Hash, state.height).
+			Hint("rerun after the epoch ends; no second stake is sent in the meantime")
+	}
+	return nil
+}
+
+// stakeChange reports whether a transaction adds stake to a validator or removes stake from it. The last
+// message for that validator decides.
+func stakeChange(raw []byte, valoper string) (adds, removes bool) {
+	body, err := bytesField(raw, fieldTxRawBody)
+	if err != nil {
+		return false, false
+	}
+	_ = forEachField(body, func(f field) error {
+		if !f.is(fieldBodyMessages, protowire.BytesType) {
+			return nil
+		}
+		url, value, err := unpackAny(f.bytes)
+		if err != nil {
+			return err
+		}
+		targetsValidator := func(messages map[string]protowire.Number) bool {
+			addressField, listed := messages[url]
+			if !listed {
+				return false
+			}
+			address, err := bytesField(value, addressField)
+			return err == nil && string(address) == valoper
+		}
+		switch {
+		case targetsValidator(addingMessages):
+			adds, removes = true, false
+		case targetsValidator(removingMessages):
+			adds, removes = false, true
+		}
+		return nil
+	})
+	return adds, removes
+}
