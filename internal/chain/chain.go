@@ -266,7 +266,7 @@ type Adapter interface {
 	Stake(ctx context.Context, r StakeRequest) (Receipt, error)
 	Unstake(ctx context.Context, r UnstakeRequest) (Receipt, error)
 	Unjail(ctx context.Context, r UnstakeRequest) (Receipt, error)
-	// Outcome reports whether a transaction that an effect has passed to Origin.Record can still
+	// Outcome reports whether a transaction that was passed to Origin.Record can still
 	// be included. It does not wait, and needs no key.
 	Outcome(ctx context.Context, tx InFlight) (Outcome, error)
 }

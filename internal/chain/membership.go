@@ -23,5 +23,6 @@ type Ranked interface {
 // RefuseStakeless returns the error for an action that needs a transaction, on a chain whose set does not depend on stake.
 func RefuseStakeless(action string) *fault.Error {
 	return fault.New(fault.Refused, "cannot %s: the chain's validator set does not come from x/staking", action).
-		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), then run %s or %s", remedy.ScaleN(), remedy.Remove("NAME"))
+		Hint("change the set through the chain's authority or provider chain (add a key only once its node is synced), then run %s or %s",
+			remedy.ScaleN(), remedy.Remove("NAME"))
 }

@@ -16,7 +16,7 @@ type Previewer interface {
 // Effect is the kind of a transaction: stake, unstake or unjail.
 type Effect string
 
-// The effects.
+// The kinds of transactions.
 const (
 	Stake   Effect = "stake"
 	Unstake Effect = "unstake"

@@ -19,5 +19,6 @@ func RefuseUnknownApplication(c v1alpha1.ChainSpec, command string) error {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s does not support an application without the Cosmos SDK, whose binary and data may be outside CometBFT's container", command).
-		Hint("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s", remedy.Roll(), remedy.Recover())
+		Hint("replace data with the application's own tools; to deploy an image, set it in the pod template and run %s, or on a halted chain: %s",
+			remedy.Roll(), remedy.Recover())
 }

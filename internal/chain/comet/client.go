@@ -119,7 +119,8 @@ func URL(e chain.Endpoint) (*url.URL, error) {
 		u.Scheme = "http"
 	}
 	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fault.New(fault.Config, "RPC endpoint %q is not an HTTP URL", e.String()).Hint("use the form http://validator-0.validator:26657")
+		return nil, fault.New(fault.Config, "RPC endpoint %q is not an HTTP URL", e.String()).
+			Hint("use the form http://validator-0.validator:26657")
 	}
 	return u, nil
 }
@@ -262,7 +263,8 @@ func (c *Client) exchange(
 }
 
 func invalidResponse(e fmt.Stringer, method string, why error, body []byte) *fault.Error {
-	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q", e, ErrInvalidResponse, method, why, fault.Clip(string(body), maxQuoted)).
+	return fault.New(fault.Chain, "%s %w (%s): %w; the response begins with %q",
+		e, ErrInvalidResponse, method, why, fault.Clip(string(body), maxQuoted)).
 		Hint("check that the endpoint is the RPC port (usually 26657) of a CometBFT node")
 }
 

@@ -39,7 +39,7 @@ type Nodes struct {
 	OnDemand bool
 
 	endpoints []chain.Endpoint
-	preferred atomic.Int64 // index of the endpoint that answered last
+	preferred atomic.Int64 // index of the endpoint that responded last
 	mu        sync.Mutex
 	verified  map[chain.Endpoint]time.Time // when each endpoint's chain ID was verified
 	outdated  []chain.Endpoint             // nodes that Steer has reported as behind the chain

@@ -248,7 +248,8 @@ func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64,
 		return nil
 	}
 	if !h.canonical {
-		return fault.New(fault.Transient, "query %s for commit %d: %w: the commit of the latest block is not final", e, height, ErrFutureHeight)
+		return fault.New(fault.Transient, "query %s for commit %d: %w: the commit of the latest block is not final",
+			e, height, ErrFutureHeight)
 	}
 	members, err := c.membersFor(ctx, e, h)
 	if err != nil {

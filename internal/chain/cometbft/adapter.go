@@ -13,13 +13,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// pathValidator asks the application for the power of a public key.
+// pathValidator is kvstore's ABCI query for the power of a public key.
 const pathValidator = "/val"
 
-// Adapter implements chain.Adapter. It may be used by several goroutines.
+// Adapter implements chain.Adapter for CometBFT's kvstore application. It is safe for concurrent use.
 type Adapter struct {
 	*comet.Nodes
-	changing sync.Map // by consensus address, a *sync.Mutex: one change of a validator at a time
+	validatorLocks sync.Map // consensus address to *sync.Mutex; serializes the changes of a validator
 }
 
 var (
@@ -27,10 +27,10 @@ var (
 	_ chain.Historian = (*Adapter)(nil)
 )
 
-// New makes an adapter for the chain chainID, whose nodes' RPC is at endpoints.
-// The options, which may be left out, are haltAfter, without a block for this long
-// (1m) a wait ends, and createEmptyBlocks, "false" if the nodes make blocks only when
-// there is a transaction. An error is a fault.Config. Nothing is asked of the nodes.
+// New returns an adapter for the chain chainID, whose nodes serve RPC at endpoints. It sends no request,
+// and any error is a fault.Config. The options are optional:
+//   - haltAfter (1m): a wait fails after this long without a block.
+//   - createEmptyBlocks (true): false if the nodes produce blocks only for transactions.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint, client ...comet.Option) (*Adapter, error) {
 	nodes, err := newNodes(options, fromApplication, chainID, endpoints, client)
 	if err != nil {
@@ -39,8 +39,8 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint, 
 	return &Adapter{Nodes: nodes}, nil
 }
 
-// Check implements chain.Adapter: the application must know the validators that the
-// set has, as kvstore does.
+// Check implements chain.Adapter. The application must report power for at least one member of the
+// consensus set, as kvstore does.
 func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
 	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		set, err := a.Client.Set(ctx, e, 0)
@@ -56,8 +56,8 @@ func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
 	})
 }
 
-// Identity implements chain.Adapter. There is nothing but the consensus key: its
-// address stands for the operator and the account, too.
+// Identity implements chain.Adapter. A validator has only a consensus key, so its address also serves as
+// the operator and the account.
 func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 	id, err := consensusIdentity(k)
 	id.Operator, id.Account = id.Address, id.Address
@@ -66,7 +66,8 @@ func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 
 func consensusIdentity(k keys.Validator) (chain.Identity, error) {
 	if len(k.Consensus) != ed25519.PublicKeySize {
-		return chain.Identity{}, fault.New(fault.Config, "consensus key in %s has %d bytes instead of %d", k.Source, len(k.Consensus), ed25519.PublicKeySize)
+		return chain.Identity{}, fault.New(fault.Config, "consensus key in %s has %d bytes instead of %d",
+			k.Source, len(k.Consensus), ed25519.PublicKeySize)
 	}
 	return chain.Identity{Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
 }
@@ -74,9 +75,8 @@ func consensusIdentity(k keys.Validator) (chain.Identity, error) {
 // Power implements chain.Adapter: the amount is the power.
 func (a *Adapter) Power(amount string) (int64, error) { return parsePower(amount) }
 
-// Record implements chain.Adapter, by the application's own list. Identities that
-// were made without the key are found by their address in the set that decides
-// the next block.
+// Record implements chain.Adapter with the application's validator list. If the identity has no public key,
+// Record looks the key up by address in the next block's set.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
 	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
 		node, err := a.Status(ctx, e)
@@ -107,8 +107,7 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record
 	return r, err
 }
 
-// power is what the application will have CometBFT believe of a key, 0 for one
-// that it doesn't know.
+// power returns the power that the application has stored for a key; 0 for an unknown key.
 func (a *Adapter) power(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey) (int64, error) {
 	q, err := a.ABCIQuery(ctx, e, pathValidator, key, 0)
 	if err != nil {
@@ -126,7 +125,8 @@ func (a *Adapter) power(ctx context.Context, e chain.Endpoint, key ed25519.Publi
 
 func notKVStore(e chain.Endpoint, why string) error {
 	return fault.New(fault.Config, "the application at %s does not store validators as kvstore does: %s", e, why).
-		Hint("set spec.chain.adapter to the adapter for this chain; to operate the validators without transactions, set the chain option %s to %s", setOption, fromConsensus)
+		Hint("set spec.chain.adapter to the adapter for this chain; to operate the validators without transactions, set the chain option %s to %s",
+			setOption, fromConsensus)
 }
 
 // Preflight implements chain.Adapter.
@@ -136,13 +136,12 @@ func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
 		return err
 	}
 	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		_, err := a.look(ctx, e, key, power)
+		_, err := a.checkChange(ctx, e, key, power)
 		return err
 	})
 }
 
-// Stake implements chain.Adapter. A validator that has power already is left as
-// it is.
+// Stake implements chain.Adapter. It does not change a validator that already has power.
 func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
 	key, power, err := a.keyAndPower(r.Keys, r.Amount)
 	if err != nil {
@@ -169,23 +168,23 @@ func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Re
 	return a.change(ctx, id.PubKey, 0, r.Origin)
 }
 
-// Unjail implements chain.Adapter: nobody is ever jailed.
+// Unjail implements chain.Adapter, and always refuses, because kvstore jails no validator.
 func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, fault.New(fault.Refused, "chain %s does not jail validators, so it does not support unjail", a.ChainID())
 }
 
-// state is what a change is decided on.
-type state struct {
-	height  int64    // at which it was read
-	done    bool     // there is nothing to do
-	pending string   // why the change must wait: the last one isn't effective yet
-	waiting [][]byte // transactions for the key that are in no block yet
+// changeState is the chain's state as far as it matters for a change of one validator's power.
+type changeState struct {
+	height     int64    // height at which it was read
+	done       bool     // no transaction is needed
+	pending    string   // why the change must wait for an earlier change; empty if it need not
+	mempoolTxs [][]byte // transactions for the key that are not in a block yet
 }
 
-// look reads the state, and refuses what would stop the chain.
-func (a *Adapter) look(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey, power int64) (s state, err error) {
-	// Mempools first: what leaves one of them then is in the facts below.
-	if s.waiting, err = a.inMempools(ctx, key); err != nil {
+// checkChange reads the state for a change of a key's power. It refuses a change that would halt the chain.
+func (a *Adapter) checkChange(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey, power int64) (s changeState, err error) {
+	// Read the mempools first. A transaction that leaves them meanwhile then shows in the queries below.
+	if s.mempoolTxs, err = a.inMempools(ctx, key); err != nil {
 		return s, err
 	}
 	node, err := a.Status(ctx, e)
@@ -197,17 +196,17 @@ func (a *Adapter) look(ctx context.Context, e chain.Endpoint, key ed25519.Public
 	if err != nil {
 		return s, err
 	}
-	has, err := a.power(ctx, e, key)
+	stored, err := a.power(ctx, e, key)
 	if err != nil {
 		return s, err
 	}
 	address := keys.Address(key)
-	if now, _ := next.Find(address); now.Power != has {
-		s.pending = fmt.Sprintf("power %d instead of %d is not effective yet", has, now.Power)
+	if member, _ := next.Find(address); member.Power != stored {
+		s.pending = fmt.Sprintf("power %d instead of %d is not effective yet", stored, member.Power)
 		return s, nil
 	}
-	if (has > 0) == (power > 0) {
-		s.done = len(s.waiting) == 0
+	if (stored > 0) == (power > 0) {
+		s.done = len(s.mempoolTxs) == 0
 		return s, nil
 	}
 	var others int64
@@ -235,8 +234,8 @@ func (a *Adapter) look(ctx context.Context, e chain.Endpoint, key ed25519.Public
 	return s, nil
 }
 
-// inMempools returns the transactions for the key that are in no block yet. Nodes
-// that don't answer are passed over, but not all of them.
+// inMempools returns the transactions for the key in all nodes' mempools. It skips nodes that do not
+// respond, and fails only if none responds.
 func (a *Adapter) inMempools(ctx context.Context, key ed25519.PublicKey) (found [][]byte, err error) {
 	answered := false
 	for _, e := range a.Endpoints() {
@@ -247,7 +246,7 @@ func (a *Adapter) inMempools(ctx context.Context, key ed25519.PublicKey) (found 
 		}
 		answered = true
 		for _, tx := range txs {
-			if changes(tx, key) {
+			if isUpdateOf(tx, key) {
 				found = append(found, tx)
 			}
 		}

@@ -31,7 +31,7 @@ func fakeMempool(t *testing.T, status int, txs ...[]byte) chain.Endpoint {
 
 func TestPendingChangesOfAKeyAreFoundInEveryMempool(t *testing.T) {
 	t.Parallel()
-	stake, unstake, other := update(key(t), 7, 0), update(key(t), 0, 0), update(make([]byte, ed25519.PublicKeySize), 7, 0)
+	stake, unstake, other := updateTx(key(t), 7, 0), updateTx(key(t), 0, 0), updateTx(make([]byte, ed25519.PublicKeySize), 7, 0)
 	staking, unstaking := fakeMempool(t, http.StatusOK, other, stake), fakeMempool(t, http.StatusOK, unstake)
 	unrelated, down := fakeMempool(t, http.StatusOK, other, []byte("a=b")), fakeMempool(t, http.StatusServiceUnavailable)
 	for name, c := range map[string]struct {

@@ -15,34 +15,34 @@ import (
 )
 
 const (
-	// maxBlocks is how many blocks a transaction is meant for.
+	// maxBlocks is how many blocks the adapter waits for a transaction to be included.
 	maxBlocks = 21
-	// maxZeros bounds the changes of one validator to one power.
+	// maxZeros limits the leading zeros of a power, and so how often a validator can get the same power. See updateTx.
 	maxZeros = 10000
-	// maxPending is how many blocks another change of the validator may take.
+	// maxPending is how many blocks the adapter waits for an earlier change of the validator.
 	maxPending = 30
 )
 
-// change gives a validator a power, 0 to take it out, and sees the transaction
-// into a block.
+// change sets a validator's power, and waits until a block includes the transaction. Power 0 removes the validator.
 func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64, origin chain.Origin) (chain.Receipt, error) {
 	address := keys.Address(key)
-	one, _ := a.changing.LoadOrStore(address, new(sync.Mutex))
-	mu := one.(*sync.Mutex) //nolint:forcetypeassert // nothing else is stored
+	lock, _ := a.validatorLocks.LoadOrStore(address, new(sync.Mutex))
+	mu := lock.(*sync.Mutex) //nolint:forcetypeassert // nothing else is stored
 	mu.Lock()
 	defer mu.Unlock()
-	var s state
+	var s changeState
 	var tx []byte // nil until the change may be sent
 	decide := func(ctx context.Context, e chain.Endpoint) (_ bool, err error) {
-		if s, err = a.look(ctx, e, key, power); err != nil || s.done || s.pending != "" {
+		s, err = a.checkChange(ctx, e, key, power)
+		if err != nil || s.done || s.pending != "" {
 			return s.done, err
 		}
-		next, err := a.unused(ctx, e, key, power)
+		next, err := a.unusedTx(ctx, e, key, power)
 		if err != nil {
 			return false, err
 		}
-		for _, other := range s.waiting {
-			// It may be this very one, of a run before.
+		for _, other := range s.mempoolTxs {
+			// An identical transaction is from an interrupted earlier attempt, and is no reason to wait.
 			if !bytes.Equal(other, next) {
 				s.pending = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.Hash(other))
 				return false, nil
@@ -82,7 +82,7 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 	return receipt, nil
 }
 
-// deliver sees a transaction, which is in no block below height, into one.
+// deliver broadcasts a transaction, and waits for its result. No block below height includes the transaction.
 func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin chain.Origin) (chain.Receipt, error) {
 	sent := chain.InFlight{Hash: comet.Hash(tx), From: height - 1, Until: height + maxBlocks}
 	refusal := func(r comet.CheckResult) error {
@@ -94,7 +94,7 @@ func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin c
 	}, origin)
 }
 
-// finder returns the Find of a transaction's chain.Delivery.
+// finder returns the chain.Delivery.Find function for a transaction.
 func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	scanned := tx.From
 	return func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
@@ -114,10 +114,10 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome
 	return chain.OutcomeByHash(ctx, a, tx, a.finder(ctx, tx))
 }
 
-// unused returns the first transaction for the change that is in no block.
-func (a *Adapter) unused(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey, power int64) ([]byte, error) {
+// unusedTx returns the variant of the update transaction with the fewest leading zeros that no block includes yet.
+func (a *Adapter) unusedTx(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey, power int64) ([]byte, error) {
 	for zeros := range maxZeros {
-		tx := update(key, power, zeros)
+		tx := updateTx(key, power, zeros)
 		_, err := a.Tx(ctx, e, comet.Hash(tx))
 		switch {
 		case errors.Is(err, comet.ErrNoTx):
@@ -129,6 +129,7 @@ func (a *Adapter) unused(ctx context.Context, e chain.Endpoint, key ed25519.Publ
 			return nil, err
 		}
 	}
-	return nil, fault.New(fault.Chain, "validator %s has already been given power %d the maximum of %d times", keys.Address(key), power, maxZeros).
+	return nil, fault.New(fault.Chain, "validator %s has already been given power %d the maximum of %d times",
+		keys.Address(key), power, maxZeros).
 		Hint("stake a different power")
 }

@@ -26,7 +26,7 @@ func NewConsensus(options map[string]string, chainID string, endpoints []chain.E
 	return &Consensus{nodes}, nil
 }
 
-// Check implements chain.Adapter. Only the chain ID can contradict the chain.
+// Check implements chain.Adapter. It verifies only the chain ID, which Use does before it calls a function.
 func (c *Consensus) Check(ctx context.Context, _ []chain.Identity) error {
 	return c.Use(ctx, func(context.Context, chain.Endpoint) error { return nil })
 }
@@ -62,7 +62,7 @@ func (*Consensus) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, 
 	return chain.Receipt{}, chain.RefuseStakeless("unjail a validator")
 }
 
-// Outcome implements chain.Adapter, for a transaction from before a change of the chain options.
+// Outcome implements chain.Adapter. A transaction can be left from before the chain options selected Consensus.
 func (c *Consensus) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
 	return (&Adapter{Nodes: c.Nodes}).Outcome(ctx, tx)
 }

@@ -10,9 +10,9 @@
 // permanently. The adapter refuses such updates before it sends anything: a key of the wrong size
 // or type, the removal of an unknown validator or of the last validator, two changes of one
 // validator in a block, and more power than the protocol allows.
-//
+// validator in a block, and more power than the protocol allows.
 // Guarantees:
-//   - Every effect reads the application's validator list first, and completes when the transaction
+//   - Stake and Unstake read the application's validator list first, and return when the transaction
 //     is in a block.
 //   - A validator has one change at a time. The adapter waits for the previous change to take
 //     effect, and for other clients' transactions in the mempools.

@@ -15,19 +15,19 @@ const (
 // ConsensusOptions returns the chain options that select Consensus.
 func ConsensusOptions() map[string]string { return map[string]string{setOption: fromConsensus} }
 
-// newNodes reads the options of the adapter whose value of setOption is source.
+// newNodes parses the options, and returns a client for the nodes. source is the required value of setOption.
 func newNodes(options map[string]string, source, chainID string, endpoints []chain.Endpoint, client []comet.Option) (*comet.Nodes, error) {
 	o := chain.ReadOptions(options, map[string]string{"haltAfter": "1m", "createEmptyBlocks": "true", setOption: source})
-	still, empty := o.Duration("haltAfter"), o.Bool("createEmptyBlocks")
+	haltAfter, emptyBlocks := o.Duration("haltAfter"), o.Bool("createEmptyBlocks")
 	if o.Text(setOption) != source {
 		o.Bad(setOption, fromApplication+" or "+fromConsensus)
 	}
 	if err := o.Err(); err != nil {
 		return nil, err
 	}
-	nodes, err := comet.NewNodes(chainID, endpoints, still, client...)
+	nodes, err := comet.NewNodes(chainID, endpoints, haltAfter, client...)
 	if err == nil {
-		nodes.OnDemand = !empty
+		nodes.OnDemand = !emptyBlocks
 	}
 	return nodes, err
 }

@@ -18,21 +18,27 @@ const (
 	// prefix starts a transaction that changes the set.
 	prefix  = "val="
 	keyType = "ed25519"
-	// maxPower is the most that all validators may have together (CometBFT,
-	// types.MaxTotalVotingPower).
+	// maxPower is the maximum total voting power (CometBFT's types.MaxTotalVotingPower).
 	maxPower = int64(1<<63-1) / 8
 )
 
-var amountForm = regexp.MustCompile(`^([0-9]{1,19})(?:power)?$`)
+// Protobuf field numbers.
+const (
+	fieldUpdatePubKey = 1 // tendermint.abci.ValidatorUpdate
+	fieldUpdatePower  = 2 // tendermint.abci.ValidatorUpdate
+	fieldKeyEd25519   = 1 // tendermint.crypto.PublicKey
+)
 
-// update is the transaction that gives a key a power; zeros make it another one.
-func update(key ed25519.PublicKey, power int64, zeros int) []byte {
+var amountPattern = regexp.MustCompile(`^([0-9]{1,19})(?:power)?$`)
+
+// updateTx returns the transaction that sets a key's power. Nodes reject a duplicate transaction, so a
+// repeated change needs other bytes: zeros is the number of leading zeros before the power.
+func updateTx(key ed25519.PublicKey, power int64, zeros int) []byte {
 	return fmt.Appendf(nil, "%s%s!%s!%s%d", prefix, keyType, base64.StdEncoding.EncodeToString(key), strings.Repeat("0", zeros), power)
 }
 
-// changes reports whether a transaction changes the key's power. What the
-// application would take for the key's update is taken for one here.
-func changes(tx []byte, key ed25519.PublicKey) bool {
+// isUpdateOf reports whether the application would treat a transaction as an update of the key's power.
+func isUpdateOf(tx []byte, key ed25519.PublicKey) bool {
 	rest, ok := strings.CutPrefix(string(tx), prefix)
 	if !ok {
 		return false
@@ -47,7 +53,7 @@ func changes(tx []byte, key ed25519.PublicKey) bool {
 
 // parsePower reads a power in decimal digits, with or without the unit "power".
 func parsePower(amount string) (int64, error) {
-	m := amountForm.FindStringSubmatch(strings.TrimSpace(amount))
+	m := amountPattern.FindStringSubmatch(strings.TrimSpace(amount))
 	if m == nil {
 		return 0, fault.New(fault.Config, "stake amount %q is not a voting power", amount).Hint("use the form 100 or 100power")
 	}
@@ -60,9 +66,8 @@ func parsePower(amount string) (int64, error) {
 
 var errUpdate = errors.New("not a validator update")
 
-// parseUpdate reads what the application stores of a validator: a
-// tendermint.abci.ValidatorUpdate behind its length. An empty value is no
-// validator, power 0.
+// parseUpdate decodes a validator as kvstore stores it: a length-prefixed tendermint.abci.ValidatorUpdate.
+// An empty value means that there is no such validator, and gives power 0.
 func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 	if len(value) == 0 {
 		return nil, 0, nil
@@ -78,12 +83,13 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 		}
 		body = body[n:]
 		switch {
-		case number == 1 && kind == protowire.BytesType:
+		case number == fieldUpdatePubKey && kind == protowire.BytesType:
 			var pub []byte
-			if pub, n = protowire.ConsumeBytes(body); n > 0 {
+			pub, n = protowire.ConsumeBytes(body)
+			if n > 0 {
 				key = publicKey(pub)
 			}
-		case number == 2 && kind == protowire.VarintType:
+		case number == fieldUpdatePower && kind == protowire.VarintType:
 			var v uint64
 			v, n = protowire.ConsumeVarint(body)
 			power = int64(v)
@@ -104,7 +110,7 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 // publicKey reads a tendermint.crypto.PublicKey, nil if it isn't ed25519.
 func publicKey(raw []byte) ed25519.PublicKey {
 	number, kind, n := protowire.ConsumeTag(raw)
-	if n < 0 || number != 1 || kind != protowire.BytesType {
+	if n < 0 || number != fieldKeyEd25519 || kind != protowire.BytesType {
 		return nil
 	}
 	key, m := protowire.ConsumeBytes(raw[n:])

@@ -23,14 +23,14 @@ func key(t testing.TB) ed25519.PublicKey {
 func TestAnUpdateIsWrittenAsTheApplicationReadsIt(t *testing.T) {
 	t.Parallel()
 	k := key(t)
-	require.Equal(t, "val=ed25519!"+keyText+"!7", string(update(k, 7, 0)))
-	require.Equal(t, "val=ed25519!"+keyText+"!007", string(update(k, 7, 2)), "zeros make it another transaction")
-	require.True(t, changes(update(k, 0, 3), k))
+	require.Equal(t, "val=ed25519!"+keyText+"!7", string(updateTx(k, 7, 0)))
+	require.Equal(t, "val=ed25519!"+keyText+"!007", string(updateTx(k, 7, 2)), "zeros make it another transaction")
+	require.True(t, isUpdateOf(updateTx(k, 0, 3), k))
 	other := append(ed25519.PublicKey(nil), k...)
 	other[0]++
-	require.False(t, changes(update(other, 1, 0), k))
-	require.False(t, changes([]byte("a=b"), k))
-	require.False(t, changes([]byte("val=ed25519!%%%!1"), k))
+	require.False(t, isUpdateOf(updateTx(other, 1, 0), k))
+	require.False(t, isUpdateOf([]byte("a=b"), k))
+	require.False(t, isUpdateOf([]byte("val=ed25519!%%%!1"), k))
 }
 
 func TestPowersAreReadWithAndWithoutTheUnit(t *testing.T) {
@@ -67,6 +67,6 @@ func FuzzUpdates(f *testing.F) {
 		if power, err := parsePower(amount); err == nil {
 			require.Positive(t, power)
 		}
-		changes(raw, key(t))
+		isUpdateOf(raw, key(t))
 	})
 }

@@ -1,10 +1,10 @@
 // Package conformance is the test suite that every chain adapter must pass, on a real network or on
 // a fake whose name identifies it as a fake.
 //
-// It checks the guarantees of package chain: an effect completes when it is in a block, is sent
-// once even if the response is lost, and changes the set; queries use explicit heights; errors have
-// the right code and contain no keys. A case that does not apply to a chain is reported with the
-// reason, never omitted.
+// It checks the guarantees of package chain. A stake or an unstake returns when its transaction is in a
+// block, is sent once even if the response is lost, and changes the set. Queries use explicit heights.
+// Errors have the right code and contain no keys. A case that does not apply to a chain is reported with
+// the reason, never omitted.
 package conformance
 
 import (
@@ -29,41 +29,41 @@ import (
 const TableEnv = "ROLLCALL_CONFORMANCE"
 
 const (
-	patience = 2 * time.Minute
-	poll     = 100 * time.Millisecond
+	waitTimeout = 2 * time.Minute
+	poll        = 100 * time.Millisecond
 )
 
 // Network is a running network, for one adapter.
 type Network struct {
-	// Name of the adapter in the table.
+	// Name is the adapter's name in the file of TableEnv.
 	Name    string
 	ChainID string
 	// Endpoints of at least two nodes that are in sync.
 	Endpoints []chain.Endpoint
-	// New makes an adapter as package adapters does.
+	// New creates the adapter under test.
 	New func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error)
 	// Newcomers are two validators with keys and, where the chain has them, funds.
 	// Their nodes run and are in sync, and they aren't staked.
 	Newcomers [2]keys.Validator
 	Amount    string
-	// IsBroadcast tells a request that sends a transaction from a question.
+	// IsBroadcast reports whether an HTTP request's body broadcasts a transaction.
 	IsBroadcast func(body []byte) bool
-	// Leaving is the record's status after an unstake was effective.
+	// Leaving is the status that the chain reports after an unstake has taken effect.
 	Leaving chain.Status
-	// Jail makes the validator be jailed. Without it, NoJail is why that can't be.
+	// Jail gets a validator jailed. If the chain cannot do that, NoJail gives the reason instead.
 	Jail   func(t *testing.T, v keys.Validator)
 	NoJail string
 }
 
-// suite is one run.
+// suite holds the state of one call of Run.
 type suite struct {
 	Network
 	adapter chain.Adapter
 	mu      sync.Mutex
-	errors  []error // all that were seen, for the search for keys
+	errors  []error // every error so far; the last case checks that none quotes a key
 }
 
-// Run runs every case in order: each starts from where the one before ended.
+// Run runs every case in order. Each case starts from the state that the previous case has left.
 func Run(t *testing.T, n Network) {
 	a, err := n.New(n.ChainID, n.Endpoints)
 	require.NoError(t, err)
@@ -74,11 +74,13 @@ func Run(t *testing.T, n Network) {
 		require.NoError(t, s.adapter.Check(t.Context(), []chain.Identity{s.identity(t, first), s.identity(t, second)}))
 	})
 	s.run(t, "a validator without stake is Unstaked", func(t *testing.T) { require.Equal(t, chain.Unstaked, s.record(t, first).Status) })
-	s.run(t, "preflight accepts a valid stake", func(t *testing.T) { require.NoError(t, s.adapter.Preflight(t.Context(), s.stake(first))) })
+	s.run(t, "preflight accepts a valid stake", func(t *testing.T) {
+		require.NoError(t, s.adapter.Preflight(t.Context(), s.stakeRequest(first)))
+	})
 	s.run(t, "a lost lock stops a stake before it is sent", s.lostLock)
 	s.run(t, "a stake is included, joins at the reported height, and signs", func(t *testing.T) { s.joins(t, first) })
 	s.run(t, "a repeated stake sends nothing", func(t *testing.T) {
-		r := s.sure(t, s.adapter.Stake, s.stake(first))
+		r := s.mustStake(t, s.adapter.Stake, s.stakeRequest(first))
 		require.False(t, r.Sent)
 		require.NotEmpty(t, r.Detail)
 	})
@@ -90,18 +92,22 @@ func Run(t *testing.T, n Network) {
 		require.Equal(t, want, r.Power)
 		require.False(t, r.Foreign)
 	})
-	s.run(t, "a stake whose response is lost is sent once", s.lostAnswer)
+	s.run(t, "a stake whose response is lost is sent once", s.lostResponse)
 	s.run(t, "an unstake is included and leaves at the reported height", func(t *testing.T) { s.leaves(t, second) })
-	s.run(t, "an unstaked validator has the chain's leaving status", func(t *testing.T) { require.Equal(t, s.Leaving, s.record(t, second).Status) })
-	s.run(t, "a repeated unstake sends nothing", func(t *testing.T) { require.False(t, s.sureToLeave(t, s.adapter.Unstake, s.unstake(second)).Sent) })
+	s.run(t, "an unstaked validator has the chain's leaving status", func(t *testing.T) {
+		require.Equal(t, s.Leaving, s.record(t, second).Status)
+	})
+	s.run(t, "a repeated unstake sends nothing", func(t *testing.T) {
+		require.False(t, s.mustUnstake(t, s.adapter.Unstake, s.unstakeRequest(second)).Sent)
+	})
 	s.run(t, "an unstaked validator can be staked again", func(t *testing.T) { s.joins(t, second) })
-	s.run(t, "two concurrent unstakes of one validator send one transaction", s.race)
+	s.run(t, "two concurrent unstakes of one validator send one transaction", s.concurrentUnstakes)
 	s.run(t, "every query and transaction refuses a node of another chain", s.wrongChain)
-	s.run(t, "an invalid response is an error that names the node", s.garbage)
-	s.run(t, "a request to an unresponsive node times out", s.silence)
-	s.run(t, "another node is queried when a node is down", s.gone)
+	s.run(t, "an invalid response is an error that names the node", s.invalidResponses)
+	s.run(t, "a request to an unresponsive node times out", s.unresponsiveNode)
+	s.run(t, "another node is queried when a node is down", s.nodeDown)
 	if n.NoJail != "" {
-		s.notHere(t, "a jailed validator is Jailed, and unjail releases it", n.NoJail)
+		s.notApplicable(t, "a jailed validator is Jailed, and unjail releases it", n.NoJail)
 	} else {
 		s.run(t, "a jailed validator is Jailed, and unjail releases it", s.jailed)
 	}
@@ -126,8 +132,8 @@ func (s *suite) run(t *testing.T, name string, f func(t *testing.T)) {
 	s.note(t, name, result)
 }
 
-// notHere records a case that the chain can't have.
-func (s *suite) notHere(t *testing.T, name, why string) {
+// notApplicable records a case that does not apply to the chain.
+func (s *suite) notApplicable(t *testing.T, name, why string) {
 	t.Helper()
 	t.Logf("%s: not applicable to this chain: %s", name, why)
 	s.note(t, name, "n/a: "+why)
@@ -145,11 +151,14 @@ func (s *suite) note(t *testing.T, name, result string) {
 	require.NoError(t, errors.Join(err, f.Close()))
 }
 
-func (s *suite) stake(v keys.Validator) chain.StakeRequest {
-	return chain.StakeRequest{Keys: v, Moniker: fmt.Sprintf("validator-%d", v.Ordinal), Amount: s.Amount, Origin: chain.Origin{Token: 7, Run: "conformance"}}
+func (s *suite) stakeRequest(v keys.Validator) chain.StakeRequest {
+	return chain.StakeRequest{
+		Keys: v, Moniker: fmt.Sprintf("validator-%d", v.Ordinal), Amount: s.Amount,
+		Origin: chain.Origin{Token: 7, Run: "conformance"},
+	}
 }
 
-func (s *suite) unstake(v keys.Validator) chain.UnstakeRequest {
+func (s *suite) unstakeRequest(v keys.Validator) chain.UnstakeRequest {
 	return chain.UnstakeRequest{Keys: v, Origin: chain.Origin{Token: 7, Run: "conformance"}}
 }
 
@@ -170,22 +179,26 @@ func (s *suite) record(t *testing.T, v keys.Validator) chain.Record {
 	return r
 }
 
-func (s *suite) sure(t *testing.T, f func(context.Context, chain.StakeRequest) (chain.Receipt, error), r chain.StakeRequest) chain.Receipt {
+func (s *suite) mustStake(
+	t *testing.T, f func(context.Context, chain.StakeRequest) (chain.Receipt, error), r chain.StakeRequest,
+) chain.Receipt {
 	t.Helper()
 	receipt, err := f(t.Context(), r)
 	require.NoError(t, err)
 	return receipt
 }
 
-func (s *suite) sureToLeave(t *testing.T, f func(context.Context, chain.UnstakeRequest) (chain.Receipt, error), r chain.UnstakeRequest) chain.Receipt {
+func (s *suite) mustUnstake(
+	t *testing.T, f func(context.Context, chain.UnstakeRequest) (chain.Receipt, error), r chain.UnstakeRequest,
+) chain.Receipt {
 	t.Helper()
 	receipt, err := f(t.Context(), r)
 	require.NoError(t, err)
 	return receipt
 }
 
-// refused keeps an error for the search for keys, and checks its code.
-func (s *suite) refused(t *testing.T, err error, codes ...fault.Code) {
+// requireFault checks an error's code, and keeps the error for the check that no error quotes a key.
+func (s *suite) requireFault(t *testing.T, err error, codes ...fault.Code) {
 	t.Helper()
 	require.Error(t, err)
 	require.Contains(t, codes, fault.CodeOf(err), "%v", err)
@@ -194,8 +207,8 @@ func (s *suite) refused(t *testing.T, err error, codes ...fault.Code) {
 	s.errors = append(s.errors, err)
 }
 
-// at returns the set at a height, once the first node has it.
-func (s *suite) at(t *testing.T, height int64) chain.Set {
+// setAt returns the set at a height, once the first node has it.
+func (s *suite) setAt(t *testing.T, height int64) chain.Set {
 	t.Helper()
 	var set chain.Set
 	s.eventually(t, fmt.Sprintf("a set at height %d", height), func() (err error) {
@@ -208,7 +221,7 @@ func (s *suite) at(t *testing.T, height int64) chain.Set {
 
 func (s *suite) eventually(t *testing.T, what string, f func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for {
 		err := f()
@@ -217,7 +230,7 @@ func (s *suite) eventually(t *testing.T, what string, f func() error) {
 		}
 		select {
 		case <-ctx.Done():
-			require.NoError(t, err, "no %s within %s", what, patience)
+			require.NoError(t, err, "no %s within %s", what, waitTimeout)
 		case <-time.After(poll):
 		}
 	}
@@ -225,11 +238,11 @@ func (s *suite) eventually(t *testing.T, what string, f func() error) {
 
 func (s *suite) joins(t *testing.T, v keys.Validator) {
 	id := s.identity(t, v)
-	r := s.sure(t, s.adapter.Stake, s.stake(v))
-	s.sent(t, r)
-	_, before := s.at(t, r.Effective-1).Find(id.Address)
+	r := s.mustStake(t, s.adapter.Stake, s.stakeRequest(v))
+	s.requireSent(t, r)
+	_, before := s.setAt(t, r.Effective-1).Find(id.Address)
 	require.False(t, before, "in the set before height %d", r.Effective)
-	m, ok := s.at(t, r.Effective).Find(id.Address)
+	m, ok := s.setAt(t, r.Effective).Find(id.Address)
 	require.True(t, ok, "in the set at height %d", r.Effective)
 	require.Positive(t, m.Power)
 	height := r.Effective
@@ -252,7 +265,7 @@ func (s *suite) joins(t *testing.T, v keys.Validator) {
 	}
 }
 
-func (s *suite) sent(t *testing.T, r chain.Receipt) {
+func (s *suite) requireSent(t *testing.T, r chain.Receipt) {
 	t.Helper()
 	require.True(t, r.Sent)
 	require.NotEmpty(t, r.Hash)
@@ -263,26 +276,26 @@ func (s *suite) sent(t *testing.T, r chain.Receipt) {
 
 func (s *suite) leaves(t *testing.T, v keys.Validator) {
 	id := s.identity(t, v)
-	r := s.sureToLeave(t, s.adapter.Unstake, s.unstake(v))
-	s.sent(t, r)
-	_, before := s.at(t, r.Effective-1).Find(id.Address)
+	r := s.mustUnstake(t, s.adapter.Unstake, s.unstakeRequest(v))
+	s.requireSent(t, r)
+	_, before := s.setAt(t, r.Effective-1).Find(id.Address)
 	require.True(t, before, "in the set before height %d", r.Effective)
-	_, after := s.at(t, r.Effective).Find(id.Address)
+	_, after := s.setAt(t, r.Effective).Find(id.Address)
 	require.False(t, after, "in the set at height %d", r.Effective)
 }
 
 var errLock = fault.New(fault.LockLost, "another run holds the lock")
 
 func (s *suite) lostLock(t *testing.T) {
-	gate := s.gate(t)
-	r := s.stake(s.Newcomers[0])
+	proxy := s.startProxy(t)
+	r := s.stakeRequest(s.Newcomers[0])
 	var recorded chain.InFlight
 	r.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
 		recorded = tx
 		return nil
 	}
 	r.Origin.Check = func(context.Context) error { return errLock }
-	_, err := gate.adapter.Stake(t.Context(), r)
+	_, err := proxy.adapter.Stake(t.Context(), r)
 	require.ErrorIs(t, err, errLock)
 	outcome, unknown := s.adapter.Outcome(t.Context(), recorded)
 	require.NoError(t, unknown)
@@ -290,24 +303,24 @@ func (s *suite) lostLock(t *testing.T) {
 	if !recorded.Expires || outcome.Height < recorded.Until {
 		require.Equal(t, chain.TxPending, outcome.State, "another process cannot know that it was not sent")
 	}
-	s.refused(t, err, fault.LockLost)
-	require.Empty(t, gate.broadcasts())
+	s.requireFault(t, err, fault.LockLost)
+	require.Empty(t, proxy.broadcasts())
 	require.Equal(t, chain.Unstaked, s.record(t, s.Newcomers[0]).Status)
 }
 
-func (s *suite) lostAnswer(t *testing.T) {
-	gate := s.gate(t)
-	gate.loseAnswers(1)
-	var told []string
-	request := s.stake(s.Newcomers[1])
-	request.Origin.Sending = func(hash string) { told = append(told, hash) }
+func (s *suite) lostResponse(t *testing.T) {
+	proxy := s.startProxy(t)
+	proxy.loseAnswers(1)
+	var announced []string
+	request := s.stakeRequest(s.Newcomers[1])
+	request.Origin.Sending = func(hash string) { announced = append(announced, hash) }
 	var recorded chain.InFlight
 	request.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
 		recorded = tx
 		return nil
 	}
-	r := s.sure(t, gate.adapter.Stake, request)
-	s.sent(t, r)
+	r := s.mustStake(t, proxy.adapter.Stake, request)
+	s.requireSent(t, r)
 	require.Equal(t, r.Hash, recorded.Hash)
 	s.eventually(t, "another adapter to learn the outcome", func() error {
 		o, err := s.adapter.Outcome(t.Context(), recorded)
@@ -316,21 +329,21 @@ func (s *suite) lostAnswer(t *testing.T) {
 		}
 		return err
 	})
-	require.Contains(t, told, r.Hash, "the hash is reported before the transaction is sent")
-	require.Len(t, gate.broadcasts(), 1, "different transactions")
+	require.Contains(t, announced, r.Hash, "the hash is reported before the transaction is sent")
+	require.Len(t, proxy.broadcasts(), 1, "different transactions")
 	id := s.identity(t, s.Newcomers[1])
-	_, ok := s.at(t, r.Effective).Find(id.Address)
+	_, ok := s.setAt(t, r.Effective).Find(id.Address)
 	require.True(t, ok)
 }
 
-func (s *suite) race(t *testing.T) {
+func (s *suite) concurrentUnstakes(t *testing.T) {
 	v := s.Newcomers[1]
 	hashes := map[string]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			r, err := s.adapter.Unstake(t.Context(), s.unstake(v))
+			r, err := s.adapter.Unstake(t.Context(), s.unstakeRequest(v))
 			if err != nil {
 				t.Errorf("unstake: %v", err)
 				return
@@ -346,8 +359,8 @@ func (s *suite) race(t *testing.T) {
 	require.Len(t, hashes, 1)
 }
 
-// everything is every question and effect of an adapter.
-func (s *suite) everything(t *testing.T, a chain.Adapter) map[string]error {
+// callEach calls the adapter's main queries and transactions, and returns their errors by method name.
+func (s *suite) callEach(t *testing.T, a chain.Adapter) map[string]error {
 	t.Helper()
 	ctx, e, v := t.Context(), a.Endpoints()[0], s.Newcomers[0]
 	id := s.identity(t, v)
@@ -356,52 +369,54 @@ func (s *suite) everything(t *testing.T, a chain.Adapter) map[string]error {
 	_, out["Set"] = a.Set(ctx, e, 1)
 	_, out["Commits"] = a.Commits(ctx, e, 1, 1)
 	_, out["Record"] = a.Record(ctx, id)
-	out["Preflight"] = a.Preflight(ctx, s.stake(s.Newcomers[1]))
-	_, out["Stake"] = a.Stake(ctx, s.stake(s.Newcomers[1]))
-	_, out["Unstake"] = a.Unstake(ctx, s.unstake(v))
+	out["Preflight"] = a.Preflight(ctx, s.stakeRequest(s.Newcomers[1]))
+	_, out["Stake"] = a.Stake(ctx, s.stakeRequest(s.Newcomers[1]))
+	_, out["Unstake"] = a.Unstake(ctx, s.unstakeRequest(v))
 	return out
 }
 
 func (s *suite) wrongChain(t *testing.T) {
 	a, err := s.New(s.ChainID+"-other", s.Endpoints)
 	require.NoError(t, err)
-	for what, err := range s.everything(t, a) {
+	for what, err := range s.callEach(t, a) {
 		t.Log(what, err)
-		s.refused(t, err, fault.Config)
+		s.requireFault(t, err, fault.Config)
 		require.ErrorContains(t, err, s.ChainID, what)
 	}
 }
 
-func (s *suite) garbage(t *testing.T) {
+func (s *suite) invalidResponses(t *testing.T) {
 	for name, body := range map[string]string{
-		"a page": "<html>login</html>", "nothing": "", "a truncated response": `{"jsonrpc":"2.0","id":1,"result":{"no`, "null": "null", "a number": "17",
+		"a page": "<html>login</html>", "nothing": "",
+		"a truncated response": `{"jsonrpc":"2.0","id":1,"result":{"no`, "null": "null",
+		"a number":        "17",
 		"an empty object": "{}",
 	} {
-		gate := s.gate(t)
-		gate.answer(body)
-		for what, err := range s.everything(t, gate.adapter) {
+		proxy := s.startProxy(t)
+		proxy.answer(body)
+		for what, err := range s.callEach(t, proxy.adapter) {
 			require.Error(t, err, "%s for %s", name, what)
-			s.refused(t, err, fault.Chain, fault.Transient)
-			require.ErrorContains(t, err, gate.host(), what)
+			s.requireFault(t, err, fault.Chain, fault.Transient)
+			require.ErrorContains(t, err, proxy.host(), what)
 		}
-		require.Empty(t, gate.broadcasts(), "nothing is sent after an invalid response")
+		require.Empty(t, proxy.broadcasts(), "nothing is sent after an invalid response")
 	}
 }
 
-func (s *suite) silence(t *testing.T) {
-	gate := s.gate(t)
-	gate.hang()
-	_, err := gate.adapter.Record(t.Context(), s.identity(t, s.Newcomers[0]))
-	s.refused(t, err, fault.Transient)
+func (s *suite) unresponsiveNode(t *testing.T) {
+	proxy := s.startProxy(t)
+	proxy.hang()
+	_, err := proxy.adapter.Record(t.Context(), s.identity(t, s.Newcomers[0]))
+	s.requireFault(t, err, fault.Transient)
 
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errLock)
 	defer cancel()
-	_, err = gate.adapter.Stake(ctx, s.stake(s.Newcomers[1]))
+	_, err = proxy.adapter.Stake(ctx, s.stakeRequest(s.Newcomers[1]))
 	require.ErrorIs(t, err, errLock, "the error reports the cause of the cancellation")
-	s.refused(t, err, fault.LockLost)
+	s.requireFault(t, err, fault.LockLost)
 }
 
-func (s *suite) gone(t *testing.T) {
+func (s *suite) nodeDown(t *testing.T) {
 	a, err := s.New(s.ChainID, append([]chain.Endpoint{"http://127.0.0.1:1"}, s.Endpoints...))
 	require.NoError(t, err)
 	r, err := a.Record(t.Context(), s.identity(t, s.Newcomers[0]))
@@ -415,9 +430,9 @@ func (s *suite) jailed(t *testing.T) {
 	require.Equal(t, chain.Jailed, s.record(t, v).Status)
 	var r chain.Receipt
 	s.eventually(t, "end of the jail period", func() (err error) {
-		r, err = s.adapter.Unjail(t.Context(), s.unstake(v))
+		r, err = s.adapter.Unjail(t.Context(), s.unstakeRequest(v))
 		return err
 	})
-	s.sent(t, r)
+	s.requireSent(t, r)
 	require.Equal(t, chain.Bonded, s.record(t, v).Status)
 }

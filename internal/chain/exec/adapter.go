@@ -25,7 +25,7 @@ import (
 // parallel is how many commands run at the same time.
 const parallel = 4
 
-// Adapter implements chain.Adapter. It may be used by several goroutines.
+// Adapter implements chain.Adapter by running a chain's command-line tool. It is safe for concurrent use.
 type Adapter struct {
 	*Config
 	chainID      string
@@ -36,14 +36,13 @@ type Adapter struct {
 	alreadySent  *regexp.Regexp
 
 	mu         sync.Mutex
-	identities map[[sha256.Size]byte]chain.Identity // by the hash of both keys
+	identities map[[sha256.Size]byte]chain.Identity // cache, by the hash of the consensus address and the operator key
 }
 
 var _ chain.Adapter = (*Adapter)(nil)
 
-// New makes an adapter for the chain chainID, whose nodes are at endpoints. Its
-// one option is "commands", a Config in YAML. An error is a fault.Config.
-// Nothing is run.
+// New returns an adapter for the chain chainID, whose nodes are at endpoints. Its only option is
+// "commands", a Config in YAML. New runs no command, and any error is a fault.Config.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
 	c, err := parse(options)
 	if err != nil {
@@ -54,7 +53,8 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 	}
 	return &Adapter{
 		Config: c, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[[sha256.Size]byte]chain.Identity{},
-		voteForBlock: pattern(c.VoteForBlock), voteForNil: pattern(c.VoteForNil), sequence: pattern(c.SequenceTrouble), alreadySent: pattern(c.AlreadySent),
+		voteForBlock: pattern(c.VoteForBlock), voteForNil: pattern(c.VoteForNil),
+		sequence: pattern(c.SequenceTrouble), alreadySent: pattern(c.AlreadySent),
 	}, nil
 }
 
@@ -77,8 +77,7 @@ func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) {
 // Endpoints implements chain.Adapter.
 func (a *Adapter) Endpoints() []chain.Endpoint { return slices.Clone(a.endpoints) }
 
-// Check implements chain.Adapter: what the commands' settings mean to the chain is
-// known to its tool alone.
+// Check implements chain.Adapter. It checks nothing, because only the tool can interpret the commands' arguments.
 func (a *Adapter) Check(context.Context, []chain.Identity) error { return nil }
 
 // Power implements chain.Adapter.
@@ -105,30 +104,31 @@ func (a *Adapter) power(tokens string) int64 {
 	if !ok {
 		return 0
 	}
-	if n.Quo(n, big.NewInt(a.PowerReduction)); !n.IsInt64() {
+	n.Quo(n, big.NewInt(a.PowerReduction))
+	if !n.IsInt64() {
 		return 0
 	}
 	return n.Int64()
 }
 
-// Node implements chain.Observer. A tool that doesn't tell the number of peers is
-// taken to have some.
+// Node implements chain.Observer. If the tool does not report the number of peers, Peers is 1.
 func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
 	r, err := a.call(ctx, &a.Config.Node, Data{ChainID: a.chainID, Node: string(e)}, nil)
 	if err != nil {
 		return n, err
 	}
 	n.Peers = 1
-	var peers, catching, at string
+	var peers, catchingUp, blockTime string
 	for name, to := range map[string]*string{
-		"chainID": &n.ChainID, "version": &n.Version, "nodeID": &n.NodeID, "time": &at, "appHash": &n.AppHash, "catchingUp": &catching, "address": &n.Address, "peers": &peers,
+		"chainID": &n.ChainID, "version": &n.Version, "nodeID": &n.NodeID, "time": &blockTime, "appHash": &n.AppHash,
+		"catchingUp": &catchingUp, "address": &n.Address, "peers": &peers,
 	} {
 		if *to, err = r.one(name); err != nil {
 			return n, err
 		}
 	}
 	if n.ChainID == "" {
-		return n, r.garbage("chainID", errors.New("the value is empty"))
+		return n, r.invalidResult("chainID", errors.New("the value is empty"))
 	}
 	if n.ChainID != a.chainID {
 		return n, chain.OtherID(e, n.ChainID, a.chainID)
@@ -146,12 +146,12 @@ func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err
 		}
 		n.Peers = int(p)
 	}
-	if at != "" {
-		if n.BlockTime, err = time.Parse(time.RFC3339Nano, at); err != nil {
-			return n, r.garbage("time", err)
+	if blockTime != "" {
+		if n.BlockTime, err = time.Parse(time.RFC3339Nano, blockTime); err != nil {
+			return n, r.invalidResult("time", err)
 		}
 	}
-	n.CatchingUp = catching == "true"
+	n.CatchingUp = catchingUp == "true"
 	n.Address = strings.ToUpper(n.Address)
 	return n, nil
 }
@@ -182,25 +182,25 @@ func (a *Adapter) set(ctx context.Context, e chain.Endpoint, height int64) (chai
 		return chain.Set{}, err
 	}
 	if len(pubKeys) == 0 || len(pubKeys) != len(powers) {
-		return chain.Set{}, r.garbage("powers", fmt.Errorf("%d powers for %d keys", len(powers), len(pubKeys)))
+		return chain.Set{}, r.invalidResult("powers", fmt.Errorf("%d powers for %d keys", len(powers), len(pubKeys)))
 	}
 	set := chain.Set{Height: height}
 	for i, text := range pubKeys {
 		key, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || len(key) != ed25519.PublicKeySize {
-			return chain.Set{}, r.garbage("pubKeys", fmt.Errorf("%q is not an ed25519 key in base64", clip(text)))
+			return chain.Set{}, r.invalidResult("pubKeys", fmt.Errorf("%q is not an ed25519 key in base64", clip(text)))
 		}
 		power, ok := new(big.Int).SetString(powers[i], 10)
 		if !ok || !power.IsInt64() || power.Sign() < 0 {
-			return chain.Set{}, r.garbage("powers", fmt.Errorf("%q is not a voting power", clip(powers[i])))
+			return chain.Set{}, r.invalidResult("powers", fmt.Errorf("%q is not a voting power", clip(powers[i])))
 		}
 		set.Members = append(set.Members, chain.Member{Address: keys.Address(key), PubKey: key, Power: power.Int64()})
 	}
 	return set, nil
 }
 
-// Commits implements chain.Observer. The set is read at both ends, and at each height
-// between them only when those differ: a tool takes its time.
+// Commits implements chain.Observer. Each query starts a process, so Commits reads the set only at from
+// and to. It reads the sets in between only if those two differ.
 func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from > 1000 {
 		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
@@ -226,7 +226,8 @@ func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64)
 			defer func() { <-free }()
 			height, set := from+int64(i), last
 			if !same {
-				if set, errs[i] = a.set(ctx, e, height); errs[i] != nil {
+				set, errs[i] = a.set(ctx, e, height)
+				if errs[i] != nil {
 					return
 				}
 			}
@@ -237,7 +238,7 @@ func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64)
 	return out, errors.Join(errs...)
 }
 
-// commit reads one commit. A member of the set that isn't named in it is absent.
+// commit reads one commit. A member of the set that the commit does not list is absent.
 func (a *Adapter) commit(ctx context.Context, e chain.Endpoint, height int64, set chain.Set) (c chain.Commit, err error) {
 	r, err := a.call(ctx, &a.Commit, Data{ChainID: a.chainID, Node: string(e), Height: height}, nil)
 	if err != nil {
@@ -252,7 +253,7 @@ func (a *Adapter) commit(ctx context.Context, e chain.Endpoint, height int64, se
 		return c, err
 	}
 	if len(votes) != len(addresses) || len(votes) == 0 {
-		return c, r.garbage("votes", fmt.Errorf("%d votes for %d validators", len(votes), len(addresses)))
+		return c, r.invalidResult("votes", fmt.Errorf("%d votes for %d validators", len(votes), len(addresses)))
 	}
 	c = chain.Commit{Height: height, Votes: map[string]chain.Vote{}}
 	for _, m := range set.Members {
@@ -262,7 +263,7 @@ func (a *Adapter) commit(ctx context.Context, e chain.Endpoint, height int64, se
 		address, err := consensusAddress(text)
 		switch {
 		case err != nil:
-			return c, r.garbage("addresses", err)
+			return c, r.invalidResult("addresses", err)
 		case address == "":
 		case a.voteForBlock.MatchString(votes[i]):
 			c.Votes[address] = chain.ForBlock
@@ -275,12 +276,12 @@ func (a *Adapter) commit(ctx context.Context, e chain.Endpoint, height int64, se
 		return c, err
 	}
 	if c.Time, err = time.Parse(time.RFC3339Nano, at); err != nil {
-		return c, r.garbage("time", err)
+		return c, r.invalidResult("time", err)
 	}
 	return c, nil
 }
 
-// consensusAddress reads 20 bytes in hex or base64, or nothing.
+// consensusAddress converts an address from hex or base64 to uppercase hex. An empty text stays empty.
 func consensusAddress(text string) (string, error) {
 	if text == "" {
 		return "", nil
@@ -304,11 +305,14 @@ func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*a.Timeout.Duration)
 	defer cancel()
 	var id chain.Identity
-	err := a.withKey(ctx, k, func(_ Data, of chain.Identity) error { id = of; return nil })
+	err := a.withKey(ctx, k, func(_ Data, derived chain.Identity) error {
+		id = derived
+		return nil
+	})
 	return id, err
 }
 
-// withKey runs f with the operator's key loaded into a folder in memory.
+// withKey loads the operator key into a temporary in-memory home directory for the tool, and calls f.
 func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, chain.Identity) error) error {
 	if len(k.Operator) == 0 {
 		return fault.New(fault.Config, "%s has no operator key, and the exec adapter cannot find an operator by its consensus key", k.Source).
@@ -316,7 +320,7 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 	}
 	address := keys.Address(k.Consensus)
 	d := Data{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(k.Consensus), Denom: a.Denom}
-	dir, done, err := home()
+	dir, done, err := makeHome()
 	if err != nil {
 		return err
 	}
@@ -342,9 +346,11 @@ func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, ch
 			if err != nil {
 				return fmt.Errorf("derive an address from the key in %s: %w", k.Source, err)
 			}
-			if *part.to = strings.TrimSpace(string(r.text)); *part.to == "" || len(*part.to) > 200 || strings.ContainsAny(*part.to, " \n") {
-				return fault.New(fault.Chain, "%s %w: %q is not an address", r.what, chain.ErrInvalidResponse, clip(redact(*part.to, k.Operator, "")))
+			address := strings.TrimSpace(string(r.text))
+			if address == "" || len(address) > 200 || strings.ContainsAny(address, " \n") {
+				return fault.New(fault.Chain, "%s %w: %q is not an address", r.what, chain.ErrInvalidResponse, clip(redact(address, k.Operator, "")))
 			}
+			*part.to = address
 		}
 		a.mu.Lock()
 		a.identities[pair] = id
@@ -368,18 +374,21 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record
 	return r, err
 }
 
-// record asks one node; known tells whether the chain has a record at all.
+// record queries a validator's record on one node. known is false if the validator does not exist on the chain.
 func (a *Adapter) record(ctx context.Context, e chain.Endpoint, n chain.Node, id chain.Identity) (r chain.Record, known bool, err error) {
 	r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: n.Height}
-	got, err := a.call(ctx, &a.Config.Record, Data{ChainID: a.chainID, Node: string(e), Operator: id.Operator, Account: id.Account, Address: id.Address}, nil)
+	d := Data{ChainID: a.chainID, Node: string(e), Operator: id.Operator, Account: id.Account, Address: id.Address}
+	got, err := a.call(ctx, &a.Config.Record, d, nil)
 	if errors.Is(err, errNotFound) {
 		return r, false, nil
 	}
 	if err != nil {
 		return r, false, err
 	}
-	var word, jailed, until, key string
-	for name, to := range map[string]*string{"status": &word, "tokens": &r.Tokens, "jailed": &jailed, "jailedUntil": &until, "pubKey": &key} {
+	var status, jailed, until, key string
+	for name, to := range map[string]*string{
+		"status": &status, "tokens": &r.Tokens, "jailed": &jailed, "jailedUntil": &until, "pubKey": &key,
+	} {
 		if *to, err = got.one(name); err != nil {
 			return r, false, err
 		}
@@ -390,21 +399,22 @@ func (a *Adapter) record(ctx context.Context, e chain.Endpoint, n chain.Node, id
 	case r.Tokens == "":
 		r.Tokens, tokens = "0", new(big.Int)
 	case !ok:
-		return r, false, got.garbage("tokens", fmt.Errorf("%q is not a number", clip(r.Tokens)))
+		return r, false, got.invalidResult("tokens", fmt.Errorf("%q is not a number", clip(r.Tokens)))
 	}
 	if tokens.Sign() == 0 {
 		statuses = a.StatusesWithoutStake
 	}
 	r.Power = a.power(r.Tokens)
-	if r.Status, ok = statuses[word]; !ok {
-		return r, false, got.garbage("status", fmt.Errorf("unknown status %q", clip(word)))
+	r.Status, ok = statuses[status]
+	if !ok {
+		return r, false, got.invalidResult("status", fmt.Errorf("unknown status %q", clip(status)))
 	}
 	if jailed == "true" && tokens.Sign() > 0 {
 		r.Status = chain.Jailed
 	}
 	if until != "" {
 		if r.JailedUntil, err = time.Parse(time.RFC3339Nano, until); err != nil {
-			return r, false, got.garbage("jailedUntil", err)
+			return r, false, got.invalidResult("jailedUntil", err)
 		}
 	}
 	if raw, err := base64.StdEncoding.DecodeString(key); err == nil && len(raw) == ed25519.PublicKeySize {

@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// optionCommands is the one option: a Config in YAML.
+// optionCommands is the adapter's only option. Its value is a Config in YAML.
 const optionCommands = "commands"
 
 // Config describes a chain's command-line tool. Arguments and files may hold
@@ -44,7 +44,7 @@ type Config struct {
 	Statuses             map[string]chain.Status `json:"statuses"`
 	StatusesWithoutStake map[string]chain.Status `json:"statusesWithoutStake"`
 	// SequenceTrouble matches the rejection of a transaction whose account sequence was already used.
-	// The effect is then retried.
+	// The adapter then signs the transaction again.
 	SequenceTrouble string `json:"sequenceTrouble,omitempty"`
 	// AlreadySent matches the result of broadcasting a transaction that the node already has: the
 	// tool's error, or "code CODE: LOG".
@@ -59,10 +59,10 @@ type Config struct {
 	// Node queries the status of {{.Node}}. Results: chainID, height, and optionally version, nodeID,
 	// time, appHash, catchingUp, peers, address, power.
 	Node Command `json:"node"`
-	// Set is the set that decides {{.Height}}: pubKeys (base64, ed25519), powers.
+	// Set queries the validator set at {{.Height}}. Results: pubKeys (base64, ed25519), powers.
 	Set Command `json:"set"`
-	// Commit is the commit of {{.Height}}: addresses and votes, and time. A vote for
-	// the block matches VoteForBlock, one for nil VoteForNil.
+	// Commit queries the commit of {{.Height}}. Results: addresses, votes, and optionally time. The regular
+	// expression VoteForBlock matches a vote for the block, and VoteForNil matches a vote for nil.
 	Commit       Command `json:"commit"`
 	VoteForBlock string  `json:"voteForBlock"`
 	VoteForNil   string  `json:"voteForNil,omitempty"`
@@ -81,8 +81,8 @@ type Config struct {
 	UnjailAfterStake bool   `json:"unjailAfterStake,omitempty"`
 	Unstake          Effect `json:"unstake"`
 	Unjail           Effect `json:"unjail,omitempty"`
-	// Encode prints a signed transaction, in {{.Home}}/signed, as base64: its SHA-256
-	// is the hash. Broadcast sends it: code, log.
+	// Encode prints the signed transaction in {{.Home}}/signed as base64. The SHA-256 of the decoded bytes
+	// is the transaction's hash. Broadcast sends the transaction. Its results: code, log.
 	Encode    Command `json:"encode"`
 	Broadcast Command `json:"broadcast"`
 }
@@ -106,10 +106,10 @@ type Command struct {
 	notFound *regexp.Regexp
 }
 
-// Effect is the calls that leave a signed transaction in {{.Home}}/signed.
+// Effect is a sequence of commands that writes a signed transaction to {{.Home}}/signed.
 type Effect []Command
 
-// Data is what placeholders stand for.
+// Data holds the values of the placeholders.
 type Data struct {
 	ChainID, Node, Home, KeyFile string
 	Height, TimeoutHeight        int64
@@ -117,11 +117,11 @@ type Data struct {
 	Operator, Account, Address   string
 	PubKey                       string // base64
 	Moniker, Amount, Denom, Memo string
-	Tokens                       string // of the record, decimal digits
+	Tokens                       string // the validator's current stake, in decimal digits
 }
 
-// values are the placeholders' names and what they stand for. A template package
-// would do more, and keep the linker from leaving out half of the program.
+// values maps each placeholder's name to its value. text/template is avoided, because its use of reflection
+// disables the linker's removal of unused methods, which makes the binary much larger.
 func (d Data) values() map[string]string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return map[string]string{
@@ -163,8 +163,10 @@ func parse(options map[string]string) (*Config, error) {
 		}
 	}
 	check(c.Program != "", "`program` is missing")
-	check(c.Timeout.Duration >= time.Second && c.Timeout.Duration <= 10*time.Minute, "timeout %s must be from 1s to 10m", c.Timeout.Duration)
-	check(c.HaltAfter.Duration >= time.Second && c.HaltAfter.Duration <= 24*time.Hour, "haltAfter %s must be from 1s to 24h", c.HaltAfter.Duration)
+	check(c.Timeout.Duration >= time.Second && c.Timeout.Duration <= 10*time.Minute,
+		"timeout %s must be from 1s to 10m", c.Timeout.Duration)
+	check(c.HaltAfter.Duration >= time.Second && c.HaltAfter.Duration <= 24*time.Hour,
+		"haltAfter %s must be from 1s to 24h", c.HaltAfter.Duration)
 	check(c.TimeoutBlocks >= 2 && c.TimeoutBlocks <= 10000, "timeoutBlocks %d must be from 2 to 10000", c.TimeoutBlocks)
 	check(c.ChangeDelay >= 0 && c.ChangeDelay <= 10000, "changeDelay %d must be from 0 to 10000", c.ChangeDelay)
 	check(c.PowerReduction > 0, "powerReduction must be positive")
@@ -207,7 +209,8 @@ func parse(options map[string]string) (*Config, error) {
 			problems = append(problems, e[i].compile(fmt.Sprintf("%s[%d]", name, i)))
 			signed = signed || e[i].SaveAs == fileSigned
 		}
-		check(signed || len(e) == 0, "%s does not write the file %s: add saveAs: %s to the command that signs", name, fileSigned, fileSigned)
+		check(signed || len(e) == 0, "%s does not write the file %s: add saveAs: %s to the command that signs",
+			name, fileSigned, fileSigned)
 	}
 	check(len(c.Stake) > 0 && len(c.Unstake) > 0, "stake and unstake are required")
 	if err := errors.Join(problems...); err != nil {

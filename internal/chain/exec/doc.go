@@ -1,18 +1,18 @@
-// Package exec supports any chain through the chain's command-line tool. Each query and effect is a
+// Package exec supports any chain through the chain's command-line tool. Each command is a
 // list of arguments with placeholders, and results are extracted with JSONPath. The configuration
 // is one YAML document, Config, in the option "commands".
 //
 // Guarantees:
 //   - No shell is used: an argument stays one argument, whatever a placeholder expands to.
 //   - An operator key is written only to files with mode 0600 in an in-memory (tmpfs) directory
-//     with mode 0700, which is removed when the effect ends. The key never appears in an argument
+//     with mode 0700, which is removed after each use. The key never appears in an argument
 //     or the environment, and is redacted from the tool's output before that output is quoted.
 //   - Every command has a time limit and an output limit. If it exceeds either, its whole process
 //     group is killed.
 //   - A transaction is signed before it is sent, so its hash can be reported and searched for, and
-//     the same bytes are resent after a lost response. An effect completes when the tool finds the
+//     the same bytes are resent after a lost response. The wait ends when the tool finds the
 //     transaction in a block with code 0.
-//   - An effect queries the validator first, and does not resend a change that is already applied.
+//   - The adapter queries the validator first, and does not resend a change that is already applied.
 //
 // The adapter cannot detect incorrect results from the tool. Each query starts a process, so
 // checking a network with many validators takes seconds.

@@ -264,7 +264,7 @@ func FuzzAnswers(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, command := range []*Command{&c.Node, &c.Set, &c.Commit, &c.Record, &c.Tx} {
-			a := answer{command: command, text: []byte(text)}
+			a := output{command: command, text: []byte(text)}
 			if err := decode(&a); err != nil {
 				continue
 			}

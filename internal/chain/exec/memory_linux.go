@@ -5,10 +5,10 @@ import (
 	"syscall"
 )
 
-// tmpfsMagic is the type of file systems in memory (statfs(2)).
+// tmpfsMagic is the file system type of tmpfs in statfs(2).
 const tmpfsMagic = 0x01021994
 
-// inMemory returns nil if a folder is in memory.
+// inMemory returns an error unless a directory is on tmpfs.
 func inMemory(dir string) error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {

@@ -18,48 +18,65 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
-// The names of the options, with the defaults.
+// defaults lists every option with its default value.
 var defaults = map[string]string{
-	"relayChains":       "0001",                        // comma separated; validators don't use them, but a stake names some
-	"serviceURL":        "validator-{id}-pocket:42069", // host:port of the validator; {id} is 001 for ordinal 0, {ordinal} 0
-	"genesisValidators": "0",                           // ordinals below are never staked or unstaked
-	"unstakedLeave":     "false",                       // whether nodes stop counting who has unstaked
-	"restake":           "false",                       // whether nodes take a stake of who has unstaked
-	"signatureWindow":   "4",                           // blocks of which one must hold a validator's signature
-	"haltAfter":         "90s",                         // without a block for this long, or ten block times, a wait ends
-	"txTimeoutBlocks":   "20",                          // for how many blocks a transaction is looked for
+	// Comma-separated relay chain IDs. A stake message must list some, although validators do not use them.
+	"relayChains": "0001",
+	// The validator's host:port. For the first pod, {id} is 001 and {ordinal} is 0.
+	"serviceURL": "validator-{id}-pocket:42069",
+	// Validators with a lower StatefulSet ordinal are never staked or unstaked.
+	"genesisValidators": "0",
+	// Whether the nodes remove an unstaked validator from the consensus set.
+	"unstakedLeave": "false",
+	// Whether the nodes apply a stake of a validator that has unstaked.
+	"restake": "false",
+	// A validator counts as signing if one of this many recent blocks has its signature.
+	"signatureWindow": "4",
+	// A wait fails after this long without a block, but after at least ten block times.
+	"haltAfter": "90s",
+	// The number of blocks for which the adapter waits for a transaction.
+	"txTimeoutBlocks": "20",
 }
 
-// Adapter implements chain.Adapter. It may be used by several goroutines.
+// Adapter implements chain.Adapter. It is safe for concurrent use.
 type Adapter struct {
-	chainID    string
-	endpoints  []chain.Endpoint
-	http       *http.Client
-	chains     []string
-	serviceURL string
-	genesis    int
-	leave      bool
-	restake    bool
-	window     int64
-	still      time.Duration
-	blocks     int64
+	chainID   string
+	endpoints []chain.Endpoint
+	http      *http.Client
+
+	// The parsed options; see defaults.
+	relayChains       []string
+	serviceURL        string
+	genesisValidators int
+	unstakedLeave     bool
+	restake           bool
+	signatureWindow   int64
+	haltAfter         time.Duration
+	txTimeoutBlocks   int64
 }
 
 var _ chain.Adapter = (*Adapter)(nil)
 
-// New makes an adapter for the network chainID (network_id of its blocks), whose
-// nodes' RPC is at endpoints. The options, all of which may be left out, are
-// relayChains, serviceURL, genesisValidators, unstakedLeave, restake,
-// signatureWindow, haltAfter and txTimeoutBlocks. An error is a fault.Config with
-// every problem. Nothing is asked of the nodes.
+// New returns an adapter for the network chainID (the network_id of its blocks), whose nodes serve RPC at
+// endpoints. defaults lists the options, which are all optional. An error is a fault.Config that lists every
+// problem. New sends no request.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
 	o := chain.ReadOptions(options, defaults)
 	a := &Adapter{
-		chainID: chainID, endpoints: slices.Clone(endpoints),
-		http:   &http.Client{Transport: proxy.Transport(), CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
-		chains: strings.Split(o.Text("relayChains"), ","), serviceURL: o.Text("serviceURL"),
-		genesis: int(o.Number("genesisValidators", 0, 1000)), leave: o.Bool("unstakedLeave"), restake: o.Bool("restake"),
-		window: o.Number("signatureWindow", 1, 100), blocks: o.Number("txTimeoutBlocks", 2, 10000), still: o.Duration("haltAfter"),
+		chainID:   chainID,
+		endpoints: slices.Clone(endpoints),
+		http: &http.Client{
+			Transport:     proxy.Transport(),
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+		relayChains:       strings.Split(o.Text("relayChains"), ","),
+		serviceURL:        o.Text("serviceURL"),
+		genesisValidators: int(o.Number("genesisValidators", 0, 1000)),
+		unstakedLeave:     o.Bool("unstakedLeave"),
+		restake:           o.Bool("restake"),
+		signatureWindow:   o.Number("signatureWindow", 1, 100),
+		txTimeoutBlocks:   o.Number("txTimeoutBlocks", 2, 10000),
+		haltAfter:         o.Duration("haltAfter"),
 	}
 	if a.serviceURL == "" || strings.Contains(a.serviceURL, "://") {
 		o.Bad("serviceURL", "host:port, without a scheme")
@@ -82,21 +99,21 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 func (a *Adapter) ChainID() string { return a.chainID }
 
 // WaitTimings implements chain.Nodes.
-func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) { return pollEvery, a.still }
+func (a *Adapter) WaitTimings() (poll, haltAfter time.Duration) { return pollEvery, a.haltAfter }
 
 // Endpoints implements chain.Adapter.
 func (a *Adapter) Endpoints() []chain.Endpoint { return slices.Clone(a.endpoints) }
 
-// Check implements chain.Adapter: no option repeats what the chain knows.
+// Check implements chain.Adapter. It checks nothing, because no option can be compared with the chain.
 func (a *Adapter) Check(context.Context, []chain.Identity) error { return nil }
 
-// Identity implements chain.Adapter: one key is all that a validator has.
+// Identity implements chain.Adapter. A validator's single key serves as consensus, operator and account key.
 func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
 	if _, err := newSigner(k); err != nil && len(k.Operator) > 0 {
 		return chain.Identity{}, err
 	}
-	at := keys.Address(k.Consensus)
-	return chain.Identity{Operator: strings.ToLower(at), Account: strings.ToLower(at), Address: at, PubKey: k.Consensus}, nil
+	addr := keys.Address(k.Consensus)
+	return chain.Identity{Operator: strings.ToLower(addr), Account: strings.ToLower(addr), Address: addr, PubKey: k.Consensus}, nil
 }
 
 // amount reads an amount in uPOKT, with or without the unit.
@@ -116,8 +133,8 @@ func (a *Adapter) Power(text string) (int64, error) {
 	return 1, nil
 }
 
-// Node implements chain.Observer. A node tells neither its key nor its peers, so
-// Address is empty and Peers is 1; it counts as catching up until it has a block.
+// Node implements chain.Observer. A node reports neither its key nor its peers, so Address is empty and
+// Peers is 1. A node counts as catching up until it has a block.
 func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
 	if n.Height, err = a.height(ctx, e); err != nil {
 		return n, err
@@ -134,19 +151,20 @@ func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err
 	if err != nil {
 		return n, err
 	}
-	if n.ChainID = b.Header.NetworkID; n.ChainID != a.chainID {
+	n.ChainID = b.Header.NetworkID
+	if n.ChainID != a.chainID {
 		return n, chain.OtherID(e, n.ChainID, a.chainID)
 	}
 	n.BlockTime, n.AppHash = b.at, strings.ToUpper(b.Header.StateHash)
 	return n, nil
 }
 
-// counts reports whether a row counts for consensus after the block of height.
-func (a *Adapter) counts(r record, height int64) bool {
-	return !a.leave || *r.UnstakingAt == -1 || *r.UnstakingAt > height
+// inConsensusSet reports whether a validator is in the consensus set after the block at height.
+func (a *Adapter) inConsensusSet(r record, height int64) bool {
+	return !a.unstakedLeave || *r.UnstakingAt == notUnstaking || *r.UnstakingAt > height
 }
 
-// Set implements chain.Observer: the rows after the block before.
+// Set implements chain.Observer. The set at a height comes from the validator table after the previous block.
 func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
 	n, err := a.Node(ctx, e)
 	if err != nil {
@@ -165,17 +183,18 @@ func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chai
 	}
 	set := chain.Set{Height: height}
 	for _, r := range rows {
-		if a.counts(r, before) {
+		if a.inConsensusSet(r, before) {
 			set.Members = append(set.Members, chain.Member{Address: r.upperAddress, PubKey: r.decodedKey, Power: 1})
 		}
 	}
 	if len(set.Members) == 0 {
-		return chain.Set{}, a.nonsense(e, "/v1/query/validators", "no validator is in the consensus set")
+		return chain.Set{}, a.invalidResponse(e, "/v1/query/validators", "no validator is in the consensus set")
 	}
 	return set, nil
 }
 
-// Commits implements chain.Observer; see signatureWindow.
+// Commits implements chain.Observer. A block holds just enough signatures for a quorum, so a validator
+// counts as having signed a block if it signed any of the last signatureWindow blocks.
 func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from > 1000 {
 		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
@@ -187,7 +206,7 @@ func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64)
 	if to > n.Height {
 		return nil, fault.New(fault.Transient, "query %s for commit %d: the node is at height %d", e, to, n.Height)
 	}
-	first := max(1, from-a.window+1)
+	first := max(1, from-a.signatureWindow+1)
 	signers := make([]map[string]bool, to-first+1)
 	times := make([]time.Time, len(signers))
 	for h := first; h <= to; h++ {
@@ -209,7 +228,7 @@ func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64)
 		c := chain.Commit{Height: h, Time: times[h-first], Votes: map[string]chain.Vote{}}
 		for _, m := range set.Members {
 			c.Votes[m.Address] = chain.Absent
-			for back := range min(a.window, h-first+1) {
+			for back := range min(a.signatureWindow, h-first+1) {
 				if signers[h-back-first][m.Address] {
 					c.Votes[m.Address] = chain.ForBlock
 				}
@@ -228,15 +247,17 @@ func (a *Adapter) Ask(ctx context.Context, f func(e chain.Endpoint, n chain.Node
 // Record implements chain.Adapter.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
 	err = a.Ask(ctx, func(e chain.Endpoint, n chain.Node) (err error) {
-		r, _, err = a.look(ctx, e, n, id.Address, hex.EncodeToString(id.PubKey))
+		r, _, err = a.readRecord(ctx, e, n, id.Address, hex.EncodeToString(id.PubKey))
 		return err
 	})
 	return r, err
 }
 
-// look reads a validator's record. unstaking is the height at which it leaves, or
-// left; -1 when it doesn't, 0 without a row.
-func (a *Adapter) look(ctx context.Context, e chain.Endpoint, n chain.Node, address, key string) (r chain.Record, unstaking int64, err error) {
+// readRecord reads a validator's record. unstaking is the height at which the validator leaves or has left.
+// It is notUnstaking if the validator has not unstaked, and 0 if the validator does not exist.
+func (a *Adapter) readRecord(
+	ctx context.Context, e chain.Endpoint, n chain.Node, address, key string,
+) (r chain.Record, unstaking int64, err error) {
 	r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: n.Height}
 	row, err := a.validator(ctx, e, address)
 	if errors.Is(err, errNoRecord) {
@@ -248,9 +269,9 @@ func (a *Adapter) look(ctx context.Context, e chain.Endpoint, n chain.Node, addr
 	r.Address = row.upperAddress
 	r.Foreign = key != "" && !strings.EqualFold(row.PublicKey, key)
 	switch at := *row.UnstakingAt; {
-	case at == -1 && *row.PausedAt >= 0:
-		r.Status = chain.Jailed // Pocket says paused
-	case at == -1:
+	case at == notUnstaking && *row.PausedAt >= 0:
+		r.Status = chain.Jailed // Pocket calls this paused
+	case at == notUnstaking:
 		r.Status = chain.Bonded
 	case at > n.Height:
 		r.Status = chain.Unstaking

@@ -22,21 +22,21 @@ import (
 
 const (
 	requestTimeout = 5 * time.Second
-	maxAnswer      = 32 << 20
+	maxResponse    = 32 << 20
 	perPage        = 1000
 	maxPages       = 100
-	quoted         = 120
+	maxQuoted      = 120
 )
 
-// Errors that callers decide on, always wrapped in a fault.Error.
+// Errors that callers test with errors.Is. They are always wrapped in a fault.Error.
 var (
-	errGarbage   = fmt.Errorf("%w to a Pocket RPC request", chain.ErrInvalidResponse)
-	errNoRecord  = errors.New("no such validator")
-	errCommitted = errors.New("the transaction is already in a block")
+	errInvalidResponse = fmt.Errorf("%w to a Pocket RPC request", chain.ErrInvalidResponse)
+	errNoRecord        = errors.New("no such validator")
+	errCommitted       = errors.New("the transaction is already in a block")
 )
 
-// The texts of a node's refusals, by code.
-var codeForm = regexp.MustCompile(`^CODE: (\d+), ERROR: (.*)$`)
+// codePattern matches the code and the message in a node's error response.
+var codePattern = regexp.MustCompile(`^CODE: (\d+), ERROR: (.*)$`)
 
 const (
 	codeSignature = 10
@@ -44,7 +44,10 @@ const (
 	codeCommitted = 95
 )
 
-// record is a row of the validators' table.
+// notUnstaking is the unstaking_height of a validator that has not unstaked.
+const notUnstaking = -1
+
+// record is a row of a node's validator table.
 type record struct {
 	Address      string `json:"address"`
 	PublicKey    string `json:"public_key"`
@@ -55,7 +58,7 @@ type record struct {
 	upperAddress string
 }
 
-// check reads what belongs together in a row.
+// check validates a row, and fills decodedKey and upperAddress.
 func (r *record) check() error {
 	key, err := hex.DecodeString(r.PublicKey)
 	if err != nil || len(key) != 32 {
@@ -74,7 +77,7 @@ func (r *record) check() error {
 	return nil
 }
 
-// block is what is read of a block.
+// block holds the fields of a block that the adapter uses.
 type block struct {
 	Header struct {
 		Height    int64  `json:"height"`
@@ -95,10 +98,10 @@ type block struct {
 			Hash string `json:"hash"`
 		} `json:"tx"`
 	} `json:"transactions"`
-	at time.Time
+	at time.Time // parsed Header.Timestamp
 }
 
-// call asks a node. A refusal by the application is an error that says so.
+// call sends a request to a node, and decodes the response. into is nil for an empty response, and a *string for the version.
 func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path string, request, into any) error {
 	base, err := comet.URL(e)
 	if err != nil {
@@ -138,59 +141,62 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 		return fail(err)
 	}
 	defer answer.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
+	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxResponse+1))
 	if err != nil {
 		return fail(err)
 	}
-	garbage := func(why any) error {
-		return fault.New(fault.Chain, "%s: the node %w: %v; the response begins with %q", what, errGarbage, why, fault.Clip(string(raw), quoted)).
+	invalid := func(why any) error {
+		return fault.New(fault.Chain, "%s: the node %w: %v; the response begins with %q",
+			what, errInvalidResponse, why, fault.Clip(string(raw), maxQuoted)).
 			Hint("check that the endpoint is the RPC port (usually 50832) of a Pocket node")
 	}
-	if len(raw) > maxAnswer {
-		return garbage("response too large")
+	if len(raw) > maxResponse {
+		return invalid("response too large")
 	}
 	if answer.StatusCode != http.StatusOK {
-		return refused(what, answer.StatusCode, strings.TrimSpace(string(raw)))
+		return classifyError(what, answer.StatusCode, strings.TrimSpace(string(raw)))
 	}
 	switch to := into.(type) {
 	case nil: // a broadcast, which has an empty answer
 		if len(bytes.TrimSpace(raw)) != 0 {
-			return garbage("expected an empty response")
+			return invalid("expected an empty response")
 		}
 	case *string:
-		if *to = strings.TrimSpace(string(raw)); *to == "" || len(*to) > quoted || strings.ContainsAny(*to, "<>{}") {
-			return garbage("expected a version")
+		*to = strings.TrimSpace(string(raw))
+		if *to == "" || len(*to) > maxQuoted || strings.ContainsAny(*to, "<>{}") {
+			return invalid("expected a version")
 		}
 	default:
 		if err := json.Unmarshal(raw, into); err != nil {
-			return garbage("unexpected or malformed JSON")
+			return invalid("unexpected or malformed JSON")
 		}
 	}
 	return nil
 }
 
-// refused gives a node's status and text their meaning, as they were recorded.
-func refused(what string, status int, text string) error {
+// classifyError converts a node's error response to an error. The texts and codes were recorded from a real node.
+func classifyError(what string, status int, text string) error {
 	if text == "no rows in result set" {
 		return fault.New(fault.Chain, "%s: %w", what, errNoRecord)
 	}
-	if m := codeForm.FindStringSubmatch(text); m != nil {
+	if m := codePattern.FindStringSubmatch(text); m != nil {
 		switch code, _ := strconv.Atoi(m[1]); code {
 		case codeCommitted:
 			return fault.New(fault.Chain, "%s: %w", what, errCommitted)
 		case codeSignature:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).Hint("check that the key belongs to this network's validator")
+			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).
+				Hint("check that the key belongs to this network's validator")
 		case codeProtobuf:
 			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).
 				Hint("this version of Rollcall may be incompatible with this version of Pocket")
 		default:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, fault.Clip(m[2], quoted), code)
+			return fault.New(fault.Chain, "%s: %s (code %d)", what, fault.Clip(m[2], maxQuoted), code)
 		}
 	}
 	if status == http.StatusBadRequest {
-		return fault.New(fault.Chain, "%s: HTTP status %d: %s", what, status, fault.Clip(text, quoted))
+		return fault.New(fault.Chain, "%s: HTTP status %d: %s", what, status, fault.Clip(text, maxQuoted))
 	}
-	return fault.New(fault.Transient, "%s: HTTP status %d: %s", what, status, fault.Clip(text, quoted))
+	return fault.New(fault.Transient, "%s: HTTP status %d: %s", what, status, fault.Clip(text, maxQuoted))
 }
 
 func (a *Adapter) height(ctx context.Context, e chain.Endpoint) (int64, error) {
@@ -201,13 +207,13 @@ func (a *Adapter) height(ctx context.Context, e chain.Endpoint) (int64, error) {
 		return 0, err
 	}
 	if h.Height == nil || *h.Height < 0 {
-		return 0, a.nonsense(e, "/v1/query/height", "no height")
+		return 0, a.invalidResponse(e, "/v1/query/height", "no height")
 	}
 	return *h.Height, nil
 }
 
-func (a *Adapter) nonsense(e chain.Endpoint, path string, why any) error {
-	return fault.New(fault.Chain, "query %s for %s: the node %w: %v", e, path, errGarbage, why)
+func (a *Adapter) invalidResponse(e chain.Endpoint, path string, why any) error {
+	return fault.New(fault.Chain, "query %s for %s: the node %w: %v", e, path, errInvalidResponse, why)
 }
 
 func (a *Adapter) block(ctx context.Context, e chain.Endpoint, height int64) (b block, err error) {
@@ -216,12 +222,12 @@ func (a *Adapter) block(ctx context.Context, e chain.Endpoint, height int64) (b 
 		return b, err
 	}
 	if b.Header.Height != height {
-		return b, a.nonsense(e, path, fmt.Sprintf("requested height %d, got %d", height, b.Header.Height))
+		return b, a.invalidResponse(e, path, fmt.Sprintf("requested height %d, got %d", height, b.Header.Height))
 	}
-	// Go's own form of a time, with or without a monotonic reading.
+	// The node formats the timestamp with time.Time.String, which may append a monotonic clock reading.
 	text, _, _ := strings.Cut(b.Header.Timestamp, " m=")
 	if b.at, err = time.Parse("2006-01-02 15:04:05.999999999 -0700 MST", text); err != nil {
-		return b, a.nonsense(e, path, "no timestamp")
+		return b, a.invalidResponse(e, path, "no timestamp")
 	}
 	return b, nil
 }
@@ -234,10 +240,10 @@ func (a *Adapter) validator(ctx context.Context, e chain.Endpoint, address strin
 		return r, err
 	}
 	if err := r.check(); err != nil {
-		return r, a.nonsense(e, path, err)
+		return r, a.invalidResponse(e, path, err)
 	}
 	if !strings.EqualFold(r.Address, address) {
-		return r, a.nonsense(e, path, "the returned validator has a different address")
+		return r, a.invalidResponse(e, path, "the returned validator has a different address")
 	}
 	return r, nil
 }
@@ -251,26 +257,27 @@ func (a *Adapter) validators(ctx context.Context, e chain.Endpoint, height int64
 			Total *int64   `json:"total_validators"`
 			Rows  []record `json:"validators"`
 		}
-		if err := a.call(ctx, e, http.MethodPost, path, map[string]int64{"height": height, "page": int64(page), "per_page": perPage}, &p); err != nil {
+		request := map[string]int64{"height": height, "page": int64(page), "per_page": perPage}
+		if err := a.call(ctx, e, http.MethodPost, path, request, &p); err != nil {
 			return nil, err
 		}
 		if p.Pages == nil || p.Total == nil {
-			return nil, a.nonsense(e, path, "no totals")
+			return nil, a.invalidResponse(e, path, "no totals")
 		}
 		for i := range p.Rows {
 			if err := p.Rows[i].check(); err != nil {
-				return nil, a.nonsense(e, path, err)
+				return nil, a.invalidResponse(e, path, err)
 			}
 		}
 		rows = append(rows, p.Rows...)
 		if int64(page) >= *p.Pages {
 			if int64(len(rows)) != *p.Total {
-				return nil, a.nonsense(e, path, fmt.Sprintf("got %d validators, but the total is %d", len(rows), *p.Total))
+				return nil, a.invalidResponse(e, path, fmt.Sprintf("got %d validators, but the total is %d", len(rows), *p.Total))
 			}
 			return rows, nil
 		}
 	}
-	return nil, a.nonsense(e, path, "too many pages")
+	return nil, a.invalidResponse(e, path, "too many pages")
 }
 
 func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address string) (uint64, error) {
@@ -282,7 +289,7 @@ func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address string)
 		return 0, err
 	}
 	if b.Balance == nil {
-		return 0, a.nonsense(e, path, "no balance")
+		return 0, a.invalidResponse(e, path, "no balance")
 	}
 	return *b.Balance, nil
 }
@@ -298,7 +305,7 @@ func (a *Adapter) param(ctx context.Context, e chain.Endpoint, name string) (uin
 	}
 	n, err := strconv.ParseUint(p.Value, 10, 63)
 	if err != nil || p.Name != name {
-		return 0, a.nonsense(e, path, "no number for "+name)
+		return 0, a.invalidResponse(e, path, "no number for "+name)
 	}
 	return n, nil
 }

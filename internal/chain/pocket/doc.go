@@ -4,7 +4,7 @@
 // Guarantees:
 //   - A transaction has the same bytes as the Pocket client produces for the same nonce. Golden
 //     tests check this against exchanges recorded from a real node, in testdata.
-//   - An effect completes when the transaction is in a block with result code 0 and the validator's
+//   - Stake and Unstake return when the transaction is in a block with result code 0 and the validator's
 //     state reflects it. HTTP status 200 for a broadcast proves nothing, because nodes accept
 //     stakes that can never be valid.
 //   - The nonce is derived from the action, the validator and its earlier state, so a resumed run

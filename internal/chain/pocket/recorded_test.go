@@ -185,7 +185,7 @@ func TestEveryRecordedAnswerIsUnderstood(t *testing.T) {
 					status, body = e.Status, e.Response
 				}
 			}
-			err := refused("ask http://a", status, body)
+			err := classifyError("ask http://a", status, body)
 			require.True(t, fault.Is(err, want.code), "%v", err)
 			require.ErrorContains(t, err, want.quote)
 			if want.is != nil {

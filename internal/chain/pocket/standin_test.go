@@ -33,7 +33,7 @@ func start(t *testing.T, q standin.Quirks) *standin.Network {
 
 func validator(t *testing.T, n *standin.Network, i int) keys.Validator {
 	t.Helper()
-	entry := id(i)
+	entry := localNetID(i)
 	v, err := keys.Load(map[string][]byte{entry: []byte(n.Key(i))}, "Secret validators-private-keys", i, keys.Entries{Consensus: entry, Operator: entry})
 	require.NoError(t, err)
 	return v

@@ -22,14 +22,44 @@ const (
 	actorValidator = 4
 )
 
+// Protobuf field numbers.
+const (
+	// utility.MessageStake
+	fieldStakeActorType     = 1
+	fieldStakePublicKey     = 2
+	fieldStakeChains        = 3
+	fieldStakeAmount        = 4
+	fieldStakeServiceURL    = 5
+	fieldStakeOutputAddress = 6
+	fieldStakeSigner        = 7
+
+	// utility.MessageUnstake
+	fieldUnstakeActorType = 1
+	fieldUnstakeAddress   = 2
+	fieldUnstakeSigner    = 3
+
+	// google.protobuf.Any
+	fieldAnyTypeURL = 1
+	fieldAnyValue   = 2
+
+	// core.Transaction
+	fieldTxMessage   = 1
+	fieldTxNonce     = 2
+	fieldTxSignature = 3
+
+	// core.Signature
+	fieldSignaturePublicKey = 1
+	fieldSignatureBytes     = 2
+)
+
 // signer is an operator's key with its address.
 type signer struct {
 	private ed25519.PrivateKey
 	address []byte
 }
 
-// newSigner reads a private key of 128 hex digits, seed and public half, whose
-// public half must be the validator's consensus key.
+// newSigner parses a private key of 128 hex digits: the seed followed by the public key. That public key
+// must be the validator's consensus key.
 func newSigner(k keys.Validator) (signer, error) {
 	if k.Remote {
 		return signer{}, fault.New(fault.Config, "%s holds only the validator's public key, "+
@@ -57,51 +87,54 @@ func address(key ed25519.PublicKey) []byte {
 	return sum[:20]
 }
 
-// public is the public half.
+// public returns the signer's public key.
 func (s signer) public() ed25519.PublicKey {
 	p, _ := s.private.Public().(ed25519.PublicKey)
 	return p
 }
 
-func field(b []byte, n protowire.Number, v []byte) []byte {
+func appendField(b []byte, n protowire.Number, v []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 }
 
-// stakeMessage is a utility.MessageStake.
+// stakeMessage encodes a utility.MessageStake.
 func (s signer) stakeMessage(chains []string, amount, serviceURL string) []byte {
-	m := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), actorValidator)
-	m = field(m, 2, s.public())
+	m := protowire.AppendVarint(protowire.AppendTag(nil, fieldStakeActorType, protowire.VarintType), actorValidator)
+	m = appendField(m, fieldStakePublicKey, s.public())
 	for _, c := range chains {
-		m = field(m, 3, []byte(c))
+		m = appendField(m, fieldStakeChains, []byte(c))
 	}
-	m = field(m, 4, []byte(amount))
-	m = field(m, 5, []byte(serviceURL))
-	m = field(m, 6, s.address) // what comes out of the stake goes to the validator's own account
-	return field(m, 7, s.address)
+	m = appendField(m, fieldStakeAmount, []byte(amount))
+	m = appendField(m, fieldStakeServiceURL, []byte(serviceURL))
+	m = appendField(m, fieldStakeOutputAddress, s.address) // payouts go to the validator's own account
+	return appendField(m, fieldStakeSigner, s.address)
 }
 
-// unstakeMessage is a utility.MessageUnstake.
+// unstakeMessage encodes a utility.MessageUnstake.
 func (s signer) unstakeMessage() []byte {
-	m := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), actorValidator)
-	return field(field(m, 2, s.address), 3, s.address)
+	m := protowire.AppendVarint(protowire.AppendTag(nil, fieldUnstakeActorType, protowire.VarintType), actorValidator)
+	m = appendField(m, fieldUnstakeAddress, s.address)
+	return appendField(m, fieldUnstakeSigner, s.address)
 }
 
-// sign makes a core.Transaction. What is signed is the transaction without its
-// signature.
+// sign encodes a signed core.Transaction. The signature covers the transaction without its signature field.
 func (s signer) sign(messageType string, message []byte, nonce uint64) []byte {
-	packed := field(field(nil, 1, []byte(messageType)), 2, message)
-	tx := field(field(nil, 1, packed), 2, []byte(strconv.FormatUint(nonce, 10)))
-	signature := field(field(nil, 1, s.public()), 2, ed25519.Sign(s.private, tx))
-	return field(tx, 3, signature)
+	packed := appendField(nil, fieldAnyTypeURL, []byte(messageType))
+	packed = appendField(packed, fieldAnyValue, message)
+	tx := appendField(nil, fieldTxMessage, packed)
+	tx = appendField(tx, fieldTxNonce, []byte(strconv.FormatUint(nonce, 10)))
+	signature := appendField(nil, fieldSignaturePublicKey, s.public())
+	signature = appendField(signature, fieldSignatureBytes, ed25519.Sign(s.private, tx))
+	return appendField(tx, fieldTxSignature, signature)
 }
 
-// hash is how nodes know a transaction: SHA3-256, lowercase hex.
+// hash returns a transaction's hash: SHA3-256, in lowercase hex.
 func hash(tx []byte) string {
 	sum := sha3.Sum256(tx)
 	return hex.EncodeToString(sum[:])
 }
 
-// nonce makes the same number of the same parts.
+// nonce derives a nonce deterministically, so that a repeated attempt signs the same bytes.
 func nonce(parts ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	return binary.BigEndian.Uint64(sum[:])

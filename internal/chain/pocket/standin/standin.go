@@ -1,8 +1,7 @@
-// Package standin is a stand-in for a Pocket V1 network, which can't be built here:
-// it speaks the RPC of v0.0.1-pre-alpha.1 as it was recorded from real nodes, with
-// the semantics of a correct validator set, and has a switch for each of the real
-// release's quirks. It is not a Pocket node: there is one state, no peer-to-peer
-// network, and certificates hold no real signatures.
+// Package standin is a fake Pocket V1 network for tests. It serves the RPC of v0.0.1-pre-alpha.1, as
+// recorded from real nodes. By default its validator set behaves correctly, and Quirks enables each of
+// the real release's defects. All nodes share one state, there is no peer-to-peer network, and the quorum
+// certificates hold no real signatures.
 package standin
 
 import (
@@ -22,21 +21,21 @@ import (
 	"time"
 )
 
-// Quirks are what the real release does otherwise.
+// Quirks are the ways in which the real release deviates from a correct validator set.
 type Quirks struct {
-	// KeepsCounting: validators that have unstaked count for consensus for ever.
+	// KeepsCounting keeps unstaked validators in the consensus set permanently.
 	KeepsCounting bool
-	// NeverRestakes: a validator that has a row never gets another stake.
+	// NeverRestakes drops every stake of a validator that was staked before.
 	NeverRestakes bool
-	// FewSignatures: a certificate holds just more than two thirds.
+	// FewSignatures limits a quorum certificate to just over two thirds of the validators.
 	FewSignatures bool
 }
 
 // Options describe a network.
 type Options struct {
 	NetworkID string
-	// Validators are staked in the genesis; Accounts, which counts them too, have
-	// keys and funds.
+	// Validators is the number of genesis validators. Accounts is the number of funded keys, including
+	// those of the genesis validators.
 	Validators, Accounts int
 	BlockTime            time.Duration
 	// UnstakingBlocks is how long an unstake takes.
@@ -52,12 +51,13 @@ const (
 	genesisStake = 1_000_000_000_000
 )
 
+// row is an entry of the validator table.
 type row struct {
 	key       ed25519.PublicKey
 	url       string
 	staked    uint64
-	paused    int64
-	unstaking int64 // -1: it doesn't
+	paused    int64 // height; -1 if not paused
+	unstaking int64 // height; -1 if not unstaking
 }
 
 type included struct {
@@ -66,8 +66,8 @@ type included struct {
 }
 
 type block struct {
-	rows    map[string]row // after it, by address
-	set     []string       // that decided it
+	rows    map[string]row // validator table after the block, by address
+	set     []string       // consensus set that decided the block
 	signers []string
 	txs     []included
 	at      time.Time
@@ -92,7 +92,10 @@ type Network struct {
 
 // Start starts a network: one node for every account.
 func Start(o Options) *Network {
-	n := &Network{Options: o, balances: map[string]uint64{}, rows: map[string]row{}, committed: map[string]bool{}, stop: make(chan struct{})}
+	n := &Network{
+		Options: o, balances: map[string]uint64{}, rows: map[string]row{}, committed: map[string]bool{},
+		stop: make(chan struct{}),
+	}
 	for i := range o.Accounts {
 		seed := sha256.Sum256(fmt.Appendf(nil, "stand-in %s %d", o.NetworkID, i))
 		key := ed25519.NewKeyFromSeed(seed[:])
@@ -100,16 +103,19 @@ func Start(o Options) *Network {
 		public, _ := key.Public().(ed25519.PublicKey)
 		n.balances[address(public)] = funds
 		if i < o.Validators {
-			n.rows[address(public)] = row{key: public, url: fmt.Sprintf("validator-%03d-pocket:42069", i+1), staked: genesisStake, paused: -1, unstaking: -1}
+			n.rows[address(public)] = row{
+				key: public, url: fmt.Sprintf("validator-%03d-pocket:42069", i+1), staked: genesisStake, paused: -1, unstaking: -1,
+			}
 		}
 		n.running = append(n.running, true)
-		n.servers = append(n.servers, httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { n.serve(i, w, r) })))
+		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { n.serve(i, w, r) })
+		n.servers = append(n.servers, httptest.NewServer(handler))
 	}
 	n.done.Go(n.run)
 	return n
 }
 
-// Close ends it.
+// Close stops the network and its servers.
 func (n *Network) Close() {
 	close(n.stop)
 	n.done.Wait()
@@ -121,8 +127,8 @@ func (n *Network) Close() {
 // RPC is the address of node i.
 func (n *Network) RPC(i int) string { return n.servers[i].URL }
 
-// Key is the private key of validator i in 128 hex digits, as the entry of
-// validators-private-keys has it.
+// Key returns the private key of validator i in 128 hex digits, the format of Pocket's Secret
+// validators-private-keys.
 func (n *Network) Key(i int) string { return hex.EncodeToString(n.keys[i]) }
 
 // Run starts or stops node i.
@@ -163,13 +169,13 @@ func (n *Network) run() {
 			return
 		case <-tick.C:
 			n.mu.Lock()
-			n.decide()
+			n.produceBlock()
 			n.mu.Unlock()
 		}
 	}
 }
 
-// set is who decides the next block.
+// set returns the consensus set of the next block.
 func (n *Network) set() (members []string) {
 	for _, a := range slices.Sorted(maps.Keys(n.rows)) {
 		if r := n.rows[a]; n.KeepsCounting || r.unstaking == -1 || r.unstaking > int64(len(n.blocks)) {
@@ -179,8 +185,8 @@ func (n *Network) set() (members []string) {
 	return members
 }
 
-// decide makes a block if more than two thirds of the set run.
-func (n *Network) decide() {
+// produceBlock adds a block if more than two thirds of the set are running.
+func (n *Network) produceBlock() {
 	set := n.set()
 	var signers []string
 	for i, key := range n.keys {
@@ -209,13 +215,15 @@ func (n *Network) decide() {
 	n.blocks = append(n.blocks, b)
 }
 
-// apply changes the state; what isn't valid is dropped without a word.
+// apply executes a transaction. It returns false for an invalid transaction, which is dropped silently.
 func (n *Network) apply(t tx, height int64) bool {
 	old, exists := n.rows[t.address]
+	stillStaked := old.unstaking == -1 || old.unstaking > height-1
+	mayRestake := !n.NeverRestakes && !stillStaked
 	switch {
 	case n.balances[t.address] < Fee+t.amount:
 		return false
-	case t.stake && exists && (n.NeverRestakes || old.unstaking == -1 || old.unstaking > height-1):
+	case t.stake && exists && !mayRestake:
 		return false
 	case t.stake && t.amount < MinimumStake:
 		return false
@@ -248,7 +256,7 @@ func (n *Network) serve(i int, w http.ResponseWriter, r *http.Request) {
 	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil || len(body) > 0 && json.Unmarshal(body, &q) != nil {
-		refuse(w, http.StatusBadRequest, "bad request")
+		writeError(w, http.StatusBadRequest, "bad request")
 		return
 	}
 	latest := int64(len(n.blocks))
@@ -266,60 +274,68 @@ func (n *Network) serve(i int, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=UTF-8")
 		_, _ = io.WriteString(w, "v0.0.1-pre-alpha.1")
 	case "/v1/query/height":
-		answer(w, map[string]int64{"height": latest})
+		writeJSON(w, map[string]int64{"height": latest})
 	case "/v1/consensus/state":
-		answer(w, map[string]int64{"height": latest + 1, "round": 0, "step": 1})
+		writeJSON(w, map[string]int64{"height": latest + 1, "round": 0, "step": 1})
 	case "/v1/query/validator":
 		v, ok := rows[q.Address]
 		if !ok {
-			refuse(w, http.StatusInternalServerError, "no rows in result set")
+			writeError(w, http.StatusInternalServerError, "no rows in result set")
 			return
 		}
-		answer(w, public(q.Address, v))
+		writeJSON(w, validatorJSON(q.Address, v))
 	case "/v1/query/validators":
 		all := slices.Sorted(maps.Keys(rows))
 		from := min(len(all), (q.Page-1)*q.PerPage)
 		list := []any{}
 		for _, a := range all[from:min(len(all), from+q.PerPage)] {
-			list = append(list, public(a, rows[a]))
+			list = append(list, validatorJSON(a, rows[a]))
 		}
-		answer(w, map[string]any{"page": q.Page, "total_pages": (len(all) + q.PerPage - 1) / q.PerPage, "total_validators": len(all), "validators": list})
+		writeJSON(w, map[string]any{
+			"page": q.Page, "total_pages": (len(all) + q.PerPage - 1) / q.PerPage, "total_validators": len(all), "validators": list,
+		})
 	case "/v1/query/balance":
-		answer(w, map[string]uint64{"balance": n.balances[q.Address]})
+		writeJSON(w, map[string]uint64{"balance": n.balances[q.Address]})
 	case "/v1/query/param":
-		values := map[string]int64{"validator_minimum_stake": MinimumStake, "message_stake_validator_fee": Fee, "message_unstake_validator_fee": Fee, "validator_unstaking_blocks": n.UnstakingBlocks}
-		answer(w, map[string]string{"parameter_name": q.Name, "parameter_value": strconv.FormatInt(values[q.Name], 10)})
+		values := map[string]int64{
+			"validator_minimum_stake":       MinimumStake,
+			"message_stake_validator_fee":   Fee,
+			"message_unstake_validator_fee": Fee,
+			"validator_unstaking_blocks":    n.UnstakingBlocks,
+		}
+		writeJSON(w, map[string]string{"parameter_name": q.Name, "parameter_value": strconv.FormatInt(values[q.Name], 10)})
 	case "/v1/query/block":
 		if q.Height < 1 || q.Height > latest {
-			refuse(w, http.StatusInternalServerError, "block not found")
+			writeError(w, http.StatusInternalServerError, "block not found")
 			return
 		}
-		answer(w, n.blockOf(q.Height))
+		writeJSON(w, n.blockOf(q.Height))
 	case "/v1/query/unconfirmed_txs":
-		refuse(w, http.StatusInternalServerError, "CODE: 135, ERROR: the transaction is not committed") // whenever one waits
+		// A real node fails like this if its mempool is not empty.
+		writeError(w, http.StatusInternalServerError, "CODE: 135, ERROR: the transaction is not committed")
 	case "/v1/client/broadcast_tx_sync":
-		n.take(w, q.Raw)
+		n.acceptTx(w, q.Raw)
 	default:
 		http.NotFound(w, r)
 	}
 }
 
-// take puts a transaction into the mempool: it looks at its form and signature,
-// and not at whether it can ever be valid.
-func (n *Network) take(w http.ResponseWriter, text string) {
+// acceptTx adds a transaction to the mempool. Like a real node, it checks only the encoding and the
+// signature, and not whether the transaction can succeed.
+func (n *Network) acceptTx(w http.ResponseWriter, text string) {
 	raw, err := hex.DecodeString(text)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, "cannot decode tx bytes")
+		writeError(w, http.StatusBadRequest, "cannot decode tx bytes")
 		return
 	}
 	t, err := parse(raw)
 	switch {
 	case err != nil:
-		refuse(w, http.StatusInternalServerError, "CODE: 26, ERROR: an error occurred unmarshalling the structure in protobuf: "+err.Error())
+		writeError(w, http.StatusInternalServerError, "CODE: 26, ERROR: an error occurred unmarshalling the structure in protobuf: "+err.Error())
 	case !ed25519.Verify(t.key, t.signed, t.signature):
-		refuse(w, http.StatusInternalServerError, "CODE: 10, ERROR: the public key / signature combination is not valid for the msg")
+		writeError(w, http.StatusInternalServerError, "CODE: 10, ERROR: the public key / signature combination is not valid for the msg")
 	case n.committed[t.hash]:
-		refuse(w, http.StatusInternalServerError, "CODE: 95, ERROR: the transaction is already committed")
+		writeError(w, http.StatusInternalServerError, "CODE: 95, ERROR: the transaction is already committed")
 	case !slices.ContainsFunc(n.mempool, func(o tx) bool { return o.hash == t.hash }):
 		n.mempool = append(n.mempool, t)
 	}
@@ -333,7 +349,9 @@ func (n *Network) blockOf(height int64) any {
 	}
 	txs := []any{}
 	for i, t := range b.txs {
-		txs = append(txs, map[string]any{"height": height, "index": i, "result_code": t.code, "tx": map[string]any{"hash": t.hash, "height": height}})
+		txs = append(txs, map[string]any{
+			"height": height, "index": i, "result_code": t.code, "tx": map[string]any{"hash": t.hash, "height": height},
+		})
 	}
 	state := sha3.Sum256(strconv.AppendInt(nil, height, 10))
 	return map[string]any{
@@ -345,19 +363,20 @@ func (n *Network) blockOf(height int64) any {
 	}
 }
 
-func public(address string, r row) any {
+func validatorJSON(address string, r row) any {
 	return map[string]any{
 		"actor_type": "validator", "address": address, "chains": nil, "output_addr": address, "paused_height": r.paused,
-		"public_key": hex.EncodeToString(r.key), "service_url": r.url, "staked_amount": strconv.FormatUint(r.staked, 10), "unstaking_height": r.unstaking,
+		"public_key": hex.EncodeToString(r.key), "service_url": r.url,
+		"staked_amount": strconv.FormatUint(r.staked, 10), "unstaking_height": r.unstaking,
 	}
 }
 
-func answer(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json; charset=UTF-8")
 	_ = json.NewEncoder(w).Encode(v) // the client may be gone
 }
 
-func refuse(w http.ResponseWriter, status int, text string) {
+func writeError(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=UTF-8")
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, text)

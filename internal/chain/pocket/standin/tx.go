@@ -14,7 +14,7 @@ import (
 // tx is a stake or an unstake of a validator.
 type tx struct {
 	stake             bool
-	key               ed25519.PublicKey // that signed
+	key               ed25519.PublicKey // the signer's key
 	address, url      string
 	amount            uint64
 	signed, signature []byte
@@ -23,7 +23,27 @@ type tx struct {
 
 var errWire = errors.New("proto: cannot parse invalid wire-format data")
 
-// fields splits a message into its fields of bytes, last one wins.
+// Protobuf field numbers.
+const (
+	// core.Transaction
+	fieldTxMessage   = 1
+	fieldTxNonce     = 2
+	fieldTxSignature = 3
+
+	// google.protobuf.Any
+	fieldAnyTypeURL = 1
+	fieldAnyValue   = 2
+
+	// core.Signature
+	fieldSignaturePublicKey = 1
+	fieldSignatureBytes     = 2
+
+	// utility.MessageStake
+	fieldStakeAmount     = 4
+	fieldStakeServiceURL = 5
+)
+
+// fields returns a message's length-delimited fields by number. Of a repeated field it keeps the last value.
 func fields(raw []byte) (map[protowire.Number][]byte, error) {
 	out := map[protowire.Number][]byte{}
 	for len(raw) > 0 {
@@ -40,7 +60,8 @@ func fields(raw []byte) (map[protowire.Number][]byte, error) {
 			out[n], raw = v, raw[size:]
 			continue
 		}
-		if size = protowire.ConsumeFieldValue(n, kind, raw); size < 0 {
+		size = protowire.ConsumeFieldValue(n, kind, raw)
+		if size < 0 {
 			return nil, errWire
 		}
 		raw = raw[size:]
@@ -56,33 +77,34 @@ func parse(raw []byte) (t tx, err error) {
 	if err != nil {
 		return t, err
 	}
-	packed, err := fields(envelope[1])
+	packed, err := fields(envelope[fieldTxMessage])
 	if err != nil {
 		return t, err
 	}
-	message, err := fields(packed[2])
+	message, err := fields(packed[fieldAnyValue])
 	if err != nil {
 		return t, err
 	}
-	signature, err := fields(envelope[3])
+	signature, err := fields(envelope[fieldTxSignature])
 	if err != nil {
 		return t, err
 	}
-	if t.key = signature[1]; len(t.key) != ed25519.PublicKeySize {
+	t.key = signature[fieldSignaturePublicKey]
+	if len(t.key) != ed25519.PublicKeySize {
 		return t, errWire
 	}
-	t.signature = signature[2]
-	for n := protowire.Number(1); n <= 2; n++ {
+	t.signature = signature[fieldSignatureBytes]
+	for _, n := range []protowire.Number{fieldTxMessage, fieldTxNonce} {
 		t.signed = protowire.AppendBytes(protowire.AppendTag(t.signed, n, protowire.BytesType), envelope[n])
 	}
 	t.address = address(t.key)
 	switch {
-	case strings.HasSuffix(string(packed[1]), "utility.MessageStake"):
-		t.stake, t.url = true, string(message[5])
-		if t.amount, err = strconv.ParseUint(string(message[4]), 10, 63); err != nil {
+	case strings.HasSuffix(string(packed[fieldAnyTypeURL]), "utility.MessageStake"):
+		t.stake, t.url = true, string(message[fieldStakeServiceURL])
+		if t.amount, err = strconv.ParseUint(string(message[fieldStakeAmount]), 10, 63); err != nil {
 			return t, errWire
 		}
-	case strings.HasSuffix(string(packed[1]), "utility.MessageUnstake"):
+	case strings.HasSuffix(string(packed[fieldAnyTypeURL]), "utility.MessageUnstake"):
 	default:
 		return t, errWire
 	}

@@ -17,8 +17,7 @@ import (
 )
 
 const (
-	// maxSequences is how often an effect starts again because another transaction
-	// of the account came first.
+	// maxSequences limits the attempts when other transactions of the account use the sequence number first.
 	maxSequences = 5
 	pollEvery    = 300 * time.Millisecond
 )
@@ -26,16 +25,16 @@ const (
 // errSequence means that another transaction of the account came first.
 var errSequence = errors.New("another transaction used the account sequence first")
 
-// Preflight implements chain.Adapter: it signs the stake, which has most tools
-// rehearse it, and doesn't send it.
+// Preflight implements chain.Adapter. It signs the stake transaction without sending it. Most tools
+// simulate a transaction when they sign it.
 func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
-	_, err := a.effect(ctx, r.Keys, r.Origin, a.staking(r), false)
+	_, err := a.transact(ctx, r.Keys, r.Origin, a.stakePlanner(r), false)
 	return err
 }
 
 // Stake implements chain.Adapter.
 func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	receipt, err := a.effect(ctx, r.Keys, r.Origin, a.staking(r), true)
+	receipt, err := a.transact(ctx, r.Keys, r.Origin, a.stakePlanner(r), true)
 	if err != nil || !receipt.Sent || !a.UnjailAfterStake {
 		return receipt, err
 	}
@@ -49,10 +48,11 @@ func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receip
 	return receipt, nil
 }
 
-// decision is what to do for a record; none means that there is nothing to do.
-type decision func(d *Data, r chain.Record, known bool) (calls Effect, detail string, err error)
+// planner selects the commands for a validator's current record, and completes their placeholders in d.
+// It returns no commands if no transaction is needed. known is false if the validator does not exist on the chain.
+type planner func(d *Data, r chain.Record, known bool) (calls Effect, detail string, err error)
 
-func (a *Adapter) staking(r chain.StakeRequest) decision {
+func (a *Adapter) stakePlanner(r chain.StakeRequest) planner {
 	return func(d *Data, record chain.Record, known bool) (Effect, string, error) {
 		digits, err := a.digits(r.Amount)
 		if err != nil {
@@ -61,7 +61,8 @@ func (a *Adapter) staking(r chain.StakeRequest) decision {
 		d.Moniker, d.Amount = r.Moniker, digits+a.Denom
 		switch {
 		case record.Foreign:
-			return nil, "", fault.New(fault.Refused, "operator %s staked a consensus key that differs from the key in %s", d.Operator, r.Keys.Source)
+			return nil, "", fault.New(fault.Refused, "operator %s staked a consensus key that differs from the key in %s",
+				d.Operator, r.Keys.Source)
 		case record.Status == chain.Bonded, record.Status == chain.Waiting:
 			return nil, fmt.Sprintf("validator %s already has a stake of %s", d.Operator, record.Tokens), nil
 		case record.Status == chain.Jailed:
@@ -79,7 +80,7 @@ func (a *Adapter) staking(r chain.StakeRequest) decision {
 
 // Unstake implements chain.Adapter.
 func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.effect(ctx, r.Keys, r.Origin, func(d *Data, record chain.Record, _ bool) (Effect, string, error) {
+	return a.transact(ctx, r.Keys, r.Origin, func(d *Data, record chain.Record, _ bool) (Effect, string, error) {
 		d.Amount = record.Tokens + a.Denom
 		if record.Tokens == "0" || record.Status == chain.Unstaked || record.Status == chain.Unstaking {
 			return nil, fmt.Sprintf("validator %s has no stake", d.Operator), nil
@@ -90,7 +91,7 @@ func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Re
 
 // Unjail implements chain.Adapter.
 func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	return a.effect(ctx, r.Keys, r.Origin, func(d *Data, record chain.Record, _ bool) (Effect, string, error) {
+	return a.transact(ctx, r.Keys, r.Origin, func(d *Data, record chain.Record, _ bool) (Effect, string, error) {
 		switch {
 		case len(a.Config.Unjail) == 0:
 			return nil, "", fault.New(fault.Refused, "no unjail command is configured for chain %s", a.chainID)
@@ -103,21 +104,23 @@ func (a *Adapter) Unjail(ctx context.Context, r chain.UnstakeRequest) (chain.Rec
 	}, true)
 }
 
-// effect reads the record, and sees the transaction that decide asks for into a
-// block. With send false it stops before the first broadcast.
-func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Origin, decide decision, send bool) (receipt chain.Receipt, err error) {
-	// Another chain, or nobody there, is told before the key is touched.
+// transact signs the transaction that decide selects, and waits until a block includes it. If send is
+// false, it stops before the broadcast.
+func (a *Adapter) transact(
+	ctx context.Context, k keys.Validator, origin chain.Origin, decide planner, send bool,
+) (receipt chain.Receipt, err error) {
+	// Report a wrong chain ID or unreachable nodes before the key is loaded.
 	if err := a.Ask(ctx, func(chain.Endpoint, chain.Node) error { return nil }); err != nil {
 		return receipt, err
 	}
 	err = a.withKey(ctx, k, func(d Data, id chain.Identity) error {
 		d.Memo = origin.Memo()
 		for try := 1; ; try++ {
-			receipt, err = a.once(ctx, d, id, k.Operator, origin, decide, send)
+			receipt, err = a.attempt(ctx, d, id, k.Operator, origin, decide, send)
 			if !errors.Is(err, errSequence) || try == maxSequences {
 				return err
 			}
-			// What came first must be in a block before the next number is right.
+			// The account's next sequence is known only after a block includes the other transaction.
 			if err := chain.AwaitBlock(ctx, a, 1, nil); err != nil {
 				return err
 			}
@@ -126,9 +129,13 @@ func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Ori
 	return receipt, err
 }
 
-func (a *Adapter) once(ctx context.Context, d Data, id chain.Identity, secret keys.Secret, origin chain.Origin, decide decision, send bool) (chain.Receipt, error) {
+// attempt signs the transaction for the account's current sequence, and sends it if send is true.
+func (a *Adapter) attempt(
+	ctx context.Context, d Data, id chain.Identity, secret keys.Secret, origin chain.Origin, decide planner, send bool,
+) (chain.Receipt, error) {
 	tx, err := a.sign(ctx, d, id, secret, decide, a.TimeoutBlocks)
-	// On a fast chain, a slow tool uses up the transaction's validity. Nothing has been sent yet.
+	// On a fast chain, a slow tool can use up most of the blocks before the timeout height. Nothing has been
+	// sent yet, so sign again with a later timeout height.
 	if err == nil && send && tx.blocksSpent > a.TimeoutBlocks/2 {
 		tx, err = a.sign(ctx, d, id, secret, decide, a.TimeoutBlocks+tx.blocksSpent)
 	}
@@ -152,8 +159,10 @@ type signedTx struct {
 	blocksSpent int64
 }
 
-// sign reads the record, and signs the transaction that decide asks for.
-func (a *Adapter) sign(ctx context.Context, d Data, id chain.Identity, secret keys.Secret, decide decision, validBlocks int64) (tx signedTx, err error) {
+// sign reads the validator's record, and signs the transaction that decide selects.
+func (a *Adapter) sign(
+	ctx context.Context, d Data, id chain.Identity, secret keys.Secret, decide planner, validBlocks int64,
+) (tx signedTx, err error) {
 	err = a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
 		record, known, err := a.record(ctx, e, n, id)
 		if err != nil {
@@ -161,13 +170,14 @@ func (a *Adapter) sign(ctx context.Context, d Data, id chain.Identity, secret ke
 		}
 		d.Node, d.Tokens, d.Height, d.TimeoutHeight = string(e), record.Tokens, n.Height, n.Height+validBlocks
 		calls, detail, err := decide(&d, record, known)
-		if tx.detail = detail; err != nil || calls == nil {
+		tx.detail = detail
+		if err != nil || calls == nil {
 			return err
 		}
 		tx.expires = slices.ContainsFunc(calls, setsTimeout)
 		for i := range calls {
 			if _, err := a.call(ctx, &calls[i], d, secret); err != nil {
-				return a.refusal(err)
+				return a.markSequenceError(err)
 			}
 		}
 		r, err := a.call(ctx, &a.Encode, d, secret)
@@ -180,7 +190,7 @@ func (a *Adapter) sign(ctx context.Context, d Data, id chain.Identity, secret ke
 		}
 		d.Hash = fmt.Sprintf("%X", sha256.Sum256(raw))
 		tx.data = d
-		if now, err := a.Node(ctx, e); err == nil { // another node can still receive the transaction
+		if now, err := a.Node(ctx, e); err == nil { // on an error, continue: another node can still receive the transaction
 			tx.blocksSpent = now.Height - n.Height
 		}
 		return nil
@@ -188,15 +198,15 @@ func (a *Adapter) sign(ctx context.Context, d Data, id chain.Identity, secret ke
 	return tx, err
 }
 
-// refusal gives what a tool said about a transaction its meaning.
-func (a *Adapter) refusal(err error) error {
+// markSequenceError wraps errSequence around an error that matches Config.SequenceTrouble.
+func (a *Adapter) markSequenceError(err error) error {
 	if a.sequence.MatchString(err.Error()) {
 		return fault.New(fault.Chain, "%w: %w", errSequence, err)
 	}
 	return err
 }
 
-// deliver sees the signed transaction into a block.
+// deliver broadcasts the signed transaction, and waits for its result.
 func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, expires bool, origin chain.Origin) (chain.Receipt, error) {
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: chain.InFlight{Hash: d.Hash, From: d.Height, Until: d.TimeoutHeight, Expires: expires},
@@ -210,16 +220,16 @@ func (a *Adapter) deliver(ctx context.Context, d Data, secret keys.Secret, expir
 				}
 				return true, err
 			}
-			no, err := refused(r)
-			if no == "" || a.alreadySent.MatchString(no) {
+			rejection, err := rejectionText(r)
+			if rejection == "" || a.alreadySent.MatchString(rejection) {
 				return true, err
 			}
-			return false, a.refusal(fault.New(fault.Chain, "a node rejected the transaction: %s", no))
+			return false, a.markSequenceError(fault.New(fault.Chain, "a node rejected the transaction: %s", rejection))
 		},
 	}, origin)
 }
 
-// finder returns the Find of a transaction's chain.Delivery.
+// finder returns the chain.Delivery.Find function for a transaction.
 func (a *Adapter) finder(ctx context.Context, d Data, secret keys.Secret) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	return func(e chain.Endpoint, _ int64) (*chain.TxResult, error) {
 		d.Node = string(e)
@@ -234,12 +244,12 @@ func (a *Adapter) finder(ctx context.Context, d Data, secret keys.Secret) func(c
 		if err != nil {
 			return nil, err
 		}
-		no, err := refused(r)
+		rejection, err := rejectionText(r)
 		switch {
 		case err != nil:
 			return nil, err
-		case no != "":
-			err = a.refusal(fault.New(fault.Chain, "transaction %s failed in block %d: %s", d.Hash, height, no))
+		case rejection != "":
+			err = a.markSequenceError(fault.New(fault.Chain, "transaction %s failed in block %d: %s", d.Hash, height, rejection))
 		}
 		return &chain.TxResult{Height: height, Err: err}, nil
 	}
@@ -258,8 +268,8 @@ func setsTimeout(c Command) bool {
 	})
 }
 
-// refused returns what the chain says of a transaction that it doesn't take, "" if it does.
-func refused(r answer) (string, error) {
+// rejectionText returns the code and the log of a transaction's result; empty for code 0.
+func rejectionText(r output) (string, error) {
 	code, err := r.number("code", false)
 	if err != nil || code == 0 {
 		return "", err

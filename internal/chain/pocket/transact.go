@@ -17,40 +17,40 @@ import (
 
 const pollEvery = 200 * time.Millisecond
 
-// change is what an effect decided to do; tx is nil when there is nothing to do.
+// change is a planned stake or unstake. tx is nil if no transaction is needed.
 type change struct {
 	tx     []byte
-	height int64 // latest block when it was decided
+	height int64 // latest height when the change was planned
 	detail string
 }
 
-// id is the three digits by which LocalNet numbers validators: 001 is ordinal 0.
-func id(ordinal int) string { return fmt.Sprintf("%03d", ordinal+1) }
+// localNetID returns the number that Pocket's LocalNet gives the validator with a StatefulSet ordinal: 001 for 0.
+func localNetID(ordinal int) string { return fmt.Sprintf("%03d", ordinal+1) }
 
-// planStake decides on one node's word.
+// planStake checks a stake against one node's state, and signs its transaction.
 func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, n chain.Node, s signer, r chain.StakeRequest) (c change, err error) {
 	wanted, err := amount(r.Amount)
 	if err != nil {
 		return c, err
 	}
-	at := hex.EncodeToString(s.address)
-	if r.Keys.Ordinal < a.genesis {
-		return change{detail: fmt.Sprintf("validator %s is a genesis validator, which Rollcall does not change", at)}, nil
+	addr := hex.EncodeToString(s.address)
+	if r.Keys.Ordinal < a.genesisValidators {
+		return change{detail: fmt.Sprintf("validator %s is a genesis validator, which Rollcall does not change", addr)}, nil
 	}
-	record, unstaking, err := a.look(ctx, e, n, at, hex.EncodeToString(s.public()))
+	record, unstaking, err := a.readRecord(ctx, e, n, addr, hex.EncodeToString(s.public()))
 	switch {
 	case err != nil:
 		return c, err
 	case record.Status == chain.Bonded:
-		return change{detail: fmt.Sprintf("validator %s already has %s uPOKT staked", at, record.Tokens)}, nil
+		return change{detail: fmt.Sprintf("validator %s already has %s uPOKT staked", addr, record.Tokens)}, nil
 	case record.Status == chain.Jailed:
-		return c, fault.New(fault.Refused, "validator %s is paused, not unstaked", at).
+		return c, fault.New(fault.Refused, "validator %s is paused, not unstaked", addr).
 			Hint("fix the cause, then unpause the validator with the Pocket client")
 	case record.Status == chain.Unstaking:
-		return c, fault.New(fault.Refused, "validator %s is unstaking until block %d", at, unstaking).Hint("rerun after that block")
+		return c, fault.New(fault.Refused, "validator %s is unstaking until block %d", addr, unstaking).Hint("rerun after that block")
 	case unstaking > 0 && !a.restake:
 		return c, fault.New(fault.Refused, "validator %s has unstaked, and nodes of this Pocket "+
-			"release report success for a second stake but never apply it", at).
+			"release report success for a second stake but never apply it", addr).
 			Hint(`give the validator a new key, or set the chain option restake to "true" if your nodes support restaking`)
 	}
 	minimum, err := a.param(ctx, e, "validator_minimum_stake")
@@ -60,28 +60,28 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, n chain.Node,
 	if wanted < minimum {
 		return c, fault.New(fault.Config, "%d uPOKT is less than the minimum stake of %d", wanted, minimum)
 	}
-	if err := a.afford(ctx, e, at, wanted, "message_stake_validator_fee"); err != nil {
+	if err := a.checkBalance(ctx, e, addr, wanted, "message_stake_validator_fee"); err != nil {
 		return c, err
 	}
-	url := strings.NewReplacer("{id}", id(r.Keys.Ordinal), "{ordinal}", strconv.Itoa(r.Keys.Ordinal)).Replace(a.serviceURL)
+	url := strings.NewReplacer("{id}", localNetID(r.Keys.Ordinal), "{ordinal}", strconv.Itoa(r.Keys.Ordinal)).Replace(a.serviceURL)
 	text := strconv.FormatUint(wanted, 10)
-	tx := s.sign(typeStake, s.stakeMessage(a.chains, text, url), nonce("stake", a.chainID, at, text, unstaking))
-	return change{tx: tx, height: n.Height, detail: "staked validator " + at}, nil
+	tx := s.sign(typeStake, s.stakeMessage(a.relayChains, text, url), nonce("stake", a.chainID, addr, text, unstaking))
+	return change{tx: tx, height: n.Height, detail: "staked validator " + addr}, nil
 }
 
-// planUnstake decides on one node's word.
+// planUnstake checks an unstake against one node's state, and signs its transaction.
 func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, n chain.Node, s signer, ordinal int) (c change, err error) {
-	at := hex.EncodeToString(s.address)
-	if ordinal < a.genesis {
-		return c, fault.New(fault.Refused, "validator %s is a genesis validator, which Rollcall does not change", at)
+	addr := hex.EncodeToString(s.address)
+	if ordinal < a.genesisValidators {
+		return c, fault.New(fault.Refused, "validator %s is a genesis validator, which Rollcall does not change", addr)
 	}
-	record, _, err := a.look(ctx, e, n, at, hex.EncodeToString(s.public()))
+	record, _, err := a.readRecord(ctx, e, n, addr, hex.EncodeToString(s.public()))
 	switch {
 	case err != nil:
 		return c, err
 	case record.Status == chain.Unstaked || record.Status == chain.Unstaking:
-		return change{detail: fmt.Sprintf("validator %s has already unstaked", at)}, nil
-	case !a.leave:
+		return change{detail: fmt.Sprintf("validator %s has already unstaked", addr)}, nil
+	case !a.unstakedLeave:
 		return c, fault.New(fault.Refused, "nodes of this Pocket release keep an unstaked validator in the consensus set, "+
 			"so stopping its pod would halt the chain").
 			Hint(`set the chain option unstakedLeave to "true" if your nodes remove unstaked validators from the set`)
@@ -91,32 +91,33 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, n chain.Nod
 		return c, err
 	}
 	if len(set.Members) == 1 {
-		return c, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently", at, a.chainID)
+		return c, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently",
+			addr, a.chainID)
 	}
-	if err := a.afford(ctx, e, at, 0, "message_unstake_validator_fee"); err != nil {
+	if err := a.checkBalance(ctx, e, addr, 0, "message_unstake_validator_fee"); err != nil {
 		return c, err
 	}
-	staked, err := a.balance(ctx, e, at)
+	balance, err := a.balance(ctx, e, addr)
 	if err != nil {
 		return c, err
 	}
-	// The balance tells this unstake from one after another stake.
-	tx := s.sign(typeUnstake, s.unstakeMessage(), nonce("unstake", a.chainID, at, record.Tokens, staked))
-	return change{tx: tx, height: n.Height, detail: "unstaked validator " + at}, nil
+	// The balance is part of the nonce, so that an unstake after a later stake has other bytes.
+	tx := s.sign(typeUnstake, s.unstakeMessage(), nonce("unstake", a.chainID, addr, record.Tokens, balance))
+	return change{tx: tx, height: n.Height, detail: "unstaked validator " + addr}, nil
 }
 
-// afford finds out whether an account can pay.
-func (a *Adapter) afford(ctx context.Context, e chain.Endpoint, at string, sum uint64, fee string) error {
-	has, err := a.balance(ctx, e, at)
+// checkBalance checks that an account can pay sum and the fee in the chain parameter feeParam.
+func (a *Adapter) checkBalance(ctx context.Context, e chain.Endpoint, addr string, sum uint64, feeParam string) error {
+	has, err := a.balance(ctx, e, addr)
 	if err != nil {
 		return err
 	}
-	costs, err := a.param(ctx, e, fee)
+	costs, err := a.param(ctx, e, feeParam)
 	if err != nil {
 		return err
 	}
 	if has < sum+costs {
-		return fault.New(fault.Chain, "insufficient funds: account %s has %d uPOKT, but needs %d and a fee of %d", at, has, sum, costs)
+		return fault.New(fault.Chain, "insufficient funds: account %s has %d uPOKT, but needs %d and a fee of %d", addr, has, sum, costs)
 	}
 	return nil
 }
@@ -133,37 +134,38 @@ func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
 	})
 }
 
-// Stake implements chain.Adapter. It counts from the block after its transaction.
+// Stake implements chain.Adapter. The stake is effective from the block after the transaction's block.
 func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	return a.effect(ctx, r.Keys, r.Origin, func(e chain.Endpoint, n chain.Node, s signer) (change, error) {
+	return a.transact(ctx, r.Keys, r.Origin, func(e chain.Endpoint, n chain.Node, s signer) (change, error) {
 		return a.planStake(ctx, e, n, s, r)
 	})
 }
 
-// Unstake implements chain.Adapter. It counts from the block after the one that
-// the record names.
+// Unstake implements chain.Adapter. The unstake is effective from the block after the validator's unstaking_height.
 func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	receipt, err := a.effect(ctx, r.Keys, r.Origin, func(e chain.Endpoint, n chain.Node, s signer) (change, error) {
+	receipt, err := a.transact(ctx, r.Keys, r.Origin, func(e chain.Endpoint, n chain.Node, s signer) (change, error) {
 		return a.planUnstake(ctx, e, n, s, r.Keys.Ordinal)
 	})
 	if err != nil || !receipt.Sent {
 		return receipt, err
 	}
 	return receipt, a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
-		_, unstaking, err := a.look(ctx, e, n, keys.Address(r.Keys.Consensus), "")
+		_, unstaking, err := a.readRecord(ctx, e, n, keys.Address(r.Keys.Consensus), "")
 		receipt.Effective = unstaking + 1
 		return err
 	})
 }
 
-// Unjail implements chain.Adapter: nobody but a person unpauses.
+// Unjail implements chain.Adapter, and always refuses. The user must unpause a validator with the Pocket client.
 func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, error) {
 	return chain.Receipt{}, fault.New(fault.Refused, "Rollcall does not unpause validators").
 		Hint("use the Pocket client: p1 Validator Unpause")
 }
 
-// effect sees the transaction of a change into a block.
-func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Origin, plan func(chain.Endpoint, chain.Node, signer) (change, error)) (chain.Receipt, error) {
+// transact plans a change, and waits until a block includes its transaction.
+func (a *Adapter) transact(
+	ctx context.Context, k keys.Validator, origin chain.Origin, plan func(chain.Endpoint, chain.Node, signer) (change, error),
+) (chain.Receipt, error) {
 	s, err := newSigner(k)
 	if err != nil {
 		return chain.Receipt{}, err
@@ -184,11 +186,15 @@ func (a *Adapter) effect(ctx context.Context, k keys.Validator, origin chain.Ori
 	return receipt, nil
 }
 
-// deliver sees a transaction into a block. Nodes drop one that isn't valid without a word.
+// deliver broadcasts a transaction, and waits for its result. Nodes drop an invalid transaction without an error.
 func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.Origin) (chain.Receipt, error) {
 	request := map[string]string{"address": hex.EncodeToString(s.address), "raw_hex_bytes": hex.EncodeToString(c.tx)}
-	// An earlier run may have sent the same bytes.
-	sent := chain.InFlight{Hash: strings.ToUpper(hash(c.tx)), From: max(c.height-a.blocks, 0), Until: c.height + a.blocks}
+	// An interrupted earlier attempt may have sent the same bytes, so the search also covers earlier blocks.
+	sent := chain.InFlight{
+		Hash:  strings.ToUpper(hash(c.tx)),
+		From:  max(c.height-a.txTimeoutBlocks, 0),
+		Until: c.height + a.txTimeoutBlocks,
+	}
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: sent, Find: a.finder(ctx, sent),
 		Broadcast: func(e chain.Endpoint) (bool, error) {
@@ -201,7 +207,7 @@ func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.
 	}, origin)
 }
 
-// finder returns the Find of a transaction's chain.Delivery.
+// finder returns the chain.Delivery.Find function for a transaction.
 func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
 	h, scanned := strings.ToLower(sent.Hash), sent.From
 	return func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
@@ -214,7 +220,8 @@ func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.En
 				switch {
 				case tx.Tx.Hash != h:
 				case tx.ResultCode != 0:
-					return &chain.TxResult{Err: fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)}, nil
+					failure := fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)
+					return &chain.TxResult{Err: failure}, nil
 				default:
 					return &chain.TxResult{Height: scanned + 1}, nil
 				}
@@ -225,11 +232,11 @@ func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.En
 }
 
 // Outcome implements chain.Adapter. The transactions have neither a sequence nor a timeout height.
-// Each block costs a request, so a transaction that is included late stays pending; the validator's
-// record shows its effect.
+// Each searched block costs a request, so the search ends txTimeoutBlocks after tx.Until. A transaction
+// that is included later stays pending, but the validator's record shows its result.
 func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
 	find := a.finder(ctx, tx)
 	return chain.OutcomeByHash(ctx, a, tx, func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
-		return find(e, min(height, tx.Until+a.blocks))
+		return find(e, min(height, tx.Until+a.txTimeoutBlocks))
 	})
 }

@@ -1,0 +1,99 @@
+package conformance
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/chain"
+)
+
+// faultProxy is a reverse proxy between an adapter and a node. It records broadcasts and injects faults.
+type faultProxy struct {
+	adapter chain.Adapter // has the proxy as its only endpoint
+	url     string
+
+	mu            sync.Mutex
+	sent          map[string]bool // bodies of broadcasts
+	lose          int             // number of broadcasts whose response is still to be dropped
+	fixedResponse *string         // if set, the response to every request
+	hung          bool            // requests get no response
+	isBroadcast   func([]byte) bool
+}
+
+func (s *suite) startProxy(t *testing.T) *faultProxy {
+	t.Helper()
+	target, err := url.Parse(string(s.Endpoints[0]))
+	require.NoError(t, err)
+	p := &faultProxy{sent: map[string]bool{}, isBroadcast: s.IsBroadcast}
+	upstream := httputil.NewSingleHostReverseProxy(target)
+	ended := make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		p.mu.Lock()
+		fixedResponse, hung, lost := p.fixedResponse, p.hung, false
+		if fixedResponse == nil && !hung && p.isBroadcast(body) {
+			p.sent[string(body)] = true
+			lost = p.lose > 0
+			if lost {
+				p.lose--
+			}
+		}
+		p.mu.Unlock()
+		switch {
+		case hung:
+			select {
+			case <-r.Context().Done():
+			case <-ended:
+			}
+		case fixedResponse != nil:
+			_, _ = io.WriteString(w, *fixedResponse)
+		case lost:
+			upstream.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler) // closes the connection without a response
+		default:
+			upstream.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(func() { close(ended); server.Close() })
+	p.url = server.URL
+	p.adapter, err = s.New(s.ChainID, []chain.Endpoint{chain.Endpoint(server.URL)})
+	require.NoError(t, err)
+	return p
+}
+
+func (p *faultProxy) host() string { return strings.TrimPrefix(p.url, "http://") }
+
+func (p *faultProxy) loseAnswers(n int) { p.locked(func() { p.lose = n }) }
+
+func (p *faultProxy) answer(body string) { p.locked(func() { p.fixedResponse = &body }) }
+
+func (p *faultProxy) hang() { p.locked(func() { p.hung = true }) }
+
+func (p *faultProxy) locked(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f()
+}
+
+// broadcasts returns the distinct broadcast requests that the proxy has received.
+func (p *faultProxy) broadcasts() (all []string) {
+	p.locked(func() {
+		for body := range p.sent {
+			all = append(all, body)
+		}
+	})
+	return all
+}
