@@ -104,6 +104,7 @@ func TestAToolThatMisbehaves(t *testing.T) {
 	}{
 		"it hangs, with a child": {`sleep 3600 & sleep 3600`, true, fault.Transient, "timed out after 1s"},
 		"it floods":              {`yes 0123456789012345678901234567890123456789012345678901234567890123456789`, true, fault.Transient, ""},
+		"it prints too much":     {`echo '{"id":"c","height":"1"}'; head -c 17000000 /dev/zero`, false, fault.Transient, "more than 16 MiB"},
 		"it fails":               {`echo no node >&2; exit 3`, false, fault.Transient, "exit code 3: no node"},
 		"it prints no JSON":      {`echo '<html>'`, false, fault.Chain, "is not JSON"},
 		"a field is missing":     {`echo '{}'`, false, fault.Chain, "chainID"},

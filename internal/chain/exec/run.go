@@ -37,6 +37,8 @@ const (
 // errNotFound means that the tool's error output matches Command.NotFound.
 var errNotFound = errors.New("not found")
 
+var errTooMuchOutput = fmt.Errorf("the tool printed more than %d MiB", maxOutput>>20)
+
 // output is what a command printed on stdout.
 type output struct {
 	command *Command
@@ -65,14 +67,19 @@ func makeHome() (dir string, done func(), err error) {
 		Hint("mount an emptyDir with medium Memory and set ROLLCALL_MEMORY_DIR to its path")
 }
 
-// limitedBuffer is a buffer whose Write fails beyond maxOutput.
-type limitedBuffer struct{ bytes.Buffer }
+// limitedBuffer is a buffer whose Write fails beyond maxOutput. It must not embed bytes.Buffer, because
+// io.Copy would then call the promoted ReadFrom instead of Write.
+type limitedBuffer struct {
+	buffer     bytes.Buffer
+	onExceeded func(cause error)
+}
 
 func (l *limitedBuffer) Write(p []byte) (int, error) {
-	if l.Len()+len(p) > maxOutput {
-		return 0, fmt.Errorf("more than %d MiB", maxOutput>>20)
+	if l.buffer.Len()+len(p) > maxOutput {
+		l.onExceeded(errTooMuchOutput)
+		return 0, errTooMuchOutput
 	}
-	return l.Buffer.Write(p)
+	return l.buffer.Write(p)
 }
 
 // call runs a command. Its errors contain neither secret nor the credentials in the node's URL.
@@ -101,8 +108,10 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 	}
 	bounded, cancel := context.WithTimeout(ctx, a.Timeout.Duration)
 	defer cancel()
-	cmd := osexec.CommandContext(bounded, a.Program, args...)
-	var stdout, stderr limitedBuffer
+	running, kill := context.WithCancelCause(bounded)
+	defer kill(nil)
+	cmd := osexec.CommandContext(running, a.Program, args...)
+	stdout, stderr := limitedBuffer{onExceeded: kill}, limitedBuffer{onExceeded: kill}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + d.Home}
 	for _, name := range []string{"SSL_CERT_DIR", "SSL_CERT_FILE"} { // CA certificates for https endpoints
@@ -113,7 +122,7 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 	killAsGroup(cmd)
 	cmd.WaitDelay = killDelay
 	err := cmd.Run()
-	clean := func(b *limitedBuffer) string { return redact(b.String(), secret, d.Node) }
+	clean := func(b *limitedBuffer) string { return redact(b.buffer.String(), secret, d.Node) }
 	var errorText string
 	if err != nil {
 		// Redact before truncating: a truncated word of a key would no longer match.
@@ -124,6 +133,8 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 	case err == nil:
 	case ctx.Err() != nil:
 		return output{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
+	case errors.Is(context.Cause(running), errTooMuchOutput):
+		return output{}, fault.New(fault.Transient, "%s: %w", what, errTooMuchOutput)
 	case bounded.Err() != nil:
 		return output{}, fault.New(fault.Transient, "%s: timed out after %s", what, a.Timeout.Duration)
 	case errors.As(err, &exit) && c.notFound != nil && c.notFound.MatchString(errorText):
@@ -136,7 +147,7 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 	default:
 		return output{}, fault.New(fault.Transient, "%s: %w", what, err)
 	}
-	out := output{command: c, what: what, text: stdout.Bytes()}
+	out := output{command: c, what: what, text: stdout.buffer.Bytes()}
 	if c.SaveAs != "" {
 		if err := os.WriteFile(filepath.Join(d.Home, c.SaveAs), out.text, 0o600); err != nil {
 			return output{}, fmt.Errorf("%s: %w", what, err)
