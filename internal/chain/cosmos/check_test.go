@@ -213,6 +213,16 @@ func TestNodesWithoutIndexAndResults(t *testing.T) {
 		require.ErrorContains(t, err, "the transaction had no effect, so it failed")
 		require.Len(t, f.sent(), 1)
 	})
+	t.Run("a result that no state confirms is no success", func(t *testing.T) {
+		t.Parallel()
+		f := newFake(t)
+		f.noIndex, f.noResult, f.stateHeight = true, true, f.height
+		f.outcomes = []outcome{{codespace: spaceSDK, code: codeOutOfGas, log: "out of gas"}}
+		_, err := unstake(t, adapterFor(t, f))
+		require.True(t, fault.Is(err, fault.TimedOut), "%v", err)
+		require.ErrorContains(t, err, "no node's state has reached that block")
+		require.Len(t, f.sent(), 1)
+	})
 	t.Run("results without an index are enough", func(t *testing.T) {
 		t.Parallel()
 		f := newFake(t)

@@ -2,6 +2,7 @@ package cosmos
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -68,9 +69,11 @@ type fakeNode struct {
 	old      bool              // an SDK before 0.47, which doesn't know AccountInfo
 	noIndex  bool              // transactions can't be looked up
 	noResult bool              // results of blocks aren't kept
-	raw      map[string][]byte
-	blocks   map[int64][]string // hashes of their transactions
-	history  []comet.FoundTx    // what a search for the account's transactions finds
+	// stateHeight is the height at which the application's state has stopped; 0 if it follows the blocks.
+	stateHeight int64
+	raw         map[string][]byte
+	blocks      map[int64][]string // hashes of their transactions
+	history     []comet.FoundTx    // what a search for the account's transactions finds
 }
 
 // reply is what a node does with a broadcast.
@@ -330,7 +333,7 @@ func (f *fakeNode) broadcast(w http.ResponseWriter, tx []byte, answer func(any))
 
 func (f *fakeNode) query(path string, request []byte, height int64) map[string]any {
 	ok := func(value message) map[string]any {
-		return map[string]any{"code": 0, "height": fmt.Sprint(f.height), "value": base64.StdEncoding.EncodeToString(value)}
+		return map[string]any{"code": 0, "height": fmt.Sprint(cmp.Or(f.stateHeight, f.height)), "value": base64.StdEncoding.EncodeToString(value)}
 	}
 	no := func(codespace string, code uint32, log string) map[string]any {
 		return map[string]any{"code": code, "codespace": codespace, "log": log, "height": "0"}

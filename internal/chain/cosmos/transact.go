@@ -184,18 +184,23 @@ func (u *unknownResult) Error() string {
 // the transaction succeeded. Otherwise it failed. It is not sent again, because it would fail again and cost another fee.
 func (a *Adapter) resolveUnknownResult(ctx context.Context, decide planner, r chain.Receipt) (chain.Receipt, error) {
 	var p plan
+	stateRead := false
 	err := a.AwaitBlock(ctx, pendingBlocks, func(ctx context.Context, e chain.Endpoint) (bool, error) {
 		_, at, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
 		if err != nil || at < r.Height {
 			return false, err
 		}
 		p, err = decide(ctx, e)
+		stateRead = err == nil
 		return true, err
 	})
 	unknown := (&unknownResult{r}).Error()
 	switch {
 	case err != nil:
 		return chain.Receipt{}, fmt.Errorf("%s: %w", unknown, err)
+	case !stateRead:
+		return chain.Receipt{}, fault.New(fault.TimedOut, "%s, and no node's state has reached that block", unknown).
+			Hint("rerun the operation when the nodes have caught up")
 	case p.action == "":
 		return r, nil
 	}
