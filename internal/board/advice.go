@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
@@ -31,11 +32,13 @@ func advise(f *Facts, r *signers, s state) (all []Advice) {
 			f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
 	case unheard:
 		all = append(all, f.ask())
+	case undecided:
+		all = append(all, Advice{"Check the pods and the chain nodes", "", f.Caller.Line(remedy.Doctor())})
 	case chainHalted:
 		all = append(all, r.bringBack(f))
 	case producing:
-		all = append(all, r.adviseMissing(f)...)
-		if vital := len(r.vital()); vital > 0 && vital < len(r.live) && len(r.newcomers()) == 0 {
+		all = append(all, r.adviseProblems(f)...)
+		if r.Faults == 0 && !r.noneMayFail() && len(r.newcomers()) == 0 {
 			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
 		}
 	}
@@ -46,7 +49,7 @@ func advise(f *Facts, r *signers, s state) (all []Advice) {
 	if apierrors.IsForbidden(f.LockErr) {
 		all = append(all, f.right("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
 	}
-	if apierrors.IsForbidden(f.PodsErr) && (s == chainHalted || r.missed()) {
+	if apierrors.IsForbidden(f.PodsErr) && (s == chainHalted || r.needsPods()) {
 		all = append(all, f.right("Pod status cannot be shown", "list", "pods"))
 	}
 	return all
@@ -100,21 +103,24 @@ func (f *Facts) ask() Advice {
 
 // bringBack names the validators that are enough to resume the chain.
 func (r *signers) bringBack(f *Facts) Advice {
+	if upgrade, halted := census.UpgradeFinding(f.Network, r.Height); halted {
+		return Advice{capitalize(f.Caller.Render(upgrade.Remedy)), "", f.Caller.Line(upgrade.Command)}
+	}
 	var missing []member
 	for _, m := range r.members {
-		if m.place == silent && m.power > 0 {
+		if m.Power > 0 && !m.PodReady {
 			missing = append(missing, m)
 		}
 	}
-	if f.Pods == nil || r.power.OK() || len(missing) == 0 {
+	if f.Pods == nil || r.ReadyPower.OK() || len(missing) == 0 {
 		return Advice{"Check the logs of the chain nodes", "No validator can be staked or unstaked until the chain resumes.", f.Caller.Line(remedy.Doctor())}
 	}
-	slices.SortStableFunc(missing, func(a, b member) int { return cmp.Compare(a.power, b.power) })
-	need, with := 0, r.power
+	slices.SortStableFunc(missing, func(a, b member) int { return cmp.Compare(a.Power, b.Power) })
+	need, with := 0, r.ReadyPower
 	for ; need < len(missing) && !with.OK(); need++ {
-		with.Live += missing[need].power // the weakest: then any so many are enough
+		with.Live += missing[need].Power // the weakest: then any so many are enough
 	}
-	slices.SortFunc(missing, func(a, b member) int { return a.ordinal - b.ordinal })
+	slices.SortFunc(missing, func(a, b member) int { return a.Ordinal - b.Ordinal })
 	names := namesOf(missing)
 	what := "Recover " + list(names, "and")
 	switch {
@@ -148,7 +154,7 @@ func (f *Facts) resume() []Advice {
 
 func namesOf(ms []member) (names []string) {
 	for _, m := range ms {
-		names = append(names, m.name)
+		names = append(names, m.Name)
 	}
 	return names
 }

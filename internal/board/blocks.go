@@ -15,14 +15,12 @@ import (
 
 const (
 	// window is how many blocks the page shows.
-	window = 60
+	window = census.HistoryWindow
 	// setBlocks is for how many blocks a set is taken to have the same powers. Who is in it
 	// is seen in every commit.
 	setBlocks = 20
 	// abreast is how many nodes are asked at once when the one that answered doesn't any more.
 	abreast = 4
-	// trustedClock is how far the machine's clock and the chain's may be apart.
-	trustedClock = 30 * time.Second
 )
 
 // The pause between two looks: about a look and a half for each block, soon after it came.
@@ -71,11 +69,7 @@ func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
 	}
 	now := time.Now()
 	if n.Height > before {
-		when := now
-		// Of a chain that stood still before anybody looked only its own clock tells since when.
-		if before == 0 && now.Sub(n.BlockTime) > trustedClock {
-			when = n.BlockTime
-		}
+		when := b.arrival(n, now)
 		b.seen.Observe(n.Height, when)
 		b.found.Height, b.found.GrewAt, b.found.Stands, b.found.Idle = n.Height, when, false, false
 	}
@@ -85,12 +79,25 @@ func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
 		return b.failed()
 	}
 	b.errs[b.at], b.found.Errs, b.found.HeardAt = nil, nil, now
-	if n.Height <= before || b.seen.Waited(now) > trustedClock {
+	if n.Height <= before || b.seen.Waited(now) > old {
 		suspected := b.seen.Halted(ctx, b.nodes, b.endpoints[b.at], 0)
 		b.found.Idle = b.seen.Idle()
 		b.found.Stands = suspected && (b.found.Idle || b.haltConfirmed(now))
 	}
 	return b.found, b.pause(n.Height > before)
+}
+
+// arrival estimates when a node's latest block came. If the board has not been polling, that may be long ago,
+// and only the block's own time shows it.
+func (b *blocks) arrival(n chain.Node, now time.Time) time.Time {
+	lastPoll := b.found.HeardAt
+	switch {
+	case now.Sub(lastPoll) <= old, n.BlockTime.IsZero(), n.BlockTime.After(now):
+		return now
+	case n.BlockTime.Before(lastPoll):
+		return lastPoll
+	}
+	return n.BlockTime
 }
 
 // haltConfirmed applies the threshold of a census, so that the board and the status agree on a halt.
@@ -185,12 +192,12 @@ func (b *blocks) node(ctx context.Context, at int) (n chain.Node, err error) {
 }
 
 // read brings the commits up to the block before the last, whose own commit is the
-// node's view only, and the set up to date. What is older comes ten blocks at a time.
+// node's view only, and the set up to date.
 func (b *blocks) read(ctx context.Context) error {
 	c, to := &b.found, b.found.Height-1
 	next := max(to-census.Window+1, 1)
 	if n := len(c.Commits); n > 0 {
-		if last := c.Commits[n-1].Height; last+1 < next {
+		if last := c.Commits[n-1].Height; to-last > window {
 			c.Commits = nil // nobody looked for a while
 		} else {
 			next = last + 1
@@ -204,17 +211,34 @@ func (b *blocks) read(ctx context.Context) error {
 		}
 		c.Commits = slices.Concat(known, news)
 	}
-	// The first look is to end soon.
-	if len(known) > 0 && b.lacks() {
-		older, err := b.commits(ctx, max(known[0].Height-census.Window, b.past), known[0].Height-1)
+	// Only the whole history distinguishes late votes from an outage. Without a missing vote, it can come in parts.
+	older := int64(0)
+	switch {
+	case slices.ContainsFunc(c.Commits, lacksVote):
+		older = int64(window - len(c.Commits))
+	case len(known) > 0:
+		older = census.Window
+	}
+	if older > 0 && b.lacks() {
+		first := c.Commits[0].Height
+		history, err := b.commits(ctx, max(first-older, b.past), first-1)
 		if err != nil {
 			return err
 		}
-		c.Commits = slices.Concat(older, c.Commits)
+		c.Commits = slices.Concat(history, c.Commits)
 	}
 	c.Commits = c.Commits[max(0, len(c.Commits)-window):]
 	c.Interval = chain.Pace(c.Commits[max(0, len(c.Commits)-census.Window):])
 	return b.members(ctx)
+}
+
+func lacksVote(k chain.Commit) bool {
+	for address := range k.Votes {
+		if !k.Signed(address) {
+			return true
+		}
+	}
+	return false
 }
 
 // commits reads some, or those of them that the node has.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -116,6 +117,9 @@ func (b *Board) now() *Facts {
 	defer b.mu.Unlock()
 	f := b.facts
 	f.Now, f.Since = time.Now(), b.viewers.since()
+	if f.ExaminedAt.Before(f.Since) { // it predates a time without viewers
+		f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{}
+	}
 	return &f
 }
 
@@ -129,7 +133,7 @@ func (b *Board) note(change func(*Facts)) {
 func (f *Facts) troubled() bool {
 	switch f.state() {
 	case producing:
-		return signersOf(f).missed() || len(f.Unknown) > 0
+		return signersOf(f).needsPods() || len(f.Unknown) > 0
 	case chainHalted, unheard, stale:
 		return true
 	}
@@ -155,7 +159,7 @@ func (b *Board) record(ctx context.Context) time.Duration {
 		b.note(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
 		if b.source.Zones != nil && time.Since(b.located) >= locateEvery {
 			pods, unknown, _ := b.source.Pods(ctx, n) // the permission is optional
-			b.note(func(f *Facts) { f.Unknown = unknown })
+			b.note(func(f *Facts) { f.Pods, f.Unknown = pods, unknown })
 			b.locate(ctx, pods)
 		}
 		return recordEvery

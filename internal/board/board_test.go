@@ -37,6 +37,7 @@ type world struct {
 	hang    bool  // nodes take as long as they are given
 	broken  error // of the cluster
 	asked   map[string]int
+	absent  func(member int, height int64) bool // may be nil
 	wrap    func(*world) chain.Observer
 	network *v1alpha1.ValidatorNetwork
 }
@@ -113,8 +114,11 @@ func (w *world) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ks
 	for h := from; h <= to; h++ {
 		w.count("node")
 		k := chain.Commit{Height: h, Time: w.timeOf(h), Votes: map[string]chain.Vote{}}
-		for _, m := range w.set.Members {
+		for i, m := range w.set.Members {
 			k.Votes[m.Address] = chain.ForBlock
+			if w.absent != nil && w.absent(i, h) {
+				k.Votes[m.Address] = chain.Absent
+			}
 		}
 		ks = append(ks, k)
 	}
@@ -220,7 +224,7 @@ func TestAHaltIsSeen(t *testing.T) {
 			time.Sleep(9 * time.Second)
 			require.Equal(t, Fine, Say(b.now()).Severity, "a pause is no halt")
 			time.Sleep(19 * time.Second)
-			require.Equal(t, Fine, Say(b.now()).Severity, "the status reports no halt yet")
+			require.NotEqual(t, Bad, Say(b.now()).Severity, "the status reports no halt yet")
 			time.Sleep(7 * time.Second)
 			p := Say(b.now())
 			require.Equal(t, "The chain is halted", p.Headline)
@@ -413,4 +417,45 @@ func TestTheNodesThatAreAsked(t *testing.T) {
 	require.Equal(t, []int{0, 1, 2, 3}, ordinals(f.Network), "a newcomer catches up")
 	f = facts([]string{ahead, ahead})
 	require.True(t, slices.Equal([]int{0, 1}, ordinals(f.Network)), "before the first run's end nobody is known to be in the set")
+}
+
+func TestAHaltThatBeganWithoutViewersIsShownAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(5)
+		w.watch(t, func(b *Board, leave func()) {
+			time.Sleep(10 * time.Second)
+			leave()
+			time.Sleep(2 * time.Minute)
+			w.change(func() { w.halted = time.Now() })
+			time.Sleep(71 * time.Second)
+			b.viewers.note()
+			synctest.Wait()
+			require.Equal(t, "The chain is halted", Say(b.now()).Headline)
+		})
+	})
+}
+
+func TestTheFirstPictureJudgesLateVotesByTheWholeHistory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(4)
+		w.absent = func(member int, height int64) bool { return member == 3 && height%6 >= 2 && height%6 <= 3 }
+		require.Equal(t, "All 4 validators are signing", New(w.source(), w.network, Options{}).Look(t.Context()).Headline)
+	})
+}
+
+func TestAnOverdueBlockWithoutAQuorumOfPodsIsNoAllClear(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(5)
+		w.watch(t, func(b *Board, _ func()) {
+			time.Sleep(20 * time.Second)
+			w.change(func() { w.halted = time.Now() })
+			time.Sleep(15 * time.Second)
+			p := Say(b.now())
+			require.Equal(t, "Signing status unknown", p.Headline)
+			require.Equal(t, Unsure, p.Severity)
+		})
+	})
 }

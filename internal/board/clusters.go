@@ -21,6 +21,10 @@ func (f *Facts) unknownClusters() (names []string) {
 	return names
 }
 
+func (f *Facts) unknownPods() string {
+	return "The pods in cluster " + list(f.unknownClusters(), "and") + " are unknown."
+}
+
 // unreadable is the advice on those members.
 func (f *Facts) unreadable() (all []Advice) {
 	for _, name := range f.unknownClusters() {

@@ -36,12 +36,12 @@ func failureDomains(f *Facts, r *signers, s state) (all []Domains) {
 	if s != producing {
 		return nil
 	}
-	set := domains.Set{Power: r.power}
+	set := domains.Set{Power: r.Power}
 	for _, m := range r.members {
-		if m.power > 0 {
-			at := f.Locations[m.ordinal]
-			at.Cluster = f.clusterOf(m.ordinal) // also known without a pod
-			set.Holders = append(set.Holders, domains.Holder{Name: m.name, Location: at, Power: m.power, Signs: m.place == signs})
+		if m.Power > 0 {
+			at := f.Locations[m.Ordinal]
+			at.Cluster = f.clusterOf(m.Ordinal) // also known without a pod
+			set.Holders = append(set.Holders, domains.Holder{Name: m.Name, Location: at, Power: m.Power, Signs: m.Signs()})
 		}
 	}
 	for _, spread := range set.Spreads() {

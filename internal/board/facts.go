@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -42,12 +43,16 @@ type Facts struct {
 	Chain Chain
 	// Followers has the problem of each queried follower by name; empty for one that follows the chain.
 	Followers map[string]string
-	// Findings are those of a recent census, by ordinal; nil while all validators sign, or without the permissions.
-	Findings map[int]census.Finding
+	// Examined is the verdict on a recent full census. It is the zero value while nothing needs an explanation, or
+	// without the permissions.
+	Examined   verdict.Verdict
+	ExaminedAt time.Time
 	// Diagnosis is nil unless the chain is halted or no node responds.
 	Diagnosis *census.Diagnosis
 	// Caller renders the commands that the page shows.
 	Caller remedy.Caller
+
+	census *census.Census // of a caller that has taken one; Chain then repeats it
 }
 
 // Chain is what the nodes have reported.
@@ -75,6 +80,7 @@ type state int
 const (
 	producing state = iota
 	chainHalted
+	undecided // the nodes respond, but do not show who signs now
 	beginning // nothing is known yet, and nothing is wrong
 	stale     // nothing can be read any more
 	unheard   // no node has ever given a sound answer
@@ -85,6 +91,8 @@ const (
 func (f *Facts) state() state {
 	c := f.Chain
 	switch {
+	case f.census != nil:
+		return producing // the verdict refines it
 	case f.silence(f.NetworkAt) >= old:
 		return stale
 	case len(f.Network.Status.Roster) == 0:

@@ -33,5 +33,5 @@ func TestTheHeadlineNamesTheHaltForAnUpgrade(t *testing.T) {
 
 func TestASilentValidatorIsNoRiskBesideAStrongExternalOne(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "The chain continues unless its external validator fails.", Say(facts(many(1, gone), 10).others(1, all)).Detail)
+	require.Equal(t, "validator-0 is not signing. The chain continues unless its external validator fails.", Say(facts(many(1, gone), 10).others(1, all)).Detail)
 }

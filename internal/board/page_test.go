@@ -78,7 +78,18 @@ func scenes() map[string]*Facts {
 	unrecorded.Network.Status, unrecorded.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
 	sentries := facts(many(5)).withFollowers("sentry-0", "sentry-1", "rpc").sixty().lived()
 	sentries.Followers = map[string]string{"sentry-0": "", "sentry-1": "", "rpc": "is 2500 blocks behind, at height 12000000 of 12002500"}
+	jailed := facts(many(5, "AAAAAAAAAAAAAA------")).recordedAs(4, v1alpha1.BondJailed).lived()
+	pullError := strings.Repeat(`ErrImagePull: failed to pull and unpack image "registry.example/chain:v2": connection refused; `, 6)
+	jailed.Network.Status.History[1].Message = pullError
+	jailed.withCondition(v1alpha1.ConditionDrifted, "True", "PodStuck", "PodStuck: validator-4 "+pullError)
+	overdue := facts(many(5)).halted(0, 1, 2).lived()
+	overdue.Chain.Stands, overdue.Chain.GrewAt = false, noon.Add(-15*time.Second)
+	warned := facts(many(5)).halted(0, 1, 2, 3).lived()
+	warned.Chain.Stands, warned.Chain.GrewAt = false, noon
+	upgrading := facts(many(5)).halted().lived()
+	upgrading.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: upgrading.Chain.Height}}
 	return map[string]*Facts{
+		"jailed": jailed.sixty(), "overdue": overdue.sixty(), "warned": warned.sixty(), "upgrading": upgrading.sixty(), "none may fail": facts(many(3)).sixty(),
 		"followers": sentries,
 		"all sign":  facts(many(5, "SSSSSSSSSSSSASSSSSSS")).sixty().lived(), "one joins": facts(many(5, newer)).sixty().at("verify-consensus", "scale-up", 4, 5).lived(),
 		"no margin": silent.sixty(), "halted": halted.sixty(), "one too strong": facts(many(4), 40, 25, 20, 15).sixty().lived(),

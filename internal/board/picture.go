@@ -1,5 +1,7 @@
 package board
 
+import "github.com/rollcall-dev/rollcall/internal/census/verdict"
+
 // Picture is all that the page shows. Whatever is a sentence in it was made here, so that
 // a test can hold it without a browser.
 type Picture struct {
@@ -8,6 +10,9 @@ type Picture struct {
 	Where    string   `json:"where"`   // network, namespace and chain
 	Block    string   `json:"block"`
 	Severity Severity `json:"mood"`
+	// Verdict is what the picture presents. The page gets only its State.
+	Verdict verdict.Verdict `json:"-"`
+	State   verdict.State   `json:"state"`
 	// Headline is read across a room, so it has no names. Aloud is the same for a screen
 	// reader, which says it whenever it changes: without an age that does so all the time.
 	Headline string `json:"headline"`
@@ -33,13 +38,13 @@ type Picture struct {
 	History    []Past      `json:"history,omitempty"`
 }
 
-// Severity is the risk of a chain halt. It selects the page's color.
+// Severity is how urgently a network needs attention. It selects the page's color.
 type Severity string
 
 // The severities.
 const (
-	Fine   Severity = "fine"   // the chain tolerates another failure
-	Thin   Severity = "thin"   // the chain produces blocks, but one failure can halt it
+	Fine   Severity = "fine"   // the network is healthy, and tolerates a failure
+	Thin   Severity = "thin"   // a validator has a problem, or one failure can halt the chain
 	Bad    Severity = "bad"    // the chain is halted
 	Unsure Severity = "unsure" // the state is unknown
 )
@@ -120,4 +125,6 @@ type Past struct {
 	When   string `json:"when"`
 	Said   string `json:"said"`
 	Failed bool   `json:"failed,omitempty"`
+	// Superseded is true for a failure that no longer stalls the network.
+	Superseded bool `json:"superseded,omitempty"`
 }

@@ -17,20 +17,20 @@ func (r *signers) ranks() string {
 	var each []string
 	set := r.census.Set.Members
 	for _, m := range r.members {
-		if m.power == 0 {
+		if m.Power == 0 {
 			continue
 		}
 		rank := 1
 		for _, other := range set {
-			if other.Power > m.power {
+			if other.Power > m.Power {
 				rank++
 			}
 		}
-		ranks, each = append(ranks, rank), append(each, fmt.Sprintf("%s ranks %d", m.name, rank))
+		ranks, each = append(ranks, rank), append(each, fmt.Sprintf("%s ranks %d", m.Name, rank))
 	}
 	const few = 3
 	switch {
-	case r.others < largeSet || len(ranks) == 0:
+	case r.External < largeSet || len(ranks) == 0:
 		return ""
 	case len(ranks) > few:
 		return fmt.Sprintf(" By voting power, the managed validators rank from %d to %d of %d.", slices.Min(ranks), slices.Max(ranks), len(set))

@@ -6,7 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // register writes the row of each validator.
@@ -18,17 +20,12 @@ func register(p *Picture, f *Facts, r *signers, s state) {
 		p.First, p.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
 	for _, m := range r.members {
-		v := Validator{Name: m.name, Cluster: plain(f.clusterOf(m.ordinal)), Share: share(m.power, r.power.Total), Votes: m.votes}
+		v := Validator{Name: m.Name, Cluster: plain(f.clusterOf(m.Ordinal)), Share: share(m.Power, r.Power.Total), Votes: m.votes}
 		if blocks > 0 {
 			v.Told = told(m.votes, p.First)
-			v.Note, v.Wrong = r.note(f, m, s)
-		} else {
-			v.Note = "was not signing"
-			if m.entry.Signing {
-				v.Note = "was signing"
-			}
 		}
-		if f.Unknown.Has(m.ordinal) && s != chainHalted {
+		v.Note, v.Wrong = r.note(f, m, s)
+		if f.Unknown.Has(m.Ordinal) && s != chainHalted && s != undecided {
 			v.Note = cmp.Or(v.Note, "signing") + ", pod unknown"
 		}
 		p.Validators = append(p.Validators, v)
@@ -45,7 +42,7 @@ func register(p *Picture, f *Facts, r *signers, s state) {
 	case rest > 0:
 		p.More = fmt.Sprintf("Show %d more, which signed every block", rest)
 	}
-	if r.others > 0 && len(r.members) > 0 {
+	if r.External > 0 && len(r.members) > 0 && s == producing {
 		p.Others = r.strangers() + r.ranks()
 	}
 }
@@ -53,54 +50,81 @@ func register(p *Picture, f *Facts, r *signers, s state) {
 // strangers tells of the validators that aren't ours.
 func (r *signers) strangers() string {
 	switch {
-	case r.others == 1 && r.heard == 1:
+	case r.External == 1 && r.ExternalSigning == 1:
 		return "1 external validator is in the set and is signing."
-	case r.others == 1:
+	case r.External == 1:
 		return "1 external validator is in the set and is not signing."
-	case r.others == r.heard:
-		return fmt.Sprintf("%d external validators are in the set, and all are signing.", r.others)
+	case r.External == r.ExternalSigning:
+		return fmt.Sprintf("%d external validators are in the set, and all are signing.", r.External)
 	}
-	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", r.others, r.heard)
+	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", r.External, r.ExternalSigning)
 }
 
-// note is the news of a validator; of one that signs every block there is none.
+// note returns the text beside a validator's blocks. It is empty only for one that signs every block now.
 func (r *signers) note(f *Facts, m member, s state) (note string, wrong bool) {
-	if s == chainHalted && f.Pods != nil && m.power > 0 {
-		return f.podNote(m.ordinal)
+	switch {
+	case m.votes == "":
+		entry := network.Entry(f.Network, m.Ordinal)
+		return pastNote(entry != nil && entry.Signing), false
+	case m.Standing == verdict.Released:
+		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(m.votes, "SAN"))), false
+	case s != producing && s != chainHalted && s != undecided:
+		return pastNote(m.Signs()), false
+	case m.Standing == verdict.Missing:
+		return m.Failure(), true
+	case m.Power == 0:
+		return "joining", false
+	case s != producing:
+		return f.podNote(m)
+	case m.Signs() && r.run.takes(m.Ordinal):
+		return "leaving", false
+	case m.Unverified:
+		progress := fmt.Sprintf("%d of %d signed", r.census.Streak(m.Address), census.ProofBlocks(f.Network))
+		if m.Signs() {
+			return "new: " + progress, false
+		}
+		return "joining: " + progress, false
 	}
+	return votesNote(m, f.Chain.Commits[0].Height), m.Failing()
+}
+
+func pastNote(signed bool) string {
+	if signed {
+		return "was signing"
+	}
+	return "was not signing"
+}
+
+// votesNote describes the votes of a member since the first height on the page.
+func votesNote(m member, first int64) string {
 	blocks := len(m.votes) - strings.Count(m.votes, "-")
 	missed := blocks - strings.Count(m.votes, "S")
 	quiet := len(m.votes) - len(strings.TrimRight(m.votes, "AN"))
 	switch {
-	case m.place == joins && m.power == 0:
-		return "joining", false
-	case m.place == left:
-		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(m.votes, "SAN"))), false
-	case m.place == out:
-		return "not in the set", true
-	case m.place == signs && r.run.takes(m.ordinal):
-		return "leaving", false
-	case m.place == joins:
-		return fmt.Sprintf("joining: %d of %d signed", r.census.Streak(m.address), r.proof), false
-	case m.place == silent && quiet == len(m.votes):
-		return fmt.Sprintf("missed last %d+ blocks", quiet), true
-	case m.place == silent && quiet == 1:
-		return "missed the last block", true
-	case m.place == silent && quiet > 0:
-		return fmt.Sprintf("missed last %d blocks", quiet), true
+	case m.Failing() && quiet == len(m.votes):
+		return fmt.Sprintf("missed last %d+ blocks", quiet)
+	case m.Failing() && quiet == 1:
+		return "missed the last block"
+	case m.Failing() && quiet > 0:
+		return fmt.Sprintf("missed last %d blocks", quiet)
 	case missed > 0:
-		return fmt.Sprintf("missed %d of %d", missed, blocks), m.place == silent
+		return fmt.Sprintf("missed %d of %d", missed, blocks)
+	case m.HasProblem() && m.Finding.Reason != census.ReasonClusterUnknown:
+		return "signing, needs attention"
 	case blocks < len(m.votes):
-		return fmt.Sprintf("signing since block %d", f.Chain.Commits[0].Height+int64(strings.LastIndex(m.votes, "-"))+1), false
+		return fmt.Sprintf("signing since block %d", first+int64(strings.LastIndex(m.votes, "-"))+1)
 	}
-	return "", false
+	return ""
 }
 
-func (f *Facts) podNote(ordinal int) (note string, wrong bool) {
+// podNote describes a member while no block shows who would sign.
+func (f *Facts) podNote(m member) (note string, wrong bool) {
 	switch {
-	case f.Unknown.Has(ordinal):
+	case f.Pods == nil:
+		return "pod unknown", false
+	case f.Unknown.Has(m.Ordinal):
 		return "pod unknown", true
-	case workload.Ready(f.Pods[ordinal]):
+	case m.PodReady:
 		return "pod ready", false
 	}
 	return "pod not ready", true

@@ -32,22 +32,10 @@ func (r running) change(ordinal int) *plan.Change {
 	return nil
 }
 
-// brings reports whether the operation is to bring a validator into the set.
-func (r running) brings(ordinal int) bool {
-	c := r.change(ordinal)
-	return c != nil && (c.Transaction == "stake" || c.Transaction == "unjail")
-}
-
 // takes reports whether the operation is to take a validator out of the set.
 func (r running) takes(ordinal int) bool {
 	c := r.change(ordinal)
 	return c != nil && c.Transaction == "unstake"
-}
-
-// mayTake is takes for a plan that was too long to be recorded with its changes, too.
-func (r running) mayTake(ordinal int) bool {
-	long := r.Operation != nil && len(r.plan.Changes) == 0 && !operation.Of(r.Type).OnlyStakes() && !operation.Of(r.Type).Restarts
-	return long || r.takes(ordinal)
 }
 
 // restarts reports whether the operation stops and starts a validator that stays, or its signer.

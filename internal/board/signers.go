@@ -1,157 +1,78 @@
 package board
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
-	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// place is where one of our validators stands.
-type place int
-
-const (
-	signs  place = iota
-	joins        // on its way into the set, or in it and not proven yet
-	silent       // in the set, and doesn't sign
-	out          // not in the set, though it should be
-	left         // went as it was meant to
-)
-
-// member is one of this deployment's validators.
+// member is a validator that has a row on the page.
 type member struct {
-	name    string
-	ordinal int
-	address string
-	place   place
-	power   int64
-	votes   string // a letter for each block
-	entry   *v1alpha1.RosterEntry
+	verdict.Validator
+	votes string // a letter for each block
 }
 
-// signers are the validators that sign, by the rules with which Rollcall refuses a change.
+// signers is the verdict on a network, with what the page shows beside it.
 type signers struct {
+	verdict.Verdict
 	members []member
 	run     running
-	proof   int // signatures in a row that prove a newcomer
-	census  census.Census
-	power   quorum.Power
-	live    []chain.Member // the weakest first
-	silent  []int64
-	others  int // members of the set that aren't ours
-	heard   int // of those, the ones that sign
+	census  *census.Census
 }
 
-// signersOf finds the validators that sign. The last commits of a halted chain are complete, because
-// it stopped right after them, so the pods show which validators are missing.
+// signersOf returns the verdict on the caller's census, or else on the blocks that the board has read.
 func signersOf(f *Facts) *signers {
-	commits := f.Chain.Commits
-	r := &signers{run: f.currentRun(), proof: census.ProofBlocks(f.Network), census: census.Census{Set: f.Chain.Set}}
-	r.census.SetHistory(commits)
-	r.power.Total = f.Chain.Set.Power()
-	ready := map[string]bool{}
-	halted := f.Chain.Stands && !f.Chain.Idle && f.Pods != nil
-	ours := map[string]bool{}
-	order := roster.OrderOf(f.Network)
-	for i := range f.Network.Status.Roster {
-		e := &f.Network.Status.Roster[i]
-		o := int(e.Ordinal)
-		ours[e.Address], ready[e.Address] = true, slices.ContainsFunc(order.NodesOf(roster.Ordinals{o}), func(node int) bool {
-			return workload.Ready(f.Pods[node])
-		})
-		m := member{name: order.Name(o), ordinal: o, address: e.Address, votes: letters(commits, e.Address), entry: e}
-		m.place, m.power = r.place(e, order.IsRetired(o))
-		if halted && m.power > 0 {
-			m.place = map[bool]place{true: signs, false: silent}[ready[e.Address]]
-		}
-		if m.place != left || strings.Trim(m.votes, "-") != "" {
+	r := &signers{run: f.currentRun(), census: f.census}
+	options := verdict.Options{RunEnded: r.run.Operation == nil}
+	if r.census == nil {
+		r.census, options.PodsUnread, options.Explain = f.censusOfBlocks(), f.Pods == nil, f.explain
+	}
+	r.Verdict = network.Verdict(f.Network, r.census, options)
+	for _, v := range r.Validators {
+		m := member{v, letters(f.Chain.Commits, v.Address)}
+		if v.Standing != verdict.Released || strings.Trim(m.votes, "-") != "" {
 			r.members = append(r.members, m)
 		}
 	}
-	for _, m := range f.Chain.Set.Members {
-		alive := r.census.Alive(m.Address) && !(ours[m.Address] && r.unproven(m.Address))
-		if halted && ours[m.Address] {
-			alive = ready[m.Address]
-		}
-		r.count(m, alive, ours[m.Address])
-	}
-	slices.SortFunc(r.live, func(a, b chain.Member) int { return cmp.Compare(a.Power, b.Power) })
-	slices.Sort(r.silent)
 	return r
 }
 
-func (r *signers) count(m chain.Member, alive, own bool) {
-	if !own {
-		r.others++
-	}
-	if !alive {
-		r.silent = append(r.silent, m.Power)
-		return
-	}
-	if !own {
-		r.heard++
-	}
-	r.power.Live += m.Power
-	r.live = append(r.live, m)
-}
-
-// place finds where a validator stands, and its power in the set. Who was in it by the record
-// and isn't any more is missing, unless that was meant.
-func (r *signers) place(e *v1alpha1.RosterEntry, retired bool) (place, int64) {
-	m, in := r.census.Set.Find(e.Address)
-	switch o := int(e.Ordinal); {
-	case in && r.unproven(e.Address):
-		return joins, m.Power
-	case in && r.census.Alive(e.Address):
-		return signs, m.Power
-	case in:
-		return silent, m.Power
-	case r.run.brings(o):
-		return joins, 0
-	case e.JoinedHeight > 0 && e.LeftHeight == 0 && !retired && !r.run.mayTake(o):
-		return out, 0
-	}
-	return left, 0
-}
-
-func (r *signers) unproven(address string) bool { return r.census.Unproven(address, r.proof) }
-
-// are counts the validators that stand somewhere.
-func (r *signers) are(p ...place) (n int) {
-	for _, m := range r.members {
-		if slices.Contains(p, m.place) {
-			n++
-		}
-	}
-	return n
-}
-
-// faults is how many of the strongest validators may fail.
-func (r *signers) faults() int {
-	live := make([]int64, len(r.live))
-	for i, m := range r.live {
-		live[i] = m.Power
-	}
-	return r.power.Faults(live)
-}
-
-// vital are those that must not fail, not even alone.
+// vital returns the members that can halt the chain by failing alone.
 func (r *signers) vital() []chain.Member {
-	i := slices.IndexFunc(r.live, func(m chain.Member) bool { return !r.power.MayStop(m.Power) })
+	power := r.ReliablePower()
+	i := slices.IndexFunc(r.Reliable, func(m chain.Member) bool { return !power.MayStop(m.Power) })
 	if i < 0 {
 		return nil
 	}
-	return r.live[i:]
+	return r.Reliable[i:]
 }
 
-// missed reports whether a validator is missing or joining, so that the pods are worth reading.
-func (r *signers) missed() bool { return r.are(silent, joins, out) > 0 }
+// noneMayFail reports whether each signing member is vital.
+func (r *signers) noneMayFail() bool { return len(r.vital()) == len(r.Reliable) }
+
+// complete reports whether every member of the set signs reliably, and no validator is missing from it.
+func (r *signers) complete() bool {
+	return len(r.Reliable) == len(r.census.Set.Members) && r.Count(verdict.Missing) == 0
+}
+
+// needsPods reports whether the pods could explain the verdict, or change it.
+func (r *signers) needsPods() bool {
+	return r.State != verdict.Healthy || r.Count(verdict.Joining) > 0 || verdict.BlockOverdue(r.census)
+}
+
+// warned returns the validators that have a finding, although they do not fail.
+func (r *signers) warned() (names []string) {
+	for _, v := range r.Problems() {
+		if v.Failure() == "" && v.Finding.Reason != census.ReasonClusterUnknown {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
 
 // letters describes what a validator did in each block: S signed, N voted for none, A was
 // absent, - was not in the set.

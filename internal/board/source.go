@@ -35,8 +35,8 @@ type Source struct {
 	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
-	// Findings takes a census. It may be nil, or return no findings.
-	Findings func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]census.Finding, error)
+	// Census takes a full census. It may be nil, or return no census.
+	Census func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Census, error)
 }
 
 // Inside is the source of a process in the cluster, which reaches the nodes themselves.

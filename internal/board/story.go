@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
@@ -46,8 +46,8 @@ func work(f *Facts, r *signers) Work {
 func (r *signers) does() string {
 	var goes []string
 	for _, m := range r.members {
-		if r.run.takes(m.ordinal) {
-			goes = append(goes, m.name)
+		if r.run.takes(m.Ordinal) {
+			goes = append(goes, m.Name)
 		}
 	}
 	from, to := r.run.plan.Replicas, int(r.run.Validators)
@@ -67,7 +67,7 @@ func (r *signers) does() string {
 // departed reports whether somebody whom the operation takes out has left the set.
 func (r *signers) departed() bool {
 	for _, m := range r.members {
-		if r.run.takes(m.ordinal) && m.place == left {
+		if r.run.takes(m.Ordinal) && m.Standing == verdict.Released {
 			return true
 		}
 	}
@@ -87,31 +87,6 @@ func held(f *Facts, i lock.Info) string {
 		return since + by + ", which has ended. The next run takes over lock " + i.ID + "."
 	}
 	return since + by + ". Other runs wait for lock " + i.ID + "."
-}
-
-// conditions are those of the record that say something now.
-func conditions(f *Facts) (all []Condition) {
-	for _, c := range []struct{ kind, yes, no string }{
-		{v1alpha1.ConditionReady, "Ready", "Not ready"},
-		{v1alpha1.ConditionReconciling, "Reconciling", ""},
-		{v1alpha1.ConditionStalled, "Stalled", ""},
-		{v1alpha1.ConditionDrifted, "Drifted", ""},
-		{v1alpha1.ConditionOverridden, "Overridden", ""},
-		{v1alpha1.ConditionUpgradeUnprepared, "Upgrade unprepared", ""},
-	} {
-		found := meta.FindStatusCondition(f.Network.Status.Conditions, c.kind)
-		if found == nil {
-			continue
-		}
-		is := c.no
-		if found.Status == metav1.ConditionTrue {
-			is = c.yes
-		}
-		if is != "" {
-			all = append(all, Condition{is, f.stored(found.Message)})
-		}
-	}
-	return all
 }
 
 // stored renders a message of the network's status.
@@ -135,6 +110,7 @@ func history(f *Facts) (all []Past) {
 		p := Past{What: plan.Title(&op), Who: plain(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
 			p.Failed, p.Said = true, failedIn(&op)+": "+f.stored(op.Message)
+			p.Superseded = len(all) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
 			all = append(all, p)
 			continue
 		}

@@ -32,7 +32,7 @@ func TestTheNewsOfAValidator(t *testing.T) {
 		"is proven":                        {line: "---------------SSSSS", run: true, note: "signing since block 182", told: "signed 5 of 5 blocks, was not in the set for 15"},
 		"is new":                           {line: "--SSSSSSSSSSSSSSSSSS", note: "signing since block 169", told: "signed 18 of 18 blocks, was not in the set for 2"},
 		"is on its way":                    {line: ahead, run: true, note: "joining", told: "signed 0 of 0 blocks, was not in the set for 20"},
-		"isn't in the set any more":        {line: "SSSSSSSSSSSSSSSSSS--", note: "not in the set", told: "signed 18 of 18 blocks, was not in the set for 2", wrong: true},
+		"isn't in the set any more":        {line: "SSSSSSSSSSSSSSSSSS--", note: "not in the consensus set", told: "signed 18 of 18 blocks, was not in the set for 2", wrong: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,6 +50,7 @@ func TestWhoLeftIsForgotten(t *testing.T) {
 	t.Parallel()
 	f := facts(many(6, "SSSSSSSSSSSSSS------", ahead))
 	f.Network.Status.Roster[4].LeftHeight = 181
+	f.accept(4)
 	p := Say(f)
 	require.Equal(t, "All 4 validators are signing", p.Headline)
 	require.Len(t, p.Validators, 5, "the one that left longer ago isn't shown")
@@ -74,7 +75,7 @@ func TestWhatToDoAboutSilence(t *testing.T) {
 		"it was jailed": {change: func(f *Facts) {
 			f.Chain.Set.Members = f.Chain.Set.Members[:4]
 			f.Network.Status.Roster[4].State = "Jailed"
-		}, want: Advice{"validator-4 is not in the consensus set", "The validator is jailed. Fix the cause, then run:", "kubectl rollcall -n ns unjail validator-4"}},
+		}, want: Advice{"validator-4 is jailed", "The validator is jailed. Fix the cause, then run:", "kubectl rollcall -n ns unjail validator-4"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -141,6 +142,7 @@ func TestAReplacementHasSomeStepsTwice(t *testing.T) {
 	for line, c := range map[string]struct{ at int }{all: {4}, "SSSSSSSSSSSSSSSSSS--": {10}} {
 		f := facts([]string{all, line, all, all, all}).at("wait-ready", "scale-up", 4, 4)
 		f.Network.Status.LastOperation.Type = "replace"
+		f.Network.Spec.Retired = []string{"validator-1"}
 		f.Network.Status.LastOperation.Plan = `{"replicas":4,"changes":[{"ordinal":4,"transaction":"stake"},{"ordinal":1,"transaction":"unstake"}]}`
 		w := Say(f).Work
 		require.Equal(t, "replaces validator-1", w.Does)

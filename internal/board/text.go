@@ -81,6 +81,14 @@ func pace(d time.Duration) string {
 	return fmt.Sprintf("%.0f min", d.Minutes())
 }
 
+// verb returns the form of a verb for a number of subjects.
+func verb(subjects int, singular, plural string) string {
+	if subjects == 1 {
+		return singular
+	}
+	return plural
+}
+
 // list joins names: of many the first three, and how many more there are.
 func list(names []string, word string) string {
 	if more := len(names) - 3; more > 1 {

@@ -10,19 +10,27 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // Say makes the picture of the facts. It is pure: every sentence about a network comes
 // from here, whether a page or a terminal shows it.
 func Say(f *Facts) Picture {
-	n, r, s := f.Network, signersOf(f), f.state()
+	n, r := f.Network, signersOf(f)
+	s := r.refine(f.state())
+	v := r.Verdict
+	if s != producing && s != chainHalted && s != undecided {
+		v = network.Verdict(n, nil, verdict.Options{})
+	}
 	p := Picture{
 		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, plain(n.Spec.Chain.ChainID)),
-		Severity: Unsure, Block: block(f, s),
-		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(f), History: history(f),
+		Verdict: v, State: v.State, Severity: Unsure, Block: block(f, s),
+		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(f, v), History: history(f),
 	}
 	p.showFailureOnce(f)
 	switch s {
@@ -37,16 +45,18 @@ func Say(f *Facts) Picture {
 		if slices.ContainsFunc(f.Chain.Errs, apierrors.IsForbidden) {
 			p.Detail = "The board lacks permission to query the chain nodes. The last recorded status is shown below."
 		}
+	case undecided:
+		p.Headline, p.Detail = "Signing status unknown", capitalize(sentence(v.WhyUnknown()))
 	case stale:
 		p.Headline, p.Detail = "This data is "+age(f.Now.Sub(f.readAt()))+" old", f.lost(r)
 		p.Aloud = "This data is stale"
 	case chainHalted:
 		p.Severity, p.Headline, p.Detail = Bad, "The chain is halted", r.halt(f)
 	case producing:
-		p.Severity, p.Headline, p.Detail = r.margin()
+		p.Severity, p.Headline, p.Detail = r.severity(), r.signing(present)+r.caveat(), r.detail(f)
 	}
-	if found, halted := census.UpgradeFinding(n, f.Chain.Height); halted && (s == producing || s == chainHalted) {
-		p.Severity, p.Headline = Bad, capitalize(plain(found.Message))
+	if found, halted := census.UpgradeFinding(n, f.Chain.Height); halted && s == chainHalted {
+		p.Headline = capitalize(plain(found.Message))
 		p.Detail = "It resumes once more than two thirds of the voting power run the new binary."
 	}
 	if p.Aloud == "" {
@@ -59,16 +69,39 @@ func Say(f *Facts) Picture {
 	return p
 }
 
+// refine applies the verdict to a board that reads new blocks.
+func (r *signers) refine(s state) state {
+	switch {
+	case s != producing:
+		return s
+	case r.State == verdict.Halted:
+		return chainHalted
+	case !r.Observed:
+		return undecided
+	}
+	return s
+}
+
 // Of makes the picture of a census, for a caller that shows more of the same census beside it.
 func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
 	return Say(&Facts{
 		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(),
-		Followers: followersOf(c), Findings: c.Findings(n),
+		Followers: followersOf(c), census: c,
 		Chain: Chain{
 			HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Interval: c.Interval,
 			Stands: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,
 		},
 	})
+}
+
+// Incomplete returns the picture for a caller whose own census has failed. The signatures remain, but they are
+// no all-clear: a census also fails if the nodes disagree.
+func (p Picture) Incomplete() Picture {
+	if p.State == verdict.Healthy {
+		p.Verdict.State, p.Verdict.Reason = verdict.Unknown, verdict.ReasonNoCensus
+		p.State, p.Severity, p.Detail = verdict.Unknown, Unsure, "The network's health is unknown, because the other checks have failed."
+	}
+	return p
 }
 
 // block describes where the chain is.
@@ -79,7 +112,7 @@ func block(f *Facts, s state) string {
 		return fmt.Sprintf("recorded at block %d", f.Network.Status.Height)
 	case c.Height == 0:
 		return ""
-	case s == chainHalted || s == stale:
+	case s == chainHalted || s == stale || s == undecided:
 		return at + ", " + age(f.Now.Sub(c.GrewAt)) + " ago"
 	case c.Idle:
 		return at + ", waiting for a transaction"
@@ -97,11 +130,11 @@ var (
 	past    = tense{"were signing", "was signing", "was not signing"}
 )
 
-// signing describes how many of our validators sign; joining ones aren't counted yet.
+// signing describes how many of the validators that should sign do so.
 func (r *signers) signing(v tense) string {
-	k, n := r.are(signs), r.are(signs, silent, out)
+	k, n := r.Count(verdict.Signing), r.Expected()
 	only, all, of := "The only validator", fmt.Sprintf("All %d validators", n), fmt.Sprintf("%d validators", n)
-	if r.others > 0 {
+	if r.External > 0 {
 		only, all, of = "The only managed validator", fmt.Sprintf("All %d managed validators", n), fmt.Sprintf("%d managed validators", n)
 	}
 	switch {
@@ -121,36 +154,63 @@ func (r *signers) signing(v tense) string {
 	return fmt.Sprintf("%d of %s %s", k, of, v.many)
 }
 
-// margin describes who signs while blocks come, and how much may still fail.
-func (r *signers) margin() (Severity, string, string) {
-	headline, faults, vital := r.signing(present), r.faults(), len(r.vital())
-	newcomers := r.are(joins)
+func (r *signers) severity() Severity {
 	switch {
-	case newcomers == 1:
-		headline += ", 1 is joining"
-	case newcomers > 1:
-		headline += fmt.Sprintf(", %d are joining", newcomers)
-	case faults > 0 || len(r.live) < 2:
+	case r.State == verdict.Unknown:
+		return Unsure
+	case r.State == verdict.Healthy && r.Faults > 0:
+		return Fine
+	}
+	return Thin
+}
+
+// caveat ends the headline with the most important fact that the number of signers does not show.
+func (r *signers) caveat() string {
+	joining, unverified, warned, vital := r.Count(verdict.Joining), len(r.unverified()), len(r.warned()), len(r.vital())
+	hasMargin := r.Faults > 0 || len(r.Reliable) < 2
+	switch {
+	case joining > 0:
+		return fmt.Sprintf(", %d %s joining", joining, verb(joining, "is", "are"))
+	case unverified > 0:
+		return fmt.Sprintf(", %d %s not verified yet", unverified, verb(unverified, "is", "are"))
+	case hasMargin && warned > 0:
+		return fmt.Sprintf(", but %d %s attention", warned, verb(warned, "needs", "need"))
+	case hasMargin:
+		return ""
 	case vital == 1:
-		headline += ", but one must not fail"
-	case vital < len(r.live):
-		headline += fmt.Sprintf(", but %d must not fail", vital)
-	case len(r.silent) > 0:
-		headline += ", and no other may fail"
-	default:
-		headline += ", and none may fail"
+		return ", but one must not fail"
+	case !r.noneMayFail():
+		return fmt.Sprintf(", but %d must not fail", vital)
+	case !r.complete():
+		return ", and no other may fail"
 	}
-	if faults > 0 {
-		return Fine, headline, r.spare(faults) + " can fail without halting the chain."
+	return ", and none may fail"
+}
+
+// detail names the validators that have a problem, and states how many more may fail.
+func (r *signers) detail(f *Facts) string {
+	var sentences []string
+	if summary := r.Summary(); summary != "" {
+		sentences = append(sentences, sentence(summary))
 	}
-	return Thin, headline, r.danger(vital)
+	if names := r.warned(); len(names) > 0 {
+		sentences = append(sentences, sentence(list(names, "and")+verb(len(names), " needs", " need")+" attention"))
+	}
+	if len(f.Unknown) > 0 {
+		sentences = append(sentences, f.unknownPods())
+	}
+	margin := r.spare() + " can fail without halting the chain."
+	if r.Faults == 0 {
+		margin = r.danger()
+	}
+	return strings.Join(append(sentences, margin), " ")
 }
 
 // spare describes how many may fail.
-func (r *signers) spare(faults int) string {
-	all, set := len(r.silent) == 0, ""
-	if r.others > 0 {
-		set = fmt.Sprintf(" of the %d in the set", len(r.live)+len(r.silent))
+func (r *signers) spare() string {
+	all, faults, set := r.complete(), r.Faults, ""
+	if r.External > 0 {
+		set = fmt.Sprintf(" of the %d in the set", len(r.census.Set.Members))
 	}
 	switch {
 	case all && faults == 1 && set == "":
@@ -168,39 +228,38 @@ func (r *signers) spare(faults int) string {
 }
 
 // danger describes what must not happen while no validator may fail, or only some.
-func (r *signers) danger(vital int) string {
-	switch names := r.newcomers(); {
-	case len(names) == 1:
-		return "Until " + names[0] + " is verified to be signing, no other validator may fail."
-	case len(names) > 1:
-		return "Until " + list(names, "and") + " are verified to be signing, no other validator may fail."
+func (r *signers) danger() string {
+	if names := r.newcomers(); len(names) > 0 {
+		return "Until " + list(names, "and") + verb(len(names), " is", " are") + " verified to be signing, no other validator may fail."
 	}
 	switch {
-	case len(r.live) == 1 && r.heard == 1:
+	case len(r.Reliable) == 1 && r.ExternalSigning == 1:
 		return "The chain continues unless its external validator fails."
-	case len(r.live) == 1:
+	case len(r.Reliable) == 1 && r.complete():
 		return "If it fails, the chain halts."
-	case vital == len(r.live) && len(r.silent) > 0:
+	case r.noneMayFail() && !r.complete():
 		return "If one more validator fails, the chain halts."
-	case vital == len(r.live):
+	case r.noneMayFail():
 		return "If any validator fails, the chain halts."
 	}
 	return r.strong() + " Any one of the others can fail without halting the chain."
 }
 
-// newcomers are those whose power is all that the margin lacks.
-func (r *signers) newcomers() (names []string) {
-	with := signers{power: r.power, live: r.live}
-	for _, m := range r.members {
-		if m.place == joins && m.power > 0 {
-			names = append(names, m.name)
-			with.power.Live += m.power
-		}
+// unverified returns the new members whose signatures do not count for the margin yet.
+func (r *signers) unverified() []member {
+	return slices.DeleteFunc(slices.Clone(r.members), func(m member) bool { return !m.Unverified })
+}
+
+// newcomers returns the unverified members, if their power is all that the margin lacks.
+func (r *signers) newcomers() []string {
+	power, unverified := r.ReliablePower(), r.unverified()
+	for _, m := range unverified {
+		power.Live += m.Power
 	}
-	if with.faults() == 0 {
+	if len(r.Reliable) == 0 || !power.MayStop(r.Reliable[len(r.Reliable)-1].Power) {
 		return nil
 	}
-	return names
+	return namesOf(unverified)
 }
 
 // strong names those who can stop the chain alone.
@@ -209,8 +268,8 @@ func (r *signers) strong() string {
 	vital := r.vital()
 	for _, v := range vital {
 		for _, m := range r.members {
-			if m.address == v.Address {
-				names = append(names, m.name)
+			if m.Address == v.Address {
+				names = append(names, m.Name)
 			}
 		}
 	}
@@ -222,7 +281,7 @@ func (r *signers) strong() string {
 		names = append(names, theirs)
 	}
 	if len(vital) == 1 {
-		return names[0] + " has " + share(vital[0].Power, r.power.Total) + " of the voting power."
+		return names[0] + " has " + share(vital[0].Power, r.Power.Total) + " of the voting power."
 	}
 	return "Each of these can halt the chain alone: " + strings.Join(names[:min(len(names), 3)], ", ") + "."
 }
@@ -233,14 +292,14 @@ func (r *signers) halt(f *Facts) string {
 	switch {
 	case f.Pods == nil:
 		return said + " More than a third of the voting power is offline, or the nodes cannot reach each other."
-	case r.power.OK():
+	case r.ReadyPower.OK():
 		return said + " The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."
 	case len(f.Unknown) > 0:
-		return said + " The pods in cluster " + list(f.unknownClusters(), "and") + " are unknown."
-	case r.power.Live == 0:
+		return said + " " + f.unknownPods()
+	case r.ReadyPower.Live == 0:
 		return said + " No validator pod is ready."
 	}
-	return said + " The ready pods have only " + share(r.power.Live, r.power.Total) + " of the voting power."
+	return said + " The ready pods have only " + share(r.ReadyPower.Live, r.ReadyPower.Total) + " of the voting power."
 }
 
 // lost describes what can't be read any more, and how it was before.
@@ -252,24 +311,39 @@ func (f *Facts) lost(r *signers) string {
 			said = "The ValidatorNetwork can no longer be read."
 		}
 	}
-	if len(f.Chain.Commits) == 0 {
+	switch {
+	case !r.Observed:
 		return said
+	case r.State == verdict.Halted:
+		return said + " At the last update, the chain was halted."
 	}
 	signing := r.signing(past)
 	return said + " At the last update, " + strings.ToLower(signing[:1]) + signing[1:] + "."
 }
 
-// bar is the voting power, if it is known who has it.
+// bar returns the voting power: that of the signing members, or of the ready pods of a halted chain.
 func (r *signers) bar(f *Facts, s state) *Power {
-	known := s == producing || s == stale && len(f.Chain.Commits) > 0 || s == chainHalted && f.Pods != nil && len(f.Unknown) == 0 && !r.power.OK()
-	if !known || r.power.Total == 0 {
+	lacksPods := s == chainHalted && f.Pods != nil && len(f.Unknown) == 0 && !r.ReadyPower.OK()
+	if s != producing && !lacksPods || r.Power.Total == 0 {
 		return nil
 	}
-	p := &Power{Silent: r.silent, Faults: r.faults(), Needed: "blocks need over ⅔ of the voting power"}
-	for _, m := range r.live {
-		p.Live = append(p.Live, m.Power)
+	live, power := r.Reliable, r.ReliablePower()
+	if lacksPods {
+		live, power = r.Ready, r.ReadyPower
 	}
-	p.Spare = room(r.power)
+	p := &Power{Faults: r.Faults, Needed: "blocks need over ⅔ of the voting power", Spare: room(power)}
+	if power.OK() && r.noneMayFail() {
+		p.Spare = "no validator to spare"
+	}
+	for _, m := range r.census.Set.Members {
+		if slices.ContainsFunc(live, func(other chain.Member) bool { return other.Address == m.Address }) {
+			p.Live = append(p.Live, m.Power)
+		} else {
+			p.Silent = append(p.Silent, m.Power)
+		}
+	}
+	slices.Sort(p.Live)
+	slices.Sort(p.Silent)
 	return p
 }
 

@@ -93,6 +93,7 @@ func (f *Facts) at(step, operation string, from, to int32) *Facts {
 	f.Lock.Info.Held = true
 	f.Lock.Info.Holder = v1alpha1.Holder{User: "ana", Reason: "quieter", Step: step, Operation: operation, Run: v1alpha1.RunReference{Kind: "Workflow", Name: "up-1", UID: "u"}}
 	f.Lock.Info.AcquiredAt = &metav1.MicroTime{Time: noon.Add(-21 * time.Second)}
+	f.accept(to)
 	does, p := "stake", plan.Plan{Replicas: int(from)}
 	if to < from {
 		does = "unstake"
@@ -105,6 +106,22 @@ func (f *Facts) at(step, operation string, from, to int32) *Facts {
 		panic(err)
 	}
 	f.Network.Status.LastOperation = &v1alpha1.Operation{Type: operation, Validators: to, Phase: v1alpha1.OperationRunning, Step: step, Run: f.Lock.Info.Holder.Run, Plan: string(b)}
+	return f
+}
+
+// accept makes the first validators the desired ones, as a plan does.
+func (f *Facts) accept(count int32) {
+	n := f.Network
+	n.Spec.Wanted, n.Status.Wanted, n.Status.Members = count, count, nil
+	for o := range count {
+		n.Status.Members = append(n.Status.Members, fmt.Sprintf("validator-%d", o))
+	}
+}
+
+// recordedAs is the facts after a reconciliation has found a validator outside the set.
+func (f *Facts) recordedAs(ordinal int, state v1alpha1.BondState) *Facts {
+	e := &f.Network.Status.Roster[ordinal]
+	e.State, e.JoinedHeight, e.LeftHeight, e.Signing = state, 1, 100, false
 	return f
 }
 
@@ -143,34 +160,35 @@ func TestHeadlines(t *testing.T) {
 		mood             Severity
 		headline, detail string
 	}{
-		"one":                 {facts(many(1)), Thin, "The only validator is signing", "If it fails, the chain halts."},
-		"three":               {facts(many(3)), Thin, "All 3 validators are signing, and none may fail", "If any validator fails, the chain halts."},
-		"four":                {facts(many(4)), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"five":                {facts(many(5)), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
-		"150":                 {facts(many(150)), Fine, "All 150 validators are signing", "Any 49 of them can fail without halting the chain."},
-		"150 without two":     {facts(many(150, gone, gone)), Fine, "148 of 150 validators are signing", "Any 47 more can fail without halting the chain."},
-		"seven without one":   {facts(many(7, gone)), Fine, "6 of 7 validators are signing", "One more can fail without halting the chain."},
-		"five without one":    {facts(many(5, gone)), Thin, "4 of 5 validators are signing, and no other may fail", "If one more validator fails, the chain halts."},
-		"one missed block":    {facts(many(4, "SSSSSSSSSSSSSSSSSASS")), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"one too strong":      {facts(many(4), 40, 25, 20, 15), Thin, "All 4 validators are signing, but one must not fail", "validator-0 has 40 % of the voting power. Any one of the others can fail without halting the chain."},
-		"two too strong":      {facts(many(4), 40, 40, 10, 10), Thin, "All 4 validators are signing, but 2 must not fail", "Each of these can halt the chain alone: validator-0, validator-1. Any one of the others can fail without halting the chain."},
-		"one joins":           {facts(many(5, newer)).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
-		"one has just begun":  {facts(many(5, "-----------------SSS")).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
-		"one will join":       {facts(many(5, ahead)).at("wait-ready", "scale-up", 4, 5), Fine, "All 4 validators are signing, 1 is joining", "Any one of them can fail without halting the chain."},
-		"two join":            {facts(many(6, newer, newer)).at("verify-consensus", "scale-up", 4, 6), Thin, "All 4 validators are signing, 2 are joining", "Until validator-4 and validator-5 are verified to be signing, no other validator may fail."},
-		"one never came":      {facts(many(5, ahead)), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"one leaves":          {facts(many(5)).at("unstake", "scale-down", 5, 4), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
-		"one has left":        {facts(many(5, "SSSSSSSSSSSSSSSSSS--")).at("scale", "scale-down", 5, 4), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
-		"one is missing":      {facts(many(5, "SSSSSSSSSSSSSSSSSS--")), Fine, "4 of 5 validators are signing", "Any one of them can fail without halting the chain."},
-		"our three":           {facts(many(3)).others(147, all), Fine, "All 3 managed validators are signing", "Any 49 of the 150 in the set can fail without halting the chain."},
-		"two of our three":    {facts(many(3, gone)).others(147, all), Fine, "2 of 3 managed validators are signing", "Any 48 more of the 150 in the set can fail without halting the chain."},
-		"none of ours":        {facts([]string{gone, gone}).others(20, all), Fine, "None of the 2 managed validators is signing", "Any 5 more of the 22 in the set can fail without halting the chain."},
-		"our only one":        {facts(many(1)).others(9, all), Fine, "The only managed validator is signing", "Any 3 of the 10 in the set can fail without halting the chain."},
-		"our only one silent": {facts([]string{gone}).others(9, all), Fine, "The only managed validator is not signing", "Any 2 more of the 10 in the set can fail without halting the chain."},
-		"a strong stranger":   {facts(many(3), 10, 10, 10).others(1, all), Thin, "All 3 managed validators are signing, but one must not fail", "An external validator has 77 % of the voting power. Any one of the others can fail without halting the chain."},
-		"halted":              {facts(many(5)).halted(0, 1, 2), Bad, "The chain is halted", "No new block for 4 min. The ready pods have only 60 % of the voting power."},
-		"halted, none ready":  {facts(many(5)).halted(), Bad, "The chain is halted", "No new block for 4 min. No validator pod is ready."},
-		"halted, all ready":   {facts(many(5)).halted(0, 1, 2, 3, 4), Bad, "The chain is halted", "No new block for 4 min. The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."},
+		"one":                     {facts(many(1)), Thin, "The only validator is signing", "If it fails, the chain halts."},
+		"three":                   {facts(many(3)), Thin, "All 3 validators are signing, and none may fail", "If any validator fails, the chain halts."},
+		"four":                    {facts(many(4)), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"five":                    {facts(many(5)), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"150":                     {facts(many(150)), Fine, "All 150 validators are signing", "Any 49 of them can fail without halting the chain."},
+		"150 without two":         {facts(many(150, gone, gone)), Thin, "148 of 150 validators are signing", "validator-148 and validator-149 are not signing. Any 47 more can fail without halting the chain."},
+		"seven without one":       {facts(many(7, gone)), Thin, "6 of 7 validators are signing", "validator-6 is not signing. One more can fail without halting the chain."},
+		"five without one":        {facts(many(5, gone)), Thin, "4 of 5 validators are signing, and no other may fail", "validator-4 is not signing. If one more validator fails, the chain halts."},
+		"one missed block":        {facts(many(4, "SSSSSSSSSSSSSSSSSASS")), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one too strong":          {facts(many(4), 40, 25, 20, 15), Thin, "All 4 validators are signing, but one must not fail", "validator-0 has 40 % of the voting power. Any one of the others can fail without halting the chain."},
+		"two too strong":          {facts(many(4), 40, 40, 10, 10), Thin, "All 4 validators are signing, but 2 must not fail", "Each of these can halt the chain alone: validator-0, validator-1. Any one of the others can fail without halting the chain."},
+		"one joins":               {facts(many(5, newer)).at("verify-consensus", "scale-up", 4, 5), Thin, "All 4 validators are signing, 1 is joining", "Until validator-4 is verified to be signing, no other validator may fail."},
+		"one has just begun":      {facts(many(5, "-----------------SSS")).at("verify-consensus", "scale-up", 4, 5), Thin, "All 5 validators are signing, 1 is not verified yet", "Until validator-4 is verified to be signing, no other validator may fail."},
+		"one will join":           {facts(many(5, ahead)).at("wait-ready", "scale-up", 4, 5), Fine, "All 4 validators are signing, 1 is joining", "Any one of them can fail without halting the chain."},
+		"two join":                {facts(many(6, newer, newer)).at("verify-consensus", "scale-up", 4, 6), Thin, "All 4 validators are signing, 2 are joining", "Until validator-4 and validator-5 are verified to be signing, no other validator may fail."},
+		"one never came":          {facts(many(5, ahead)), Thin, "4 of 5 validators are signing", "validator-4 is not staked. One more can fail without halting the chain."},
+		"one leaves":              {facts(many(5)).at("unstake", "scale-down", 5, 4), Fine, "All 5 validators are signing", "Any one of them can fail without halting the chain."},
+		"one has left":            {facts(many(5, "SSSSSSSSSSSSSSSSSS--")).at("scale", "scale-down", 5, 4), Fine, "All 4 validators are signing", "Any one of them can fail without halting the chain."},
+		"one is missing":          {facts(many(5, "SSSSSSSSSSSSSSSSSS--")), Thin, "4 of 5 validators are signing", "validator-4 is not in the consensus set. One more can fail without halting the chain."},
+		"one was jailed long ago": {facts(many(5, ahead)).recordedAs(4, v1alpha1.BondJailed), Thin, "4 of 5 validators are signing", "validator-4 is jailed. One more can fail without halting the chain."},
+		"our three":               {facts(many(3)).others(147, all), Fine, "All 3 managed validators are signing", "Any 49 of the 150 in the set can fail without halting the chain."},
+		"two of our three":        {facts(many(3, gone)).others(147, all), Thin, "2 of 3 managed validators are signing", "validator-2 is not signing. Any 48 more of the 150 in the set can fail without halting the chain."},
+		"none of ours":            {facts([]string{gone, gone}).others(20, all), Thin, "None of the 2 managed validators is signing", "validator-0 and validator-1 are not signing. Any 5 more of the 22 in the set can fail without halting the chain."},
+		"our only one":            {facts(many(1)).others(9, all), Fine, "The only managed validator is signing", "Any 3 of the 10 in the set can fail without halting the chain."},
+		"our only one silent":     {facts([]string{gone}).others(9, all), Thin, "The only managed validator is not signing", "validator-0 is not signing. Any 2 more of the 10 in the set can fail without halting the chain."},
+		"a strong stranger":       {facts(many(3), 10, 10, 10).others(1, all), Thin, "All 3 managed validators are signing, but one must not fail", "An external validator has 77 % of the voting power. Any one of the others can fail without halting the chain."},
+		"halted":                  {facts(many(5)).halted(0, 1, 2), Bad, "The chain is halted", "No new block for 4 min. The ready pods have only 60 % of the voting power."},
+		"halted, none ready":      {facts(many(5)).halted(), Bad, "The chain is halted", "No new block for 4 min. No validator pod is ready."},
+		"halted, all ready":       {facts(many(5)).halted(0, 1, 2, 3, 4), Bad, "The chain is halted", "No new block for 4 min. The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

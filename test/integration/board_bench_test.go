@@ -71,6 +71,7 @@ func boardOfCrowd(t *testing.T, n int) (*world, *crowd, string) {
 		spec["safety"] = map[string]any{"maxValidators": int64(n)}
 	}})
 	w.enroll(t, c)
+	w.declareAllReady(t, n)
 	return w, c, w.front(t, "rollcall", c.URL)
 }
 

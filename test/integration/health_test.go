@@ -67,19 +67,25 @@ func missingVote(t *testing.T, n *localnet.Network, since int64) string {
 	return ""
 }
 
+// runPlugin runs a command of the plugin in this process, and returns all its output.
+func (w *world) runPlugin(t *testing.T, kubeconfig, command string) (string, error) {
+	t.Helper()
+	var out bytes.Buffer
+	c := cli.Command()
+	c.SetOut(&out)
+	c.SetErr(&out)
+	c.SetArgs([]string{command, "--kubeconfig", kubeconfig, "-n", w.NS})
+	err := c.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
 func TestEveryViewOfANetworkHasTheSameVerdict(t *testing.T) {
 	w, n, g := onChain(t, localnet.Options{}, func(spec map[string]any) { spec["drift"] = map[string]any{"policy": "report"} })
 	n.WaitHeight(0, 12)
 	kubeconfig := w.front(t, "rollcall", g.URL)
 	rollcall := func(t *testing.T, command string) (string, error) {
 		t.Helper()
-		var out bytes.Buffer
-		c := cli.Command()
-		c.SetOut(&out)
-		c.SetErr(&out)
-		c.SetArgs([]string{command, "--kubeconfig", kubeconfig, "-n", w.NS})
-		err := c.ExecuteContext(t.Context())
-		return out.String(), err
+		return w.runPlugin(t, kubeconfig, command)
 	}
 	status := func(t *testing.T) string {
 		t.Helper()

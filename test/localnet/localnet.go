@@ -47,7 +47,7 @@ type Options struct {
 	Accounts int
 	// ChainID is unique for each network by default.
 	ChainID string
-	// BlockTime is the pause between blocks; 300 ms.
+	// BlockTime is the pause between blocks; 300 ms. A negative value means no pause.
 	BlockTime time.Duration
 	// UnbondingTime is the time until undelegated stake is free; 20 s.
 	UnbondingTime time.Duration

@@ -67,7 +67,7 @@ func (n *Network) settings(f Node, o Options) map[string]string {
 	require.NoError(n.t, yaml.UnmarshalStrict(raw, &demo))
 	all := demo.Data
 	for name, values := range map[string][]string{
-		"config.toml": {`timeout_commit = "1s"`, fmt.Sprintf("timeout_commit = %q", o.BlockTime)},
+		"config.toml": {`timeout_commit = "1s"`, fmt.Sprintf("timeout_commit = %q", max(o.BlockTime, 0))},
 		"app.toml":    {`"0stake"`, fmt.Sprintf("%q", o.MinGasPrices), "0.0.0.0", f.IP},
 	} {
 		for i := 0; i < len(values); i += 2 {

@@ -176,7 +176,7 @@ func TestStatusAsADocumentHasLiveValues(t *testing.T) {
 	require.EqualValues(t, 77, got.Live.Height)
 	require.True(t, got.Live.Validators[0].Signing)
 	jailed := got.Live.Validators[1]
-	require.Equal(t, liveValidator{Name: "validator-1", Address: "1", State: v1alpha1.BondJailed, Health: jailed.Health}, jailed)
+	require.Equal(t, liveValidator{Name: "validator-1", Address: "1", State: v1alpha1.BondJailed, Standing: "Missing", Health: jailed.Health}, jailed)
 	require.Equal(t, census.ReasonJailed, jailed.Health.Reason)
 
 	got = decoded[picture](t, "status", cluster(t, withNetwork(t, recorded())))

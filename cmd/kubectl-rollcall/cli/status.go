@@ -26,6 +26,8 @@ import (
 // picture is what status shows.
 type picture struct {
 	Network *v1alpha1.ValidatorNetwork `json:"network"`
+	// Verdict is the first line of the text.
+	Verdict *verdictSummary `json:"verdict,omitempty"`
 	// Lock is nil when it can't be read.
 	Lock *lock.Info `json:"lock,omitempty"`
 	// Live is nil if the nodes could not be queried. NotLive then has the reason.
@@ -43,6 +45,8 @@ type picture struct {
 	// census has the live facts; nil when none could be taken, for the reason in unread.
 	census *census.Census
 	unread error
+	// withoutCensus is what the board could read in its place.
+	withoutCensus board.Picture
 	// diagnosis is the source of Diagnosis.
 	diagnosis *census.Diagnosis
 	caller    remedy.Caller
@@ -58,10 +62,11 @@ func (o *options) status() *cobra.Command {
 		Long: `Queries the nodes for the validators that are signing now, and shows which Kubernetes node
 or zone the chain cannot lose. The lock, the last operation, drift, transitions and upgrades
 come from the ValidatorNetwork's status. The json and yaml formats have the stored
-ValidatorNetwork in network, the lock in lock, and the nodes' answers in live. If the nodes
-cannot be queried, live is absent and notLive has the reason. A halted chain adds diagnosis,
-and so does a validator whose sentries have failed. live.followers has the sentries and RPC nodes.
-remedies has the commands that the conditions and the diagnosis advise.`,
+ValidatorNetwork in network, the first line and its state in verdict, the lock in lock, and
+the nodes' answers in live. If the nodes cannot be queried, live is absent and notLive has the
+reason. A halted chain adds diagnosis, and so does a validator whose sentries have failed.
+live.followers has the sentries and RPC nodes. remedies has the commands that the conditions
+and the diagnosis advise.`,
 		Example: `  kubectl rollcall status
   kubectl rollcall status -w           # until Ctrl-C
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
@@ -81,10 +86,9 @@ remedies has the commands that the conditions and the diagnosis advise.`,
 					}
 				}
 				p := picture{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
-				var standing *lock.Standing
 				if l, err := d.LockView(n); err == nil {
 					if info, err := l.Inspect(ctx); err == nil {
-						p.Lock, standing = &info, &lock.Standing{Info: info, Alive: info.Held}
+						p.Lock = &info
 					}
 				}
 				p.census, p.unread = live.Census(ctx, d, n)
@@ -93,20 +97,18 @@ remedies has the commands that the conditions and the diagnosis advise.`,
 				if p.census != nil {
 					p.StaleSettings = d.Checks(p.census.Units).StaleSettings(ctx)
 				}
+				if p.census == nil { // the board needs fewer permissions than a census, and only one node
+					if now == nil {
+						now = boardOf(cmd, d, n)
+					}
+					ctx, cancel := context.WithTimeout(ctx, headlineLimit)
+					defer cancel()
+					p.withoutCensus = now.Look(ctx)
+				}
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p.withLiveValues())
 				}
-				if p.unread == nil {
-					writeHeadline(cmd.OutOrStdout(), p.headline(standing))
-					return output.print(cmd.OutOrStdout(), p)
-				}
-				// The board needs fewer permissions than a census, and only one node.
-				if now == nil {
-					now = boardOf(cmd, d, n)
-				}
-				ctx, cancel := context.WithTimeout(ctx, headlineLimit)
-				defer cancel()
-				writeHeadline(cmd.OutOrStdout(), now.Look(ctx))
+				writeHeadline(cmd.OutOrStdout(), p.headline())
 				return output.print(cmd.OutOrStdout(), p)
 			}
 			if !watch {

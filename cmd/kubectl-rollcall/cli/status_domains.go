@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
@@ -20,6 +21,10 @@ var outcomeColours = map[domains.Outcome]string{domains.Continues: green, domain
 // or if spec.safety.survive names it.
 func (p picture) spreads() []domains.Spread {
 	if p.census == nil {
+		return nil
+	}
+	// The census has the signatures of the last commits, which predate such a state.
+	if v := p.verdict(); !v.Observed || v.State == verdict.Halted && !p.census.Halted() {
 		return nil
 	}
 	return slices.DeleteFunc(p.census.Placement().Spreads(p.Network.Spec.Safety.Survive), func(s domains.Spread) bool {

@@ -38,7 +38,7 @@ func TestStatusShowsFollowers(t *testing.T) {
 	require.NoError(t, p.writeFollowers(&table))
 	golden.Require(t, "status-followers", table.String())
 	require.Regexp(t, `(?s)Follower +rpc: the pod is ready, but the node is not synced.*FOLLOWS`, statusText(t, p))
-	require.Contains(t, p.headline(nil).Detail, "Follower rpc does not follow the chain.")
+	require.Contains(t, p.headline().Detail, "Follower rpc does not follow the chain.")
 
 	p.diagnosis = &census.Diagnosis{FailedFollowers: []string{"sentry-1"}}
 	followers := p.withLiveValues().Live.Followers

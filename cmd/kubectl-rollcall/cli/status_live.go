@@ -3,12 +3,23 @@ package cli
 import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
+
+// verdictSummary is the verdict on the network.
+type verdictSummary struct {
+	State           verdict.State `json:"state"`
+	Reason          census.Reason `json:"reason"`
+	Message         string        `json:"message"`
+	Expected        int           `json:"expected"`
+	Signing         int           `json:"signing"`
+	FaultsTolerated int           `json:"faultsTolerated"`
+}
 
 // liveStatus is what the nodes report now.
 type liveStatus struct {
@@ -20,15 +31,16 @@ type liveStatus struct {
 }
 
 type liveValidator struct {
-	Name    string             `json:"name"`
-	Cluster string             `json:"cluster,omitempty"`
-	Unknown bool               `json:"unknown,omitempty"` // its cluster cannot be read
-	Address string             `json:"address"`
-	State   v1alpha1.BondState `json:"state"`
-	Power   int64              `json:"power"` // 0 outside the consensus set
-	Signing bool               `json:"signing"`
-	Health  census.Verdict     `json:"health"`
-	Nodes   []liveNode         `json:"nodes,omitempty"` // if several share its remote signer
+	Name     string             `json:"name"`
+	Cluster  string             `json:"cluster,omitempty"`
+	Unknown  bool               `json:"unknown,omitempty"` // its cluster cannot be read
+	Address  string             `json:"address"`
+	State    v1alpha1.BondState `json:"state"`
+	Power    int64              `json:"power"` // 0 outside the consensus set
+	Signing  bool               `json:"signing"`
+	Standing verdict.Standing   `json:"standing"`
+	Health   census.Verdict     `json:"health"`
+	Nodes    []liveNode         `json:"nodes,omitempty"` // if several share its remote signer
 }
 
 type liveNode struct {
@@ -73,17 +85,23 @@ func (p picture) withLiveValues() picture {
 		p.Diagnosis = &haltCause{d.Cause, d.Message, p.caller.Render(d.Next())}
 		p.Remedies = append(p.Remedies, p.caller.Remedies(string(d.Cause), d.Next())...)
 	}
-	c := p.census
+	headline := p.headline()
+	c, judged := p.census, headline.Verdict
+	p.Verdict = &verdictSummary{
+		State: judged.State, Reason: judged.Reason, Message: headline.Headline + ". " + headline.Detail,
+		Expected: judged.Expected(), Signing: judged.Count(verdict.Signing), FaultsTolerated: judged.Faults,
+	}
 	if c == nil {
 		p.NotLive = p.whyNotLive()
 		return p
 	}
-	p.Live = &liveStatus{Height: c.Height, Halted: c.Halted(), Health: c.ChainFinding(p.Network).Verdict, Validators: []liveValidator{}, Followers: p.liveFollowers()}
+	p.Live = &liveStatus{Height: c.Height, Halted: judged.State == verdict.Halted, Health: judged.Chain.Verdict, Validators: []liveValidator{}, Followers: p.liveFollowers()}
 	order := roster.OrderOf(p.shown())
 	for _, v := range c.Validators {
+		own := judged.Get(v.Ordinal)
 		p.Live.Validators = append(p.Live.Validators, liveValidator{
 			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
-			Power: v.Power(), Signing: c.Signs(v), Health: c.Health(c.Serving(v)), Nodes: liveNodes(c, v),
+			Power: v.Power(), Signing: own.Signs(), Standing: own.Standing, Health: own.Finding.Verdict, Nodes: liveNodes(c, v),
 			Cluster: order.Cluster(v.Ordinal), Unknown: c.Unknown(v),
 		})
 	}

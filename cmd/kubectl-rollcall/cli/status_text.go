@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -35,14 +36,22 @@ func (p picture) shown() *v1alpha1.ValidatorNetwork {
 	return n
 }
 
-// headline is the board's summary of the census. The stored roster shows who is missing from the
-// consensus set, unless no run has recorded any member yet.
-func (p picture) headline(l *lock.Standing) board.Picture {
-	if p.Network.Status.Bonded == 0 {
-		return board.Of(p.shown(), p.census, l)
+// headline returns the board's picture of the census, whose verdict all parts of the output present.
+func (p picture) headline() board.Picture {
+	if p.census == nil {
+		return p.withoutCensus.Incomplete()
 	}
-	return board.Of(p.Network, p.census, l)
+	var standing *lock.Standing
+	if p.Lock != nil {
+		standing = &lock.Standing{Info: *p.Lock, Alive: p.Lock.Held}
+	}
+	return board.Of(p.Network, p.census, standing)
 }
+
+func (p picture) verdict() verdict.Verdict { return p.headline().Verdict }
+
+// signersUnknown reports whether there is a census, but one that does not show who signs now.
+func (p picture) signersUnknown() bool { return p.census != nil && !p.verdict().Observed }
 
 // writeText prints the status for a terminal. Every value that is not live is marked as recorded.
 func (p picture) writeText(w io.Writer) error {
@@ -115,7 +124,11 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	desired := network.DesiredFor(n, f)
 	counts := fmt.Sprintf("%d desired", desired.Wanted)
 	if s.Height > 0 {
-		counts += fmt.Sprintf(", %d running, %d in consensus, %d signing, %d jailed", s.Validators, s.Bonded, s.Signing, s.Jailed)
+		signing := fmt.Sprint(s.Signing)
+		if p.signersUnknown() {
+			signing = "?"
+		}
+		counts += fmt.Sprintf(", %d running, %d in consensus, %s signing, %d jailed", s.Validators, s.Bonded, signing, s.Jailed)
 	}
 	row("Validators", counts)
 	retired := roster.Retired(n)
@@ -130,14 +143,20 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	}
 	unknownRows(w, p.census.Units, row)
 	for _, v := range p.census.Validators {
-		name := roster.OrderOf(n).Name(v.Ordinal)
 		if v.SharesSigner {
 			signerRows(w, p.census, v, row)
 		}
-		if f := p.census.Finding(n, p.census.Serving(v)); f.NeedsAttention() && !slices.Contains(retired, name) {
-			row("Not signing", paint(w, yellow, name+": "+f.Message))
-			p.fixRow(v.Ordinal, f, row)
+	}
+	for _, v := range p.verdict().Problems() {
+		label := "Not signing"
+		if v.Signs() {
+			label = "Warning"
 		}
+		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // unknownRows has named it
+			continue
+		}
+		row(label, paint(w, yellow, v.Name+": "+v.Finding.Message))
+		p.fixRow(v.Ordinal, v.Finding, row)
 	}
 }
 
@@ -177,7 +196,11 @@ func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(labe
 
 func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil {
-		row("Ready", p.mood(w, c, green, yellow))
+		text := p.mood(w, c, green, yellow)
+		if p.census == nil {
+			text = p.mood(w, c, yellow, yellow) + " (recorded)"
+		}
+		row("Ready", text)
 		stored := meta.FindStatusCondition(p.Network.Status.Conditions, v1alpha1.ConditionReady)
 		if stored != nil && stored.Status != c.Status {
 			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, p.recordAge()))
@@ -238,7 +261,7 @@ func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 	if p.census == nil {
 		signs = "SIGNED"
 	}
-	order := roster.OrderOf(n)
+	order, unknown := roster.OrderOf(n), p.signersUnknown()
 	head := "VALIDATOR" + column(order.Spread(), "CLUSTER") + "\tSTATE\t" + signs + "\tPOWER\tJOINED\tLEFT\tADDRESS"
 	if p.wide {
 		head += "\tOPERATOR\tTX"
@@ -248,6 +271,8 @@ func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 		signing := "no"
 		if r.Signing {
 			signing = "yes"
+		} else if unknown && r.Power > 0 {
+			signing = "?"
 		}
 		name := order.Name(int(r.Ordinal)) + column(order.Spread(), order.Cluster(int(r.Ordinal)))
 		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, r.State, signing, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)

@@ -13,6 +13,15 @@ function el(tag, attributes, ...children) {
 }
 const said = text => el('bdi', {}, text) // of somebody else, whatever way it is written
 
+// A long error, such as a container runtime's, shows only its beginning until it is opened.
+const foldedLength = 160
+function folded(text) {
+  if (text.length <= 1.5 * foldedLength) return said(text)
+  const space = text.lastIndexOf(' ', foldedLength)
+  const cut = space > 0 ? space : foldedLength
+  return el('details', {}, el('summary', {}, said(text.slice(0, cut))), said(text.slice(cut)))
+}
+
 function write(node, text) {
   if (node.textContent !== text) node.textContent = text
 }
@@ -150,10 +159,10 @@ function draw(p) {
   $('spread').hidden = !p.domains
   part('domains', p.domains, () => (p.domains ?? []).flatMap(domains))
   $('record').hidden = !p.conditions
-  part('conditions', p.conditions, () => (p.conditions ?? []).flatMap(c => [el('dt', {}, c.is), el('dd', {class: 'quiet'}, said(c.said))]))
+  part('conditions', p.conditions, () => (p.conditions ?? []).flatMap(c => [el('dt', {}, c.is), el('dd', {class: 'quiet'}, folded(c.said))]))
   $('past').hidden = !p.history
   part('history', p.history, () => (p.history ?? []).map(h => el('li', {}, el('span', {}, h.what, ...h.who ? [' by ', said(h.who)] : []),
-    el('span', {class: 'quiet'}, h.when), el('p', {class: h.failed ? 'wrong' : 'quiet'}, said(h.said)))))
+    el('span', {class: 'quiet'}, h.when), el('div', {class: h.failed && !h.superseded ? 'wrong' : 'quiet'}, folded(h.said)))))
 }
 
 // ---- The page's own life.
@@ -166,11 +175,11 @@ function stopped() {
   headline({
     mood: 'unsure', title: 'The board is disconnected \u00b7 Rollcall', headline: 'The board is disconnected', aloud: 'The board is disconnected',
     block: heard ? `as of ${heard.toLocaleTimeString()}` : '',
-    detail: (heard ? 'The last received data is shown below. ' : '') + 'This page reconnects automatically when the board is running again.',
+    detail: 'This page reconnects automatically when the board is running again.',
     advice: [{what: 'Restart the board', why: 'The command has exited, or the connection to it was lost.', run: 'kubectl rollcall board'}],
   })
   $('main').hidden = false
-  $('board').hidden = !heard
+  $('margin').hidden = $('board').hidden = true // their statements are in the present tense
 }
 
 async function ask() {

@@ -9,6 +9,31 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// Failure states why the network is known not to work as it should; it is empty otherwise.
+func (v Verdict) Failure() string {
+	switch {
+	case v.State == Halted:
+		return v.Chain.Message
+	case !v.Observed:
+		return ""
+	}
+	var failures []string
+	if summary := v.Summary(); summary != "" {
+		failures = append(failures, summary)
+	}
+	for _, validator := range v.Validators {
+		if validator.atRisk() {
+			failures = append(failures, validator.Name+": "+validator.Finding.Message)
+		}
+	}
+	return strings.Join(failures, "; ")
+}
+
+// atRisk reports whether a validator signs now, but will stop or be jailed unless a user acts.
+func (v Validator) atRisk() bool {
+	return v.Signs() && (v.Finding.State == census.Down || v.Finding.Reason == census.ReasonMissesBlocks)
+}
+
 // Summary names the validators that fail, such as "validator-4 is jailed"; it is empty if none does. It omits
 // the cause of a silence, which changes often, so a condition that stores it causes few writes.
 func (v Verdict) Summary() string {

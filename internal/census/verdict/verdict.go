@@ -62,7 +62,8 @@ type Verdict struct {
 
 	// Power has the signing power in Live, which is 0 unless the chain is known to produce blocks.
 	Power quorum.Power
-	// ReadyPower counts the validators with a ready pod, and the external ones that signed the last commits.
+	// Ready are the members with a ready pod, and the external ones that signed the last commits.
+	Ready      []chain.Member
 	ReadyPower quorum.Power
 	// Reliable are the members of the set that sign and are no unverified newcomers, the weakest first.
 	Reliable []chain.Member
@@ -89,8 +90,9 @@ func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, desired int, o Options) 
 	if c == nil {
 		return Verdict{State: Unknown, Reason: ReasonNoCensus, Desired: desired}
 	}
-	v := Verdict{Height: c.Height, Desired: desired, Chain: c.ChainFinding(n), ReadyPower: readyPower(c)}
+	v := Verdict{Height: c.Height, Desired: desired, Chain: c.ChainFinding(n), Ready: readyMembers(c)}
 	v.Power.Total = c.Set.Power()
+	v.ReadyPower = quorum.Power{Total: v.Power.Total, Live: chain.Set{Members: v.Ready}.Power()}
 	v.State, v.Reason = v.progress(c, o)
 	v.Observed = v.State != Unknown
 	producing := v.State == Healthy
@@ -176,21 +178,20 @@ func (v *Verdict) addMembers(c *census.Census, producing bool) {
 	v.Faults = v.ReliablePower().Faults(powers)
 }
 
-func readyPower(c *census.Census) quorum.Power {
+func readyMembers(c *census.Census) (members []chain.Member) {
 	ready := map[string]bool{}
 	for _, v := range c.Validators {
 		if v.Member != nil {
 			ready[v.Identity.Address] = hasReadyPod(c, v)
 		}
 	}
-	power := quorum.Power{Total: c.Set.Power()}
 	for _, m := range c.Set.Members {
 		isReady, own := ready[m.Address]
 		if isReady || !own && c.Alive(m.Address) {
-			power.Live += m.Power
+			members = append(members, m)
 		}
 	}
-	return power
+	return members
 }
 
 // ReliablePower is Power without the unverified newcomers.

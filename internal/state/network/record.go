@@ -12,6 +12,7 @@ import (
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/roster"
@@ -20,7 +21,7 @@ import (
 // Record writes a census into the status: the roster, the counters, and
 // whether the network is as wanted.
 func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
-	st := &n.Status
+	st, judged := &n.Status, Verdict(n, c, verdict.Options{})
 	st.Height, st.Block, st.Validators = c.Height, c.Landmark(), 0
 	if c.Units.Set != nil { // pods of workloads of their own have no selector in common
 		st.Selector = metav1.FormatLabelSelector(c.Units.Set.Spec.Selector)
@@ -30,7 +31,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e := Ensure(n, v.Ordinal)
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
 		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
-		e.Signing = c.Signs(v)
+		e.Signing = judged.Get(v.Ordinal).Signs()
 		recordPlacement(e, c, v)
 		expirePrepared(n, v)
 		switch {
@@ -52,36 +53,44 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	count(n)
 	f := Facts{Runs: int32(c.Running())}
 	observe(n, f)
-	judge(n, c, f)
+	setReadiness(n, c, judged, f)
 }
 
 // Recheck updates only who signs and Ready from a census. Unlike Record it accepts no validator,
 // key or stake into the roster, which a run that has failed must not do.
 func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
+	judged := Verdict(n, c, verdict.Options{})
 	for i := range n.Status.Roster {
 		e := &n.Status.Roster[i]
-		v := c.Get(int(e.Ordinal))
-		e.Signing = v != nil && v.Identity.Address == e.Address && c.Signs(*v)
+		v := judged.Get(int(e.Ordinal))
+		e.Signing = v.Address == e.Address && v.Signs()
 	}
 	recordFollowers(n, c)
 	count(n)
-	judge(n, c, Facts{})
+	setReadiness(n, c, judged, Facts{})
 }
 
-// judge sets Ready, once the roster and the counters are those of the census.
-func judge(n *v1alpha1.ValidatorNetwork, c *census.Census, f Facts) {
-	if h := c.ChainHealth(); h.State == census.Down {
-		SetReady(n, false, string(h.Reason), h.Message)
+// setReadiness sets Ready from the verdict, once the roster and the counters are those of the census.
+func setReadiness(n *v1alpha1.ValidatorNetwork, c *census.Census, judged verdict.Verdict, f Facts) {
+	if judged.State == verdict.Halted {
+		SetReady(n, false, string(judged.Reason), judged.Failure())
+		return
+	}
+	if !judged.Observed {
+		SetReady(n, false, ReasonUnverified, judged.WhyUnknown())
 		return
 	}
 	if nodes := c.Units.Unknown(); len(nodes) > 0 {
-		SetReady(n, false, v1alpha1.ReasonClusterUnknown, fmt.Sprintf("%s; %d of %d validators are signing", c.Units.Each[nodes[0]].Lacks, n.Status.Signing, n.Status.Bonded))
+		SetReady(n, false, v1alpha1.ReasonClusterUnknown, fmt.Sprintf("%s; %d of %d validators are signing", c.Units.Each[nodes[0]].Lacks, judged.Count(verdict.Signing), judged.Expected()))
 		return
 	}
 	ready, reason, message := readiness(n, f)
+	if failure := judged.Failure(); failure != "" && (ready || reason == ReasonNotAllSigning) {
+		ready, reason, message = false, ReasonNotAllSigning, describeCounts(n, f)+"; "+failure
+	}
 	var stuck []string
-	for _, v := range c.Validators {
-		if c.Health(v).Reason == census.ReasonStuck {
+	for _, v := range judged.Validators {
+		if v.Finding.Reason == census.ReasonStuck {
 			stuck = append(stuck, c.Title(v.Ordinal))
 		}
 	}
@@ -100,7 +109,7 @@ const (
 	ReasonTransactionPending = v1alpha1.ReasonTransactionPending
 	// ReasonUnreachable: no census is possible, because no node responds or none is synced.
 	ReasonUnreachable = v1alpha1.ReasonChainUnreachable
-	// ReasonUnverified: a run has failed, and the chain has not been checked since.
+	// ReasonUnverified: a run has failed and the chain has not been checked since, or the check did not show who signs.
 	ReasonUnverified = v1alpha1.ReasonUnverified
 )
 
@@ -225,7 +234,12 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 	if here <= st.Validators && st.Validators <= want && st.Bonded == here && st.Signing == here {
 		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", here)
 	}
-	return false, ReasonNotAllSigning, fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing", want, st.Validators, st.Bonded, st.Signing)
+	return false, ReasonNotAllSigning, describeCounts(n, f)
+}
+
+func describeCounts(n *v1alpha1.ValidatorNetwork, f Facts) string {
+	st := &n.Status
+	return fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing", Target(n, f), st.Validators, st.Bonded, st.Signing)
 }
 
 // overridden tells in the condition of that name whether a manifest says a number that

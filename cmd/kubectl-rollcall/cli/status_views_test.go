@@ -1,0 +1,231 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/internal/board"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	fake "github.com/rollcall-dev/rollcall/internal/census/verdict/verdicttest"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/state/lock"
+)
+
+// truth is what a scene's views must report. It follows from the roles alone.
+type truth struct {
+	signing  []string
+	failures map[string]string // by name
+	joining  int
+	unready  bool
+}
+
+func truthOf(s fake.Scene) truth {
+	failures := map[fake.Role]string{
+		fake.Stopped: "not signing", fake.Jailed: "jailed", fake.Tombstoned: "tombstoned", fake.Displaced: "outside the active set", fake.Unstaked: "not staked",
+	}
+	want := truth{failures: map[string]string{}, unready: slices.Contains(s.Roles, fake.Unready)}
+	for o, role := range s.Roles {
+		name := fmt.Sprintf("validator-%d", o)
+		switch {
+		case role == fake.Unstaked && s.ScalingUp:
+			want.joining++
+		case failures[role] != "":
+			want.failures[name] = failures[role]
+		case role.InSet() && !s.Halted:
+			want.signing = append(want.signing, name)
+		}
+	}
+	return want
+}
+
+func (want truth) expected() int { return len(want.signing) + len(want.failures) }
+
+func (want truth) headline() string {
+	switch signing := len(want.signing); {
+	case signing == 0:
+		return "^The chain is halted"
+	case want.expected() == 1:
+		return "^The only (managed )?validator is signing"
+	case signing == want.expected():
+		return fmt.Sprintf("^All %d (managed )?validators are signing", signing)
+	default:
+		return fmt.Sprintf("^%d of %d (managed )?validators (is|are) signing", signing, want.expected())
+	}
+}
+
+func (want truth) state() string {
+	switch {
+	case len(want.signing) == 0:
+		return "Halted"
+	case len(want.failures) > 0 || want.unready:
+		return "Degraded"
+	}
+	return "Healthy"
+}
+
+// pageOf is the board of a process that reads the blocks and the pods itself, and has taken no census.
+func pageOf(s fake.Scene, p picture) board.Picture {
+	c := p.census
+	return board.Say(&board.Facts{
+		Now: c.Taken, Since: c.Taken, Network: p.Network, NetworkAt: c.Taken, Pods: c.Units.Pods(), Lock: &lock.Standing{Info: lock.Info{Held: s.ScalingUp}},
+		Chain: board.Chain{HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Stands: c.Halted(), Set: c.Set, Commits: s.Commits(c.BlockTime)},
+	})
+}
+
+func submatches(pattern, text string) (all []string) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, match[1])
+	}
+	return all
+}
+
+func TestAllViewsPresentTheSameVerdict(t *testing.T) {
+	t.Parallel()
+	seen := map[string]bool{}
+	for seed := range uint64(400) {
+		scene := fake.Random(seed)
+		n, c := scene.Build(time.Now())
+		p, want := picture{Network: n, census: c}, truthOf(scene)
+		var out strings.Builder
+		writeHeadline(&out, p.headline())
+		first := out.String()
+		text, page := first+statusText(t, p), pageOf(scene, p)
+		about := fmt.Sprintf("seed %d: %+v\n%s\nboard: %+v", seed, scene, text, page)
+		seen[want.state()] = true
+
+		require.Regexp(t, want.headline(), first, about)
+		require.True(t, strings.HasPrefix(first, page.Headline+". "), about)
+		requireTextAgrees(t, want, text, about)
+		requirePageAgrees(t, want, page, about)
+		requireJSONAgrees(t, want, p, first, about)
+		if page.Power != nil {
+			require.Equal(t, c.Faults(census.ProofBlocks(n)), page.Power.Faults, about)
+		}
+	}
+	require.Len(t, seen, 3, "the seeds reach each state")
+}
+
+func requireTextAgrees(t *testing.T, want truth, text, about string) {
+	t.Helper()
+	require.Regexp(t, fmt.Sprintf(`Validators .* in consensus, %d signing`, len(want.signing)), text, about)
+	require.Equal(t, want.signing, submatches(`(?m)^(validator-\d) +\w+ +yes`, text), about)
+	ready := submatches(`(?m)^  Ready +(.*)`, text)[0]
+	allSign := len(want.signing) > 0 && len(want.failures)+want.joining == 0
+	require.Equal(t, allSign, strings.HasPrefix(ready, "True"), about)
+	first, _, _ := strings.Cut(text, "\n")
+	for name, failure := range want.failures {
+		require.Regexp(t, `Not signing +`+name+": ", text, about)
+		if len(want.signing) > 0 {
+			require.Regexp(t, name+`[^;.]* (is|are) `+failure, first, about)
+			require.Regexp(t, name+`[^;.]* (is|are) `+failure, ready, about)
+		}
+	}
+	for _, name := range want.signing {
+		require.NotRegexp(t, `Not signing +`+name, text, about)
+	}
+}
+
+func requirePageAgrees(t *testing.T, want truth, page board.Picture, about string) {
+	t.Helper()
+	rows := map[string]board.Validator{}
+	for _, row := range page.Validators {
+		rows[row.Name] = row
+		if row.Note == "" { // the page prints "signing"
+			require.Contains(t, want.signing, row.Name, about)
+		}
+	}
+	for name := range want.failures {
+		require.True(t, rows[name].Wrong, "%s in %s", name, about)
+	}
+	for _, name := range want.signing {
+		require.False(t, rows[name].Wrong, "%s in %s", name, about)
+	}
+	if len(want.failures) > 0 || len(want.signing) == 0 {
+		require.NotEqual(t, board.Fine, page.Severity, about)
+		require.NotEmpty(t, page.Advice, about)
+		require.Equal(t, "Not ready", page.Conditions[0].Is, about)
+	}
+	if strings.Contains(page.Headline, "may fail") {
+		require.NotContains(t, page.Power.Spare, "%", about)
+	}
+}
+
+func requireJSONAgrees(t *testing.T, want truth, p picture, firstLine, about string) {
+	t.Helper()
+	text, err := json.Marshal(p.withLiveValues())
+	require.NoError(t, err)
+	var got struct {
+		Verdict struct {
+			State, Message    string
+			Signing, Expected int
+		}
+		Live struct {
+			Halted     bool
+			Validators []struct {
+				Name    string
+				Signing bool
+			}
+		}
+	}
+	require.NoError(t, json.Unmarshal(text, &got))
+	var signing []string
+	for _, v := range got.Live.Validators {
+		if v.Signing {
+			signing = append(signing, v.Name)
+		}
+	}
+	require.Equal(t, want.signing, signing, about)
+	require.Equal(t, want.state() == "Halted", got.Live.Halted, about)
+	require.Equal(t, want.state(), got.Verdict.State, about)
+	require.Equal(t, firstLine, got.Verdict.Message+"\n", about)
+	require.Len(t, want.signing, got.Verdict.Signing, about)
+	if !got.Live.Halted {
+		require.Equal(t, want.expected(), got.Verdict.Expected, about)
+	}
+}
+
+func TestAFindingForASigningValidatorIsInEveryView(t *testing.T) {
+	t.Parallel()
+	scene := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Late}}
+	n, c := scene.Build(time.Now())
+	c.Slashing = chain.Downtime{Allowed: 6, Window: 120}
+	p := picture{Network: n, census: c}
+	page, text := p.headline(), statusText(t, p)
+	require.Equal(t, "All 4 validators are signing, but 1 needs attention", page.Headline)
+	require.Equal(t, board.Thin, page.Severity)
+	require.Contains(t, page.Advice[0].Why, "signs too few blocks")
+	require.Regexp(t, `Warning +validator-3: the validator signs too few blocks`, text)
+	require.Regexp(t, `Ready +False: .*validator-3: the validator signs too few blocks`, text)
+	require.EqualValues(t, "Degraded", p.withLiveValues().Verdict.State)
+}
+
+func TestAnOverdueBlockIsUnknownInEveryView(t *testing.T) {
+	t.Parallel()
+	n, c := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Unready, fake.Unready}}.Build(time.Now())
+	c.BlockTime = c.Taken.Add(-15 * time.Second)
+	p := picture{Network: n, census: c}
+	text := statusText(t, p)
+	require.Equal(t, "Signing status unknown", p.headline().Headline)
+	require.Regexp(t, `Validators .* 4 in consensus, \? signing`, text)
+	require.Regexp(t, `Ready +False: the block after height 200 is overdue`, text)
+	require.Regexp(t, `validator-0 +Bonded +\? `, text)
+	require.EqualValues(t, "Unknown", p.withLiveValues().Verdict.State)
+}
+
+func TestSignaturesWithoutACensusAreNoAllClear(t *testing.T) {
+	t.Parallel()
+	scene := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Signs}}
+	n, c := scene.Build(time.Now())
+	p := picture{Network: n, unread: errors.New("chain nodes disagree"), withoutCensus: pageOf(scene, picture{Network: n, census: c})}
+	require.Equal(t, board.Unsure, p.headline().Severity)
+	require.EqualValues(t, "Unknown", p.withLiveValues().Verdict.State)
+	require.Regexp(t, `Ready +True: .* \(recorded\)`, statusText(t, p))
+}

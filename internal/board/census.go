@@ -1,0 +1,87 @@
+package board
+
+import (
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// A full census costs requests for each validator, and permissions that a viewer may lack. This file
+// assembles a census from what the board has read, so that the same verdict applies.
+
+// censusOfBlocks returns a census that has the recorded stakes, and no reports of the nodes.
+func (f *Facts) censusOfBlocks() *census.Census {
+	order, entries := roster.OrderOf(f.Network), f.Network.Status.Roster
+	if len(entries) > 0 && !order.Named() {
+		order = order.StartingAt(int(entries[0].Ordinal))
+	}
+	c := &census.Census{
+		Units: &workload.Units{Order: order}, Height: f.Chain.Height, BlockTime: f.Chain.GrewAt, Taken: f.Chain.HeardAt, Set: f.Chain.Set,
+	}
+	switch {
+	case f.Chain.Stands && f.Chain.Idle:
+		c.Progress = census.AwaitingTx
+	case f.Chain.Stands:
+		c.Progress = census.Stopped
+	}
+	for _, e := range entries {
+		o := int(e.Ordinal)
+		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
+		if examined := f.Examined.Get(o); examined.Address == e.Address && examined.Stake != "" {
+			v.Record.Status = examined.Stake
+		}
+		for _, node := range order.NodesOf(roster.Ordinals{o}) {
+			if !workload.Ready(v.Pod) {
+				v.Pod = f.Pods[node]
+			}
+		}
+		c.Validators = append(c.Validators, v)
+	}
+	c.SetHistory(f.Chain.Commits)
+	c.Tally()
+	return c
+}
+
+// explain returns the finding for a validator of such a census. The board's own reading of a pod is newer
+// than the last full census, but only that census explains a ready pod or a stake.
+func (f *Facts) explain(v verdict.Validator) census.Finding {
+	s := census.Subject{Network: f.Network, Order: roster.OrderOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
+	examined := f.Examined.Get(v.Ordinal)
+	unchanged := examined.Standing == v.Standing
+	byPod, podFails := f.podFinding(s, v)
+	switch {
+	case unchanged && (!podFails || examined.Finding.Reason == census.ReasonDiverged):
+		return examined.Finding
+	case v.Power == 0 && v.Stake == chain.Bonded:
+		const message = "the validator has been jailed, unstaked or displaced since its stake was last read"
+		return s.Finding(census.Verdict{State: census.Inactive, Reason: census.ReasonOutsideActiveSet, Message: message})
+	case v.Power == 0:
+		return s.StakeFinding(v.Stake)
+	case podFails:
+		if v.Signs() {
+			byPod.State = census.Degraded
+		}
+		return byPod
+	case v.Standing == verdict.Silent && f.Pods == nil:
+		return s.Finding(census.Verdict{State: census.Down, Reason: census.ReasonSilent, Message: "the pod's status is unknown"})
+	case v.Standing == verdict.Silent:
+		return s.PodFinding(f.Now)
+	}
+	return s.Finding(census.Verdict{State: census.Healthy, Reason: census.ReasonSigning})
+}
+
+// podFinding returns what is wrong with a member's pod, if the board has read it.
+func (f *Facts) podFinding(s census.Subject, v verdict.Validator) (_ census.Finding, fails bool) {
+	if v.Power == 0 {
+		return census.Finding{}, false
+	}
+	if f.Unknown.Has(v.Ordinal) {
+		message := "the pod is unknown, because cluster " + f.clusterOf(v.Ordinal) + " cannot be read"
+		return s.Finding(census.Verdict{State: census.Down, Reason: census.ReasonClusterUnknown, Message: message}), true
+	}
+	servedByAnotherNode := v.PodReady && !workload.Ready(s.Pod)
+	found := s.PodFinding(f.Now)
+	return found, f.Pods != nil && !servedByAnotherNode && found.Reason != census.ReasonSilent
+}

@@ -1,0 +1,69 @@
+package board
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+)
+
+// conditions returns the stored conditions that apply. They are older than the verdict, so the verdict replaces
+// a Ready that it contradicts, and a condition that it cannot confirm is shown in the past tense.
+func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
+	stored := f.Network.Status.Conditions
+	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
+	failure := v.Failure()
+	recovered := ready != nil && failure == "" && v.Count(verdict.Joining) == 0 && slices.Contains(reasonsOfOutage, ready.Reason)
+	asRecorded := func(label string, c *metav1.Condition) Condition {
+		if recovered || !v.Observed {
+			label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
+		}
+		return Condition{label, f.stored(c.Message)}
+	}
+	idle := f.currentRun().Operation == nil
+	switch {
+	case ready == nil:
+	case ready.Reason == v1alpha1.ReasonTransitionPending && idle:
+		all = append(all, Condition{"Not ready", sentence("unfinished: " + network.DescribeTransitions(f.Network))})
+	case failure != "" && (ready.Status == metav1.ConditionTrue || slices.Contains(reasonsOfOutage, ready.Reason)):
+		all = append(all, Condition{"Not ready", sentence(failure)})
+	case ready.Status == metav1.ConditionTrue:
+		all = append(all, asRecorded("Ready", ready))
+	default:
+		all = append(all, asRecorded("Not ready", ready))
+	}
+	for _, kind := range []struct{ name, label string }{
+		{v1alpha1.ConditionReconciling, "Reconciling"},
+		{v1alpha1.ConditionStalled, "Stalled"},
+		{v1alpha1.ConditionDrifted, "Drifted"},
+		{v1alpha1.ConditionOverridden, "Overridden"},
+		{v1alpha1.ConditionUpgradeUnprepared, "Upgrade unprepared"},
+	} {
+		switch c := meta.FindStatusCondition(stored, kind.name); {
+		case c == nil || c.Status != metav1.ConditionTrue:
+		case kind.name == v1alpha1.ConditionDrifted:
+			all = append(all, asRecorded(kind.label, c))
+		case kind.name == v1alpha1.ConditionReconciling && f.runDied():
+			all = append(all, Condition{"Interrupted", sentence("the last run ended without a result")})
+		default:
+			all = append(all, Condition{kind.label, f.stored(c.Message)})
+		}
+	}
+	return all
+}
+
+// reasonsOfOutage are the reasons of Ready that report validators which do not sign.
+var reasonsOfOutage = []string{v1alpha1.ReasonNotAllSigning, v1alpha1.ReasonChainHalted, v1alpha1.ReasonChainUnreachable, string(census.ReasonStuck)}
+
+// runDied reports whether the status has a running operation that no longer holds the lock.
+func (f *Facts) runDied() bool {
+	op := f.Network.Status.LastOperation
+	return op != nil && op.Phase == v1alpha1.OperationRunning && f.currentRun().Operation == nil
+}
