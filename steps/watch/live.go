@@ -1,6 +1,8 @@
 package watch
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
@@ -17,7 +19,7 @@ type emitGauge func(d *prometheus.Desc, value float64, labels ...string)
 // liveMetrics exports the state of the network as of the scrape, also while a run holds the lock.
 // It omits what is unknown, and the alerts then keep their state.
 type liveMetrics struct {
-	current  func() *sample                    // returns nil without a recent sample
+	current  func() *reading                   // returns nil without a recent sample
 	lastRead func() *v1alpha1.ValidatorNetwork // by a reconciliation; returns nil before the first
 }
 
@@ -35,31 +37,47 @@ func (*liveMetrics) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *liveMetrics) Collect(to chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
-		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
-	}
-	s := m.current()
-	if s == nil {
-		collectState(gauge, verdict.Unknown)
+	r := m.current()
+	if r == nil {
+		r = &reading{}
+		collectState(r.add, verdict.Unknown)
 		if n := m.lastRead(); n != nil {
-			collectStatus(gauge, n)
+			collectStatus(r.add, n)
 		}
-		return
+	}
+	for _, series := range r.series {
+		to <- series
+	}
+}
+
+// reading has the series of a sample. It is kept in place of the census, whose pods and commits are much larger.
+type reading struct {
+	taken  time.Time
+	series []prometheus.Metric
+}
+
+func (r *reading) add(d *prometheus.Desc, value float64, labels ...string) {
+	r.series = append(r.series, prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...))
+}
+
+func (s *sample) reading() *reading {
+	r := &reading{taken: time.Now()}
+	collectState(r.add, s.verdict.State)
+	collectStatus(r.add, s.network)
+	r.add(validatorsWanted, float64(s.verdict.Desired))
+	if s.Census == nil {
+		r.add(chainHalted, 1)
+		return r
 	}
 
-	collectState(gauge, s.verdict.State)
-	collectStatus(gauge, s.network)
-	gauge(validatorsWanted, float64(s.verdict.Desired))
-	if s.Census == nil {
-		gauge(chainHalted, 1)
-		return
-	}
-	s.collectBlocks(gauge)
-	s.collectNodes(gauge)
-	s.collectFollowers(gauge)
+	r.taken = s.Taken
+	s.collectBlocks(r.add)
+	s.collectNodes(r.add)
+	s.collectFollowers(r.add)
 	if s.verdict.Observed {
-		s.collectConsensus(gauge)
-		s.collectValidators(gauge)
-		s.collectDomains(gauge)
+		s.collectConsensus(r.add)
+		s.collectValidators(r.add)
+		s.collectDomains(r.add)
 	}
+	return r
 }

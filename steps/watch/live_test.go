@@ -18,7 +18,9 @@ import (
 // leaderWith returns the metrics of a leader whose sampler has a sample, which may be nil.
 func leaderWith(s *sample) *metrics {
 	m := newMetrics()
-	m.live.current = func() *sample { return s }
+	if s != nil {
+		m.live.current = s.reading
+	}
 	m.lead(true)
 	return m
 }

@@ -80,7 +80,7 @@ func newMetrics() *metrics {
 	}
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
-		live:     &liveMetrics{current: func() *sample { return nil }, lastRead: func() *v1alpha1.ValidatorNetwork { return nil }},
+		live:     &liveMetrics{current: func() *reading { return nil }, lastRead: func() *v1alpha1.ValidatorNetwork { return nil }},
 		leader:   gauge("watch_leader", "1 while this process is the leader, 0 otherwise."),
 		waiting:  gauge("watch_waiting", "1 while the namespace has no network to watch, 0 otherwise."),
 		info: prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "rollcall", Name: "watch_info",

@@ -32,25 +32,20 @@ type sample struct {
 	network        *v1alpha1.ValidatorNetwork
 	verdict        verdict.Verdict
 	downtime       map[int]chain.Downtime // by ordinal, where the chain reports it
-	taken          time.Time
 }
 
 func newSample(n *v1alpha1.ValidatorNetwork, c *census.Census) *sample {
-	s := &sample{Census: c, network: n, verdict: network.Verdict(n, c, verdict.Options{}), taken: time.Now()}
-	if c != nil {
-		s.taken = c.Taken
-	}
-	return s
+	return &sample{Census: c, network: n, verdict: network.Verdict(n, c, verdict.Options{})}
 }
 
 // sampler takes samples on demand. It is independent of reconciliation, which takes no census
 // while a run holds the lock, and that is when a validator is most likely to miss blocks.
 type sampler struct {
-	take func() (*sample, error)
+	take func() (*reading, error)
 	log  *slog.Logger
 
 	mu      sync.Mutex
-	last    *sample
+	last    *reading
 	started time.Time     // of the last attempt
 	running chan struct{} // closed when that attempt has ended
 }
@@ -60,7 +55,7 @@ type sampler struct {
 func newSampler(ctx context.Context, s *step.Session, sampled func(*sample)) *sampler {
 	common, config, namespace, log := s.Common, s.Config, s.Clients.Namespace, s.LogOf(s.Step)
 	var own *step.Session
-	return &sampler{log: log, take: func() (_ *sample, err error) {
+	return &sampler{log: log, take: func() (_ *reading, err error) {
 		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 		defer cancel()
 		if own == nil {
@@ -74,10 +69,11 @@ func newSampler(ctx context.Context, s *step.Session, sampled func(*sample)) *sa
 			}
 		}
 		found, err := takeSample(ctx, own)
-		if err == nil {
-			sampled(found)
+		if err != nil {
+			return nil, err
 		}
-		return found, err
+		sampled(found)
+		return found.reading(), nil
 	}}
 }
 
@@ -121,8 +117,8 @@ func takeSample(ctx context.Context, s *step.Session) (*sample, error) {
 	return found, nil
 }
 
-// current returns a recent sample; nil if there is none.
-func (s *sampler) current() *sample {
+// current returns the reading of a recent sample; nil if there is none.
+func (s *sampler) current() *reading {
 	select {
 	case <-s.refresh():
 	case <-time.After(scrapeWait):

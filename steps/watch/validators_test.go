@@ -40,7 +40,7 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 	m := newMetrics()
 	s := newSample(n, c)
 	s.downtime = map[int]chain.Downtime{0: {Missed: 40, Allowed: 50}}
-	m.live.current = func() *sample { return s }
+	m.live.current = s.reading
 	require.NotContains(t, scrape(t, m), "rollcall_validator_signing validator-0", "a standby")
 	m.lead(true)
 	values := scrape(t, m)
@@ -58,11 +58,11 @@ func TestScrapesShareASampleAndNeverGetAnOldOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var taken atomic.Int64
 		var failing atomic.Bool
-		s := &sampler{log: slog.New(slog.DiscardHandler), take: func() (*sample, error) {
+		s := &sampler{log: slog.New(slog.DiscardHandler), take: func() (*reading, error) {
 			if taken.Add(1); failing.Load() {
 				return nil, errors.New("the API server does not respond")
 			}
-			return &sample{taken: time.Now()}, nil
+			return &reading{taken: time.Now()}, nil
 		}}
 		first := s.current()
 		require.Same(t, first, s.current())
