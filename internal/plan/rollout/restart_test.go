@@ -1,0 +1,90 @@
+package rollout
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+)
+
+func TestTheTargetOfARestart(t *testing.T) {
+	t.Parallel()
+	fresh := Request{Fresh: true}
+	for name, c := range map[string]struct {
+		facts   *Facts
+		request Request
+		want    Target
+	}{
+		"a missing pod gets the next revision": {world{pods: "aa-"}.facts(), fresh, Target{"a", "a", false}},
+		"no request keeps the revision":        {world{pods: "aab"}.facts(), Request{}, Target{"b", "b", false}},
+		"a pod with the template has no trial": {world{pods: "aat", proven: "aaa", change: v1alpha1.RolloutAccepted}.facts(), fresh, Target{"t", "t", false}},
+		"a request deploys the template":       {world{pods: "aab"}.facts(), fresh, Target{"t", "b", false}},
+		"a request gives up the rollback":      {world{pods: "aaa"}.facts(), Request{Fresh: true, NoRollback: true}, Target{"t", "a", true}},
+		"an earlier request has given it up":   {world{pods: "aaa", change: v1alpha1.RolloutAccepted, irreversible: true}.facts(), fresh, Target{"t", "a", true}},
+		"a crashing pod avoids a failed base":  {world{pods: "aab", crashes: true, proven: "aa-"}.with(hasFailed("a")), fresh, Target{"t", "b", false}},
+		"a working pod ignores its old record": {world{pods: "aab", proven: "aaa", each: true}.facts(), fresh, Target{"t2", "b2", false}},
+		"a stalled recovery yields to migration": {
+			world{pods: "baa", superseded: true}.with(inTransition(2, v1alpha1.Transition{NoRollback: true})), fresh, Target{"t", "b", false},
+		},
+	} {
+		require.Equal(t, c.want, c.facts.Target(2, c.request), name)
+	}
+}
+
+func TestWhichPendingTemplateIsIrreversible(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		world
+		want bool
+	}{
+		"another node has migrated with it":   {world{pods: "taa", superseded: true}, true},
+		"most nodes merely run it":            {world{pods: "tta"}, false},
+		"the pod has it already":              {world{pods: "aat", change: v1alpha1.RolloutAccepted, irreversible: true}, false},
+		"the migration used another revision": {world{pods: "baa", superseded: true}, false},
+	} {
+		require.Equal(t, c.want, c.facts().Irreversible(2), name)
+	}
+}
+
+func TestWhichRollbackIsAllowed(t *testing.T) {
+	t.Parallel()
+	trial := world{pods: "aat"}
+	for name, c := range map[string]struct {
+		facts    *Facts
+		revision string
+		want     bool
+	}{
+		"to the previous revision":                   {trial.with(), "a", true},
+		"of a validator to a failed revision":        {trial.with(hasFailed("a")), "a", true},
+		"of a jailed validator":                      {world{pods: "aat", powers: []int64{1, 1, 0}}.with(), "a", true},
+		"of a jailed validator to a failed revision": {world{pods: "aat", powers: []int64{1, 1, 0}}.with(hasFailed("a")), "a", false},
+		"of a spare node to a failed revision":       {trial.with(withoutLastEntry, hasFailed("a")), "a", false},
+		"to a revision that a migration has left":    {world{pods: "aat", superseded: true}.with(), "a", false},
+		"to that revision if no pod has migrated":    {world{pods: "aaa", superseded: true}.with(), "a", true},
+		"across an upgrade":                          {world{pods: "aat", each: true}.with(upgradedFrom("a2")), "a2", false},
+		"below the height of an upgrade":             {world{pods: "aat", each: true}.with(upgradedFrom("a2", "t2")), "a2", true},
+		"below that height in a shared StatefulSet":  {trial.with(upgradedFrom("a", "t")), "a", false},
+	} {
+		require.Equal(t, c.want, c.facts.MayReturn(2, c.revision), name)
+	}
+}
+
+func TestWhichTemplatesFailTogether(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		facts    *Facts
+		node     int
+		revision string
+		want     []string
+	}{
+		"those that are pending":           {world{pods: "tat", each: true}.with(), 0, "t0", []string{"t0", "t1"}},
+		"those of an unproven change":      {world{pods: "ttt", each: true, change: v1alpha1.RolloutAccepted}.with(), 0, "t0", []string{"t0", "t1", "t2"}},
+		"none of a change that has ended":  {world{pods: "ttt", each: true, change: v1alpha1.RolloutFailed}.with(), 0, "t0", []string{"t0"}},
+		"no other edit of the StatefulSet": {world{pods: "baa"}.with(), 0, "b", []string{"b"}},
+		"a follower's with a validator's":  {world{pods: "ttt"}.with(withFollower), 0, "t", []string{"t", "tf"}},
+		"no validator's with a follower's": {world{pods: "aaa"}.with(withFollower), follower, "tf", []string{"tf"}},
+	} {
+		require.Equal(t, c.want, c.facts.Change(c.node, c.revision), name)
+	}
+}
