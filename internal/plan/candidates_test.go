@@ -1,0 +1,68 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+func TestWhichValidatorsNeedATransactionOrAWait(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		status                         chain.Status
+		member, joins, leaves, settles bool // it joins if it is desired, and leaves if it is not
+	}{
+		"a spare node":                 {status: chain.Unstaked, joins: true},
+		"a member":                     {status: chain.Bonded, member: true, leaves: true},
+		"a jailed validator":           {status: chain.Jailed, joins: true, leaves: true},
+		"one that waits for a place":   {status: chain.Waiting, joins: true, leaves: true},
+		"one that has moved away":      {status: chain.Moved},
+		"one that is about to join":    {status: chain.Bonded, leaves: true, settles: true},
+		"a member that is unstaking":   {status: chain.Unstaking, member: true, settles: true},
+		"a member without a stake":     {status: chain.Unstaked, member: true, settles: true},
+		"a member that is just jailed": {status: chain.Jailed, member: true, leaves: true, settles: true},
+	} {
+		f, desired := running(0).add(0, c.status), roster.Ordinals{0}
+		if c.member {
+			f.in(0, 1)
+		}
+		require.Equal(t, c.joins, len(plan.Joining(f.Census, desired)) > 0, name)
+		require.Equal(t, c.leaves, len(plan.Leaving(f.Census, nil)) > 0, name)
+		require.Equal(t, c.settles, len(plan.Settling(f.Census)) > 0, name)
+		require.Empty(t, plan.Joining(f.Census, nil), name)
+		require.Empty(t, plan.Leaving(f.Census, desired), name)
+	}
+}
+
+func TestOnlyAConfirmedRunRemovesAValidatorWithProtectedDelegations(t *testing.T) {
+	t.Parallel()
+	protected, c := network(func(s *v1alpha1.SafetySpec) { s.ProtectDelegations = true }), running(4).Census
+	require.ErrorContains(t, plan.ProtectDelegations(protected, c, first(t, 3), false), "prevents the removal of validator-3")
+	require.NoError(t, plan.ProtectDelegations(protected, c, first(t, 3), true))
+	require.NoError(t, plan.ProtectDelegations(protected, c, first(t, 4), false))
+	require.NoError(t, plan.ProtectDelegations(network(), c, first(t, 3), false))
+}
+
+func TestAScaleUpUnjailsOnlyWithTheSetting(t *testing.T) {
+	t.Parallel()
+	withPod, withoutPod := *running(0).add(0, chain.Jailed).Get(0), census.Validator{Record: chain.Record{Status: chain.Jailed}}
+	_, err := plan.Admit(network(), withPod)
+	require.ErrorContains(t, err, "fix the cause")
+	_, err = plan.Admit(network(), withoutPod)
+	require.ErrorContains(t, err, "to start its pod")
+	transaction, err := plan.Admit(network(func(s *v1alpha1.SafetySpec) { s.Unjail = true }), withoutPod)
+	require.NoError(t, err)
+	require.Equal(t, "unjail", transaction)
+}
+
+func TestOnlyTheMembersOfABatchCountForARepeatedUnstake(t *testing.T) {
+	t.Parallel()
+	err := plan.RefuseResend(network(), running(5).silent(0).add(5, chain.Unstaking).Census, v1alpha1.TxUnstake, roster.Ordinals{5}, 0)
+	require.NoError(t, err, "the validator has left the set")
+}
