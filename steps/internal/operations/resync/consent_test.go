@@ -1,0 +1,71 @@
+package resync
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/steps/internal/restart"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+func TestANodeGetsOnlyTheConsentThatTheUserHasGiven(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		consent  bool
+		upgraded int64
+	}{
+		"without consent":  {},
+		"with consent":     {consent: true},
+		"after an upgrade": {upgraded: 500},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Restarted(0).Resync = &v1alpha1.ResyncRequest{ID: "x", DeleteFirst: c.consent}
+			if c.upgraded > 0 {
+				f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Height: c.upgraded}}
+			}
+			s := f.Session(t)
+			r := (&resyncer{Runner: restart.New(s, steptest.Patience), s: s}).request(0)
+			require.Equal(t, c.consent, r.DeleteFirst)
+			require.Equal(t, c.upgraded, r.UpgradeHeight)
+		})
+	}
+}
+
+func TestAJobDiscardsThePreviousDataOnlyAfterAProofAndWithoutAJailing(t *testing.T) {
+	t.Parallel()
+	const jailed = "could get the validator jailed"
+	for name, c := range map[string]struct {
+		unproven, firstBlock bool
+		mayMiss              func(needed int64) int64 // nil for a chain that does not jail
+		refusal              string
+	}{
+		"the chain does not jail":     {},
+		"the blocks suffice":          {mayMiss: func(needed int64) int64 { return needed }},
+		"one block is lacking":        {mayMiss: func(needed int64) int64 { return needed - 1 }, refusal: jailed},
+		"no block may be missed":      {mayMiss: func(int64) int64 { return 0 }, refusal: jailed},
+		"no block has proven it":      {unproven: true, refusal: "no new block"},
+		"the chain's pace is unknown": {firstBlock: true, refusal: "pace is unknown"},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			if c.firstBlock {
+				f.LastBlock = 1
+			}
+			s := f.Session(t)
+			r := &jobReplacer{resyncer: &resyncer{Runner: restart.New(s, steptest.Patience), s: s}}
+			f.MayMiss = -1
+			if c.mayMiss != nil {
+				found, err := r.Census(t.Context())
+				require.NoError(t, err)
+				f.MayMiss = c.mayMiss(3 * r.RestartBlocks(found))
+			}
+			err := r.refuseDiscard(t.Context(), !c.unproven)
+			if c.refusal == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, c.refusal)
+			}
+		})
+	}
+}
