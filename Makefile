@@ -55,8 +55,8 @@ test-long: ## all other tests; takes many hours, and resumes like every tier
 test-sim: ## the simulator: random histories and all pairs of operations; SEED=N replays one; ONLY=REGEXP selects scenarios
 	@test/sim/run.sh
 
-test-mutants: ### mutation tests, which resume after an interruption; ONLY=ID,ID reruns single mutants
-	@$(GO) run ./tools/mutants
+test-mutants: ### mutation tests of a new sample; IRREVERSIBLE=1 of the functions that permit something irreversible; SINCE=BRANCH of the changed lines
+	@$(GO) run ./tools/mutants $(if $(IRREVERSIBLE),-irreversible) $(if $(SINCE),-since '$(SINCE)') $(if $(SEED),-seed '$(SEED)')
 
 test-gitops: ### the cluster scenarios with Flux and Argo CD
 	@export LABELS=gitops; $(runner) e2e

@@ -81,6 +81,7 @@ func cases() []testCase {
 			tests: selection{packages: product, tags: "chain"}},
 		{name: "sim-all", tier: extended, script: "test/sim/run.sh"},
 		{name: "sim-controls", tier: extended, script: "test/sim/run.sh controls"},
+		{name: "mutants-irreversible", tier: extended, script: "ONLY= go run ./tools/mutants -irreversible"},
 		{name: "lock-full", tier: extended, setup: []string{controlPlane, "export LOCK_OPS=10000"}, flags: "-timeout 120m",
 			tests: selection{packages: []string{"./test/lock"}, tags: "integration", run: "AreLinearizable$"}},
 		{name: "chains", tier: extended, script: "test/chains.sh",

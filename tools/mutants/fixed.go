@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -30,6 +31,18 @@ var fixedMutants = []fixed{
 	{"rotate-without-quorum", `err := (rot\.AwaitSpare\(ctx, ordinal, moot\));`, "error", "nil"},
 	{"unrecorded-rotation", `network\.Ensure\(n, ordinal\)\.Address = (t\.ToKey)`, "string", "network.Ensure(n, ordinal).Address"},
 	{"low-signing-height", `if silent \{\s+t\.MinSigningHeight = (c\.Height)`, "int64", "%[2]s - 40"},
+}
+
+// fixedMutants returns the fixed mutants that lie in the scope.
+func (p *program) fixedMutants() (inScope []*mutant, err error) {
+	all, err := findFixed(fixedMutants, "internal", "steps")
+	for _, m := range all {
+		if i := slices.IndexFunc(p.files, func(f sourceFile) bool { return f.name == m.file }); i >= 0 {
+			m.function = p.files[i].functionAt(m.span)
+			inScope = append(inScope, m)
+		}
+	}
+	return inScope, err
 }
 
 // findFixed locates the mutants in the source below some directories.
@@ -62,8 +75,9 @@ func (f fixed) matches(sources map[string][]byte) (all []*mutant) {
 		for _, match := range pattern.FindAllSubmatchIndex(source, -1) {
 			at := span{match[2], match[3]}
 			original := oneLine(source[at.from:at.to])
+			lineAt := func(offset int) int { return bytes.Count(source[:offset], []byte("\n")) + 1 }
 			all = append(all, &mutant{
-				id: f.id, fixed: true, file: file, line: bytes.Count(source[:at.from], []byte("\n")) + 1,
+				id: f.id, fixed: true, file: file, line: lineAt(at.from), lastLine: lineAt(at.to),
 				change: "becomes " + strings.ReplaceAll(f.replacement, "%[2]s", original), original: original, span: at, parts: []span{at},
 				format: "func() " + f.typ + " { if " + probeName + ".Selected(%[1]q) { return " + f.replacement + " }; return %[2]s }()",
 			})

@@ -120,6 +120,10 @@ func foreignImporter(ctx context.Context, fset *token.FileSet, packages []listed
 	return importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }), nil
 }
 
+func (p *program) inScope(dir string) bool {
+	return slices.ContainsFunc(p.scope, func(listed listedPackage) bool { return dirOf(listed.ImportPath) == dir })
+}
+
 // mutants returns every mutant of the scope, except in generated files.
 func (p *program) mutants() (all []*mutant) {
 	for _, f := range p.files {

@@ -1,7 +1,7 @@
 // Command mutants measures whether the tests notice small changes to the product. Run it from the
 // repository root. docs/development/mutants.md describes its use.
 //
-// It compiles all mutants of a sample into one binary for each test package, through go's -overlay
+// It compiles all mutants of a run into one binary for each test package, through go's -overlay
 // flag, and selects a mutant by an environment variable. An unmutated run records the tests in which
 // each mutant has another value. Each mutant then runs only those, until one fails.
 //
@@ -17,22 +17,23 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 )
 
 type options struct {
-	only, seed, tests, packages, stages string
-	size, limit                         int
-	list                                bool
+	only, seed, since, tests, packages, stages string
+	size, limit                                int
+	irreversible, list                         bool
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.only, "only", os.Getenv("ONLY"), "run only these mutants of the sample, comma-separated; all must be noticed")
-	flag.StringVar(&o.seed, "seed", defaultSeed, "the seed of the sample")
+	flag.BoolVar(&o.irreversible, "irreversible", false, "mutate the functions of irreversible.go, against the unit tests of their own packages")
+	flag.StringVar(&o.since, "since", "", "mutate the lines that have changed since the checkout left this branch or commit")
+	flag.StringVar(&o.seed, "seed", "", "the seed of the sample; by default a new one")
 	flag.IntVar(&o.size, "size", defaultSize, "the number of mutants in the sample")
+	flag.StringVar(&o.only, "only", os.Getenv("ONLY"), "run only the mutants with these IDs, comma-separated; all must be noticed")
 	flag.StringVar(&o.packages, "packages", strings.Join(product, ","), "the packages to mutate and to test, comma-separated")
 	flag.StringVar(&o.tests, "tests", "", "run only the tests that match this pattern of go test -run")
 	flag.IntVar(&o.limit, "limit", 24, "the number of simulator tests that a sampled mutant may run; 0 for all that reach it")
@@ -41,87 +42,64 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		os.Exit(1)
 	}
 }
 
 func run(ctx context.Context, o options) (err error) {
-	compiled, err := chooseMutants(ctx, o)
+	if o.irreversible && o.since != "" {
+		return errors.New("-irreversible and -since select different mutants; use one of them")
+	}
+	p, err := load(ctx, strings.Split(o.packages, ","))
 	if err != nil {
 		return err
 	}
-	// -only compiles the whole sample too, so that go's build cache serves repeated runs.
-	mutants, err := named(compiled, o.only)
+	chosen, err := choose(ctx, p, o)
 	if err != nil {
 		return err
 	}
 	if o.list {
-		for _, m := range mutants {
+		for _, m := range chosen.mutants {
 			fmt.Println(m)
 		}
 		return nil
+	}
+	suites, err := chooseSuites(ctx, o)
+	if err != nil {
+		return err
 	}
 	work, err := os.MkdirTemp("", "mutants")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	overlay, err := writeOverlay(work, compiled)
+	t := &trial{mutants: chosen.mutants, limit: o.limit, pattern: o.tests}
+	// -stages selects a part of the same run.
+	t.state, err = openState(fmt.Sprintln(chosen.mutants, o.irreversible, o.packages, o.limit, o.tests))
 	if err != nil {
-		return err
-	}
-	suites, err := listSuites(ctx, strings.Split(o.stages, ","), strings.Split(o.packages, ","))
-	if err != nil {
-		return err
-	}
-	t := &trial{mutants: mutants, limit: o.limit, pattern: o.tests}
-	// -only and -stages select parts of the same run.
-	if t.state, err = openState(fmt.Sprintln(o.seed, o.size, o.packages, o.limit, o.tests)); err != nil {
 		return err
 	}
 	progressf("results are kept in %s", t.state)
-	if err := t.run(ctx, suites, func(s *suite) error { return s.build(ctx, work, overlay) }); err != nil {
-		t.summarize(os.Stdout)
-		return fmt.Errorf("these results are incomplete, and the same command resumes the run: %w", err)
+	err = t.run(ctx, suites, func(s *suite) error { return s.build(ctx, work, t.mutants) })
+	t.summarize(os.Stdout, reasons)
+	if err != nil {
+		return fmt.Errorf("these results are incomplete: %w\nnext: repeat the command%s to resume the run", err, chosen.resumeWith)
 	}
-	t.summarize(os.Stdout)
-	return t.verdict(o.only != "")
+	return chosen.verdict(t.survivors(), reasons)
 }
 
-// chooseMutants returns the fixed mutants of the packages, and a sample of their other mutants.
-func chooseMutants(ctx context.Context, o options) ([]*mutant, error) {
-	all, err := findFixed(fixedMutants, "internal", "steps")
-	if err != nil {
-		return nil, err
+// chooseSuites returns the suites that the mutants meet.
+func chooseSuites(ctx context.Context, o options) ([]*suite, error) {
+	packages := strings.Split(o.packages, ",")
+	if !o.irreversible {
+		return listSuites(ctx, strings.Split(o.stages, ","), packages)
 	}
-	p, err := load(ctx, strings.Split(o.packages, ","))
-	if err != nil {
-		return nil, err
+	suites, err := unit.suites(ctx, packages)
+	for _, s := range suites {
+		s.links = map[string]bool{s.dir: true}
 	}
-	all = slices.DeleteFunc(all, func(m *mutant) bool {
-		return !slices.ContainsFunc(p.files, func(f sourceFile) bool { return f.name == m.file })
-	})
-	candidates := p.mutants()
-	if o.size < 0 || o.size > len(candidates) {
-		return nil, fmt.Errorf("-size must be between 0 and %d, the number of mutants in these packages", len(candidates))
-	}
-	progressf("seed %s: %d of %d mutants in %d packages, and %d fixed mutants", o.seed, o.size, len(candidates), len(p.scope), len(all))
-	return append(all, sample(candidates, o.size, o.seed)...), nil
-}
-
-// named returns the mutants with these comma-separated IDs; all for an empty list.
-func named(all []*mutant, ids string) (chosen []*mutant, err error) {
-	if ids == "" {
-		return all, nil
-	}
-	for id := range strings.SplitSeq(ids, ",") {
-		i := slices.IndexFunc(all, func(m *mutant) bool { return m.id == id })
-		if i < 0 {
-			return nil, fmt.Errorf("the sample has no mutant %q; list the mutants with: go run ./tools/mutants -list", id)
-		}
-		chosen = append(chosen, all[i])
-	}
-	return chosen, nil
+	return suites, err
 }

@@ -16,11 +16,12 @@ func (s span) contains(other span) bool { return s.from <= other.from && other.t
 
 // mutant is one change of an expression or a statement.
 type mutant struct {
-	id       string
-	fixed    bool   // false for a sampled mutant
-	file     string // relative to the repository root
-	line     int
-	function string
+	id    string
+	fixed bool   // false for the mutant of an operator
+	file  string // relative to the repository root
+	// line and lastLine are those of the original, and function contains it, as in "Power.OK".
+	line, lastLine int
+	function       string
 	// change names the operator, and original is the source text that it applies to.
 	change, original string
 
@@ -51,7 +52,8 @@ func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(
 func identify(all []*mutant) {
 	seen := map[string]int{}
 	for _, m := range all {
-		key := strings.Join([]string{m.function, m.change, m.original}, "\n")
+		name := m.function[strings.Index(m.function, ".")+1:]
+		key := strings.Join([]string{name, m.change, m.original}, "\n")
 		seen[key]++
 		m.id = digest(fmt.Sprint(key, "\n", seen[key]))[:8]
 	}

@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"strings"
 )
 
 // operator is a function of package probe, and the change that it makes.
@@ -37,12 +38,30 @@ type mutator struct {
 func (f sourceFile) mutants() (all []*mutant) {
 	for _, d := range f.syntax.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil && !formatsText(fn) {
-			m := &mutator{sourceFile: f, function: fn.Name.Name}
+			m := &mutator{sourceFile: f, function: nameOf(fn)}
 			ast.Inspect(fn.Body, m.visit)
 			all = append(all, m.found...)
 		}
 	}
 	return all
+}
+
+// nameOf returns a function's name, preceded by its receiver's type.
+func nameOf(fn *ast.FuncDecl) string {
+	if fn.Recv == nil {
+		return fn.Name.Name
+	}
+	return strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*") + "." + fn.Name.Name
+}
+
+// functionAt returns the name of the function that contains a span; empty if there is none.
+func (f sourceFile) functionAt(at span) string {
+	for _, d := range f.syntax.Decls {
+		if fn, ok := d.(*ast.FuncDecl); ok && f.spanOf(fn).contains(at) {
+			return nameOf(fn)
+		}
+	}
+	return ""
 }
 
 func (m *mutator) visit(node ast.Node) bool {
@@ -110,7 +129,8 @@ func (m *mutator) binary(e *ast.BinaryExpr) {
 func (m *mutator) add(n ast.Node, op operator, form string, parts ...ast.Node) {
 	at := m.spanOf(n)
 	found := &mutant{
-		file: m.name, line: m.fset.Position(n.Pos()).Line, function: m.function, change: op.change, original: oneLine(m.source[at.from:at.to]),
+		file: m.name, line: m.fset.Position(n.Pos()).Line, lastLine: m.fset.Position(n.End()).Line,
+		function: m.function, change: op.change, original: oneLine(m.source[at.from:at.to]),
 		span: at, format: fmt.Sprintf(form, probeName+"."+op.probe),
 	}
 	for _, p := range parts {

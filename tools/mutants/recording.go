@@ -99,5 +99,5 @@ func (r *recording) limits(st *stage, tests ...string) limits {
 			took += d
 		}
 	}
-	return limits{cpu: 20*time.Second + 3*took, real: st.patience + 5*took}
+	return limits{cpu: st.busy + 3*took, real: st.patience + 5*took}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,22 @@ import (
 type replayer struct {
 	suite     *suite
 	recording *recording
+	// controls has, by test, the run that has passed without a mutant.
+	controls map[string]execution
+}
+
+// order puts first the tests that have failed for an earlier mutant, because neighbors tend to fail the
+// same test, and then the quickest. Times vary between runs, so they never decide the choice of tests.
+func (r replayer) order(tests []string) []string {
+	rank := func(test string) int {
+		if _, hasNoticed := r.controls[test]; hasNoticed {
+			return 0
+		}
+		return 1
+	}
+	return slices.SortedStableFunc(slices.Values(tests), func(a, b string) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(r.recording.Took[a], r.recording.Took[b]))
+	})
 }
 
 // replay runs tests with a mutant until one notices it. noticedBy is empty if none does.
@@ -44,7 +61,7 @@ func (r replayer) replay(ctx context.Context, m *mutant, tests []string) (notice
 // confirm describes a test's failure if the test passes without the mutant, and then fails with it
 // again. A test can also fail because the host is busy, or because it depends on another test.
 func (r replayer) confirm(ctx context.Context, m *mutant, test string) (string, error) {
-	control, err := r.run(ctx, "", test)
+	control, err := r.control(ctx, test)
 	if err != nil || control.failed {
 		return "", err
 	}
@@ -53,6 +70,18 @@ func (r replayer) confirm(ctx context.Context, m *mutant, test string) (string, 
 		return "", err
 	}
 	return fmt.Sprintf("%s %s %s", r.suite, test, e.symptom()), nil
+}
+
+// control runs a test alone and without a mutant, unless it has passed that way before.
+func (r replayer) control(ctx context.Context, test string) (execution, error) {
+	if e, passed := r.controls[test]; passed {
+		return e, nil
+	}
+	e, err := r.run(ctx, "", test)
+	if err == nil && !e.failed {
+		r.controls[test] = execution{cpu: e.cpu}
+	}
+	return e, err
 }
 
 func (r replayer) run(ctx context.Context, selected string, tests ...string) (execution, error) {

@@ -7,8 +7,6 @@ import (
 	"slices"
 )
 
-const requiredPercent = 90
-
 // count returns how many of the mutants that match were noticed, and how many there are.
 func (t *trial) count(matches func(*mutant) bool) (noticed, total int) {
 	for _, m := range t.mutants {
@@ -43,8 +41,10 @@ func grouped(all []*mutant, key func(*mutant) string) (groups map[string][]*muta
 	return groups, slices.Sorted(maps.Keys(groups))
 }
 
-func (t *trial) summarize(w io.Writer) {
-	byKind, kinds := grouped(t.survivors(), func(m *mutant) string { return t.results[m.id].kind() })
+// summarize lists the survivors without a stored reason, and the shares of the noticed mutants.
+func (t *trial) summarize(w io.Writer, reasons []reason) {
+	unexplained, _ := explain(t.survivors(), reasons)
+	byKind, kinds := grouped(unexplained, func(m *mutant) string { return t.results[m.id].kind() })
 	for _, kind := range kinds {
 		fmt.Fprintf(w, "\nSurvivors (%d): %s\n", len(byKind[kind]), kind)
 		byDir, dirs := grouped(byKind[kind], (*mutant).dir)
@@ -59,7 +59,10 @@ func (t *trial) summarize(w io.Writer) {
 	t.printShares(w, "change", func(m *mutant) string { return m.change })
 	fmt.Fprintln(w, "\nNoticed in total")
 	t.printShare(w, "fixed", func(m *mutant) bool { return m.fixed })
-	t.printShare(w, "sample", sampled)
+	t.printShare(w, "others", sampled)
+	if explained := len(t.survivors()) - len(unexplained); explained > 0 {
+		fmt.Fprintf(w, "\nSurvivors with a reason in %s: %d\n", reasonsFile, explained)
+	}
 }
 
 func (t *trial) printShares(w io.Writer, title string, key func(*mutant) string) {
@@ -74,17 +77,4 @@ func (t *trial) printShare(w io.Writer, name string, matches func(*mutant) bool)
 	if noticed, total := t.count(matches); total > 0 {
 		fmt.Fprintf(w, "  %3d of %3d %5.1f%%  %s\n", noticed, total, 100*float64(noticed)/float64(total), name)
 	}
-}
-
-// verdict returns an error if the tests notice too few mutants. With all, no mutant may survive.
-func (t *trial) verdict(all bool) error {
-	const next = "add a test, and check it with: make test-mutants ONLY="
-	survivors := t.survivors()
-	if i := slices.IndexFunc(survivors, func(m *mutant) bool { return all || !sampled(m) }); i >= 0 {
-		return fmt.Errorf("no test notices mutant %s; %s%[1]s", survivors[i].id, next)
-	}
-	if noticed, total := t.count(sampled); 100*noticed < requiredPercent*total {
-		return fmt.Errorf("the tests notice %d of %d mutants, and %d%% are required; %sID", noticed, total, requiredPercent, next)
-	}
-	return nil
 }

@@ -1,9 +1,6 @@
 package main
 
-const (
-	defaultSeed = "2027"
-	defaultSize = 200
-)
+const defaultSize = 200
 
 // product are the patterns of the packages that are mutated, except for the exclusions.
 var product = []string{"./api/...", "./cmd/...", "./internal/...", "./steps/..."}

@@ -20,19 +20,21 @@ type stage struct {
 	firstBatch, largestBatch int
 	// patience is the real time after which even a process with quick tests counts as blocked.
 	patience time.Duration
+	// busy is the CPU time after which such a process counts as an endless loop.
+	busy time.Duration
 }
 
 var (
-	unit      = &stage{name: "unit", module: ".", firstBatch: 1, largestBatch: 32, patience: time.Minute}
+	unit      = &stage{name: "unit", module: ".", firstBatch: 1, largestBatch: 32, patience: time.Minute, busy: 3 * time.Second}
 	simulator = &stage{
 		name: "simulator", module: "test/sim", tags: "sim,mutants", ldflags: "-checklinkname=0", // as in its run.sh
-		firstBatch: 1, largestBatch: 8, patience: 10 * time.Minute,
+		firstBatch: 1, largestBatch: 8, patience: 10 * time.Minute, busy: 20 * time.Second,
 		// These are the suites that TestHistory divides into subtests, the enumerations, and the tests of
 		// the simulator itself. A changed trace must not count as noticed.
 		skip: `^Test(Scenarios|RandomHistories|Families|Pairs|SingleFaults|Replay|Statistics|SameSeedGivesSameTrace.*|Shrink)$`,
 	}
 	// Each process of this stage starts an API server.
-	integration = &stage{name: "integration", module: ".", tags: "integration", firstBatch: 16, largestBatch: 64, patience: 5 * time.Minute}
+	integration = &stage{name: "integration", module: ".", tags: "integration", firstBatch: 16, largestBatch: 64, patience: 5 * time.Minute, busy: 20 * time.Second}
 
 	// stages are in the order of their cost for one mutant.
 	stages = []*stage{unit, simulator, integration}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -28,14 +29,19 @@ const memoryLimit = 4 << 20
 type suite struct {
 	stage       *stage
 	dir, binary string
-	links       map[string]bool // the directories of the packages in the binary
+	links       map[string]bool // the directories of the packages whose mutants it meets
 	tests       []string        // nil for all
 }
 
 // String implements fmt.Stringer.
 func (s *suite) String() string { return fmt.Sprintf("%s (%s)", s.dir, s.stage.name) }
 
-func (s *suite) build(ctx context.Context, work, overlay string) error {
+// build compiles the suite with the mutants that it can meet. The other packages come from go's build cache.
+func (s *suite) build(ctx context.Context, work string, mutants []*mutant) error {
+	overlay, err := writeOverlay(work, slices.DeleteFunc(slices.Clone(mutants), func(m *mutant) bool { return !s.links[m.dir()] }))
+	if err != nil {
+		return err
+	}
 	s.binary = filepath.Join(work, "suite.test")
 	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", s.binary, "-tags="+s.stage.tags, "-ldflags=-s -w "+s.stage.ldflags)
 	build.Dir, build.Env = s.dir, append(os.Environ(), "CGO_ENABLED=0", "GOGC=400")

@@ -70,16 +70,14 @@ func (t *trial) attack(ctx context.Context, s *suite) error {
 	if err != nil {
 		return err
 	}
-	targets := t.targets(s)
+	targets, player := t.targets(s), replayer{s, recorded, map[string]execution{}}
 	for i, m := range targets {
 		r, tests := t.results[m.id], recorded.reaching(m.id)
 		r.Reaching += len(tests)
 		if s.stage == simulator {
 			tests = t.prioritize(m, tests)
 		}
-		// Times vary between runs, so they decide only the order of the tests, and not their choice.
-		slices.SortStableFunc(tests, func(a, b string) int { return cmp.Compare(recorded.Took[a], recorded.Took[b]) })
-		noticedBy, passed, err := replayer{s, recorded}.replay(ctx, m, tests)
+		noticedBy, passed, err := player.replay(ctx, m, player.order(tests))
 		if err != nil {
 			return err
 		}

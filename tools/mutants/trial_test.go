@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -106,38 +105,23 @@ func TestSurvivorsAreGroupedByKindAndPackage(t *testing.T) {
 	}
 	trial.results = map[string]result{"b": {Reaching: 2, Passed: 2}, "d": {Reaching: 2, Passed: 1}, "e": {NoticedBy: "a test"}}
 	var out strings.Builder
-	trial.summarize(&out)
+	trial.summarize(&out, nil)
 	require.Regexp(t, `all tests .*\n  p\n    b .*\n\n.*no test .*\n  p\n    c .*\n  q\n    a .*\n\n.*left out\n  p\n    d `, out.String())
 	require.Contains(t, out.String(), "1 of   4  25.0%  p\n")
-	require.Contains(t, out.String(), "1 of   5  20.0%  sample\n")
+	require.Contains(t, out.String(), "1 of   5  20.0%  others\n")
 }
 
-func TestTheVerdict(t *testing.T) {
-	for name, c := range map[string]struct {
-		noticed, survivors int
-		fixedSurvives, all bool
-		want               string
-	}{
-		"exactly enough":              {noticed: 180, survivors: 20},
-		"one survivor too many":       {noticed: 179, survivors: 21, want: "notice 179 of 200"},
-		"a fixed mutant survives":     {noticed: 200, fixedSurvives: true, want: "no test notices"},
-		"a named mutant is noticed":   {noticed: 1, all: true},
-		"a named mutant has survived": {noticed: 99, survivors: 1, all: true, want: "no test notices"},
-	} {
-		all := []*mutant{{fixed: true}}
-		for i := range c.noticed + c.survivors {
-			all = append(all, &mutant{id: strconv.Itoa(i)})
-		}
-		trial := &trial{mutants: all, results: map[string]result{}}
-		for i, m := range all[:c.noticed+1] {
-			if i > 0 || !c.fixedSurvives {
-				trial.results[m.id] = result{NoticedBy: "a test"}
-			}
-		}
-		if err := trial.verdict(c.all); c.want == "" {
-			require.NoError(t, err, name)
-		} else {
-			require.ErrorContains(t, err, c.want, name)
-		}
-	}
+func TestATestPassesWithoutAMutantOnlyOnce(t *testing.T) {
+	s := fakeSuite(t)
+	trial := trialOf(t.TempDir(), "asserted", "crashing")
+	require.NoError(t, trial.run(t.Context(), []*suite{s}, prebuilt))
+	require.Empty(t, trial.survivors())
+	require.Equal(t, 1, strings.Count(calls(t, s), "\n:^TestA$/^case$"))
+}
+
+func TestATestThatHasNoticedAMutantRunsFirst(t *testing.T) {
+	s := fakeSuite(t)
+	require.NoError(t, trialOf(t.TempDir(), "asserted", "obvious").run(t.Context(), []*suite{s}, prebuilt))
+	require.Contains(t, calls(t, s), "obvious:^TestA$/^case$\n")
+	require.NotContains(t, calls(t, s), "TestC")
 }

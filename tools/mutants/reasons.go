@@ -1,0 +1,9 @@
+package main
+
+// reasons explain the survivors in the functions of irreversible.go.
+var reasons = []reason{
+	{"internal/state/lock", "Lock.take", "is never true", `len(lost) == 0`,
+		"the loop after it finds no error in an empty list, and the function then returns errContended as well"},
+	{"steps/internal/staking", "NextBatch", ">= becomes >", `waited >= settle.Floor`,
+		"it differs only for a poll in the nanosecond of the limit, and the next poll gives the same refusal"},
+}
