@@ -20,9 +20,13 @@ func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 	stored := f.Network.Status.Conditions
 	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
 	failure := v.Failure()
-	recovered := ready != nil && failure == "" && v.Count(verdict.Joining) == 0 && slices.Contains(reasonsOfOutage, ready.Reason)
+	if v.State == verdict.Halted { // the board knows when the last block came, and not its time
+		failure = fmt.Sprintf("the chain is halted at height %d", v.Height)
+	}
+	joining := v.Count(verdict.Joining) > 0
+	recovered := ready != nil && failure == "" && !joining && slices.Contains(reasonsOfOutage, ready.Reason)
 	asRecorded := func(label string, c *metav1.Condition) Condition {
-		if recovered || !v.Observed {
+		if recovered || !v.Observed || joining {
 			label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
 		}
 		return Condition{label, f.stored(c.Message)}

@@ -1,6 +1,7 @@
 package board
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -33,6 +34,7 @@ func TestNoConditionContradictsTheHeadline(t *testing.T) {
 		"confirmed":           {ready(facts(many(5))), []Condition{{"Ready", "all sign."}}},
 		"a validator stopped": {ready(facts(many(5, gone))), []Condition{{"Not ready", "validator-4 is not signing."}}},
 		"the data is stale":   {ready(stale), []Condition{{"Was ready at block 180", "all sign."}}},
+		"a validator joins":   {ready(facts(many(5, newer))), []Condition{{"Was ready at block 180", "all sign."}}},
 		"the chain has resumed": {
 			facts(many(5)).withCondition(v1alpha1.ConditionReady, "False", v1alpha1.ReasonChainHalted, "halted").withCondition(v1alpha1.ConditionDrifted, "True", "ChainHalted", "halted"),
 			[]Condition{{"Was not ready at block 180", "halted."}, {"Was drifted at block 180", "halted."}},
@@ -60,4 +62,25 @@ func TestAFailureThatWasFollowedByAnotherRunIsSuperseded(t *testing.T) {
 	f.Network.Status.History = []v1alpha1.Operation{*f.Network.Status.LastOperation}
 	history := Say(f).History
 	require.Equal(t, []bool{false, true}, []bool{history[0].Superseded, history[1].Superseded})
+}
+
+func TestAHaltWithoutAReadyPodHasABarThatThePageCanDraw(t *testing.T) {
+	t.Parallel()
+	bar, err := json.Marshal(Say(facts(many(4)).halted()).Power)
+	require.NoError(t, err)
+	require.Contains(t, string(bar), `"live":[]`)
+}
+
+func TestANetworkWithoutARosterHasNoRows(t *testing.T) {
+	t.Parallel()
+	f := facts(many(5))
+	f.Network.Status, f.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
+	require.Empty(t, Say(f).Validators)
+}
+
+func TestTheOperationIsUnknownWithoutTheAPIServer(t *testing.T) {
+	t.Parallel()
+	f := facts(many(5))
+	f.NetworkAt = noon.Add(-40 * time.Second)
+	require.Equal(t, "The lock cannot be read.", Say(f).Work.Said)
 }

@@ -57,9 +57,9 @@ func (r *signers) adviseProblems(f *Facts) (all []Advice) {
 	problems := slices.Concat(failures, warnings)
 	for _, p := range problems[:min(len(problems), most)] {
 		members := groups[p]
-		state := verb(len(members), " needs", " need") + " attention"
+		state := byNumber(len(members), " needs", " need") + " attention"
 		if members[0].Failing() {
-			state = verb(len(members), " is ", " are ") + members[0].Failure()
+			state = byNumber(len(members), " is ", " are ") + members[0].Failure()
 		}
 		all = append(all, f.render(list(namesOf(members), "and")+state, members))
 	}

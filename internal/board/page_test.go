@@ -72,6 +72,9 @@ func scenes() map[string]*Facts {
 	away.NetworkErr = fault.New(fault.Transient, "get validatornetworks.rollcall.dev ns/demo: no answer within 5s")
 	silent := facts(many(5, gone)).lived()
 	silent.Pods = map[int]*corev1.Pod{4: pod(4, false, "CrashLoopBackOff")}
+	for o := range 4 {
+		silent.Pods[o] = pod(o, true, "")
+	}
 	unheard := facts(many(5)).lived()
 	unheard.Chain = Chain{Errs: []error{fault.New(fault.Chain, `http://validator-0:8080 returned an invalid response to a CometBFT RPC request (status): invalid character '<'; the response begins with "<html><head><title>404 Not Found</title>"`)}}
 	unrecorded := facts(many(5))
@@ -126,7 +129,7 @@ func TestThePageShowsEachMood(t *testing.T) {
 			for _, width := range []int{320, 360, 1600} {
 				for _, dark := range []bool{false, true} {
 					v.Open(address, width, dark)
-					v.Until(10, `!document.getElementById("main").hidden`)
+					v.Until(10, `document.getElementById("work").textContent !== ""`) // it is drawn after the bar and the rows
 					var wide int
 					v.Read("document.documentElement.scrollWidth", &wide)
 					require.LessOrEqual(t, wide, width, "it scrolls sideways")

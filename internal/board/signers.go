@@ -34,7 +34,9 @@ func signersOf(f *Facts) *signers {
 	r.Verdict = network.Verdict(f.Network, r.census, options)
 	for _, v := range r.Validators {
 		m := member{v, letters(f.Chain.Commits, v.Address)}
-		if v.Standing != verdict.Released || strings.Trim(m.votes, "-") != "" {
+		leftLongAgo := v.Standing == verdict.Released && strings.Trim(m.votes, "-") == ""
+		nothingKnown := v.Address == "" && !r.Observed
+		if !leftLongAgo && !nothingKnown {
 			r.members = append(r.members, m)
 		}
 	}

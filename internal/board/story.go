@@ -21,7 +21,7 @@ func work(f *Facts, r *signers) Work {
 	switch {
 	case f.Lock == nil && f.LockErr == nil:
 		return Work{Said: "Loading.", At: -1}
-	case f.Lock == nil:
+	case f.Lock == nil || f.silence(f.NetworkAt) >= old:
 		return Work{Said: "The lock cannot be read.", At: -1}
 	case !f.Lock.Info.Held:
 		return Work{Said: "No operation is in progress.", At: -1}

@@ -81,8 +81,8 @@ func pace(d time.Duration) string {
 	return fmt.Sprintf("%.0f min", d.Minutes())
 }
 
-// verb returns the form of a verb for a number of subjects.
-func verb(subjects int, singular, plural string) string {
+// byNumber returns the form of a phrase for a number of subjects.
+func byNumber(subjects int, singular, plural string) string {
 	if subjects == 1 {
 		return singular
 	}

@@ -170,11 +170,11 @@ func (r *signers) caveat() string {
 	hasMargin := r.Faults > 0 || len(r.Reliable) < 2
 	switch {
 	case joining > 0:
-		return fmt.Sprintf(", %d %s joining", joining, verb(joining, "is", "are"))
+		return fmt.Sprintf(", %d %s joining", joining, byNumber(joining, "is", "are"))
 	case unverified > 0:
-		return fmt.Sprintf(", %d %s not verified yet", unverified, verb(unverified, "is", "are"))
+		return fmt.Sprintf(", %d %s not verified yet", unverified, byNumber(unverified, "is", "are"))
 	case hasMargin && warned > 0:
-		return fmt.Sprintf(", but %d %s attention", warned, verb(warned, "needs", "need"))
+		return fmt.Sprintf(", but %d %s attention", warned, byNumber(warned, "needs", "need"))
 	case hasMargin:
 		return ""
 	case vital == 1:
@@ -194,7 +194,7 @@ func (r *signers) detail(f *Facts) string {
 		sentences = append(sentences, sentence(summary))
 	}
 	if names := r.warned(); len(names) > 0 {
-		sentences = append(sentences, sentence(list(names, "and")+verb(len(names), " needs", " need")+" attention"))
+		sentences = append(sentences, sentence(list(names, "and")+byNumber(len(names), " needs", " need")+" attention"))
 	}
 	if len(f.Unknown) > 0 {
 		sentences = append(sentences, f.unknownPods())
@@ -213,6 +213,8 @@ func (r *signers) spare() string {
 		set = fmt.Sprintf(" of the %d in the set", len(r.census.Set.Members))
 	}
 	switch {
+	case all && set == "" && len(r.Problems()) > 0: // "them" would refer to the validators just named
+		return "Any " + byNumber(faults, "one validator", fmt.Sprintf("%d validators", faults))
 	case all && faults == 1 && set == "":
 		return "Any one of them"
 	case all && set == "":
@@ -230,7 +232,7 @@ func (r *signers) spare() string {
 // danger describes what must not happen while no validator may fail, or only some.
 func (r *signers) danger() string {
 	if names := r.newcomers(); len(names) > 0 {
-		return "Until " + list(names, "and") + verb(len(names), " is", " are") + " verified to be signing, no other validator may fail."
+		return "Until " + list(names, "and") + byNumber(len(names), " is", " are") + " verified to be signing, no other validator may fail."
 	}
 	switch {
 	case len(r.Reliable) == 1 && r.ExternalSigning == 1:
@@ -331,7 +333,7 @@ func (r *signers) bar(f *Facts, s state) *Power {
 	if lacksPods {
 		live, power = r.Ready, r.ReadyPower
 	}
-	p := &Power{Faults: r.Faults, Needed: "blocks need over ⅔ of the voting power", Spare: room(power)}
+	p := &Power{Live: []int64{}, Faults: r.Faults, Needed: "blocks need over ⅔ of the voting power", Spare: room(power)}
 	if power.OK() && r.noneMayFail() {
 		p.Spare = "no validator to spare"
 	}

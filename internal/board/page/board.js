@@ -144,7 +144,7 @@ function headline(p) {
   write($('detail'), p.detail)
   write($('aloud'), p.aloud) // read out when it changes
   $('todo').hidden = !p.advice
-  part('advice', p.advice, () => (p.advice ?? []).map(a => el('li', {}, el('b', {}, said(a.what)), said(a.why ?? ''), ...a.run ? [el('br', {}), el('code', {}, a.run)] : [])))
+  part('advice', p.advice, () => (p.advice ?? []).map(a => el('li', {}, el('b', {}, said(a.what)), said(a.why ?? ''), ...a.why && a.run ? [el('br', {})] : [], ...a.run ? [el('code', {}, a.run)] : [])))
 }
 
 function draw(p) {
