@@ -124,7 +124,8 @@ type Census struct {
 	// Slashing has the chain's Allowed and Window. It is read only if a validator keeps missing commits.
 	Slashing chain.Downtime
 
-	zones domains.Zones // nil until ReadZones
+	zones  domains.Zones  // nil until ReadZones
+	source chain.Endpoint // of Commits
 	// history ends with Commits; nil until SetHistory. silences has, for each member that may be late, the number of
 	// commits without its vote after which it counts as stopped.
 	history  []chain.Commit

@@ -159,6 +159,7 @@ func (t *Taker) testify(ctx context.Context, c *Census, sources []Source, next b
 	if err := t.crossCheck(ctx, c, best); err != nil {
 		return err
 	}
+	c.source = best.Endpoint
 	t.readHistory(ctx, c, best.Endpoint)
 	return nil
 }

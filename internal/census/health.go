@@ -99,8 +99,8 @@ func (c *Census) validatorHealth(v Validator) Verdict {
 	case signs && reason == "" && v.SharesSigner && !c.Serves(v):
 		reason, message = c.silence(v)
 		return Verdict{Degraded, reason, message}
-	case signs && reason == "" && c.missesTooMany(v.Identity.Address) != "":
-		return Verdict{Degraded, ReasonMissesBlocks, c.missesTooMany(v.Identity.Address)}
+	case signs && reason == "" && c.missesTooMany(v) != "":
+		return Verdict{Degraded, ReasonMissesBlocks, c.missesTooMany(v)}
 	case signs && reason == "":
 		return Verdict{Healthy, ReasonSigning, ""}
 	case signs:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -80,8 +81,25 @@ func (a attendance) missedShare() float64 { return float64(a.missed) / float64(m
 // silence returns the length of a gap that late votes do not explain.
 func (a attendance) silence() int {
 	// A slow node misses its votes in bursts, so a gap may continue more often than it begins.
-	continues := max(a.missedShare(), float64(a.missed-a.gaps)/float64(a.missed))
+	return unexplainedGap(max(a.missedShare(), float64(a.missed-a.gaps)/float64(a.missed)))
+}
+
+// unexplainedGap returns the length of a gap that is improbable if each commit continues it with a probability.
+func unexplainedGap(continues float64) int {
 	return min(MaxSilence, int(math.Ceil(math.Log(falseAlarm)/math.Log(continues))))
+}
+
+// lateVotesOf adds the commits of all members, and the gaps of those that are often late.
+func lateVotesOf(commits []chain.Commit, members []chain.Member) (all attendance) {
+	for _, m := range members {
+		a := attendanceOf(commits, m.Address)
+		all.commits += a.commits
+		if a.oftenLate() {
+			all.missed += a.missed
+			all.gaps += a.gaps
+		}
+	}
+	return all
 }
 
 // SetHistory judges the members by up to HistoryWindow commits, of which Commits become the latest. Set must be known.
@@ -89,20 +107,33 @@ func (c *Census) SetHistory(commits []chain.Commit) {
 	c.history = commits[max(0, len(commits)-HistoryWindow):]
 	c.Commits = commits[max(0, len(commits)-Window):]
 	c.silences = map[string]int{}
-	var all attendance
+	all := lateVotesOf(c.history, c.Set.Members)
 	for _, m := range c.Set.Members {
-		a := attendanceOf(c.history, m.Address)
-		if all.commits += a.commits; a.oftenLate() {
+		if a := attendanceOf(c.history, m.Address); a.oftenLate() {
 			c.silences[m.Address] = a.silence()
-			all.missed, all.gaps = all.missed+a.missed, all.gaps+a.gaps
 		}
-	}
-	// A newcomer has no history, and a few commits can flatter any member.
-	if all.missedShare() >= lateChain {
-		for _, m := range c.Set.Members {
+		// A newcomer has no history, and a few commits can flatter any member.
+		if all.missedShare() >= lateChain {
 			c.silences[m.Address] = max(c.silences[m.Address], all.silence())
 		}
 	}
+}
+
+// notBefore returns the commits from a time on; all of them if the chain reports no times.
+func notBefore(commits []chain.Commit, since time.Time) []chain.Commit {
+	i := slices.IndexFunc(commits, func(k chain.Commit) bool { return k.Time.IsZero() || !k.Time.Before(since) })
+	if i < 0 {
+		return nil
+	}
+	return commits[i:]
+}
+
+// recent returns all commits that the census has read.
+func (c *Census) recent() []chain.Commit {
+	if len(c.history) > 0 {
+		return c.history
+	}
+	return c.Commits
 }
 
 // MayBeLate reports whether the commits are expected to lack some votes of a healthy member.

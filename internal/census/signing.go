@@ -55,7 +55,7 @@ func (c *Census) signedWithin(address string, n int) bool {
 // evidence returns the commits by which a member is judged.
 func (c *Census) evidence(address string) []chain.Commit {
 	if c.MayBeLate(address) {
-		return c.history
+		return c.recent()
 	}
 	return c.Commits
 }

@@ -20,9 +20,13 @@ type slashingWindow struct {
 	read time.Time
 }
 
-// habitualMisses returns the share of commits that a member keeps missing; 0 if it has had only outages.
-func (c *Census) habitualMisses(address string) float64 {
-	a := attendanceBy(chain.Commit.Voted, c.history, address) // x/slashing also accepts a vote for nil
+// habitualMisses returns the share of commits that a member's pod keeps missing; 0 if it has had only outages.
+func (c *Census) habitualMisses(v Validator) float64 {
+	if v.Member == nil || v.Pod == nil {
+		return 0
+	}
+	commits := notBefore(c.history, v.Pod.CreationTimestamp.Time)
+	a := attendanceBy(chain.Commit.Voted, commits, v.Identity.Address) // x/slashing also accepts a vote for nil
 	if a.gaps < lateGaps || a.commits < HistoryWindow/2 {
 		return 0
 	}
@@ -30,9 +34,9 @@ func (c *Census) habitualMisses(address string) float64 {
 }
 
 // missesTooMany explains why the chain will jail a member that continues as it does; empty if that is not known.
-func (c *Census) missesTooMany(address string) string {
+func (c *Census) missesTooMany(v Validator) string {
 	limit := c.Slashing
-	if limit.Window == 0 || c.habitualMisses(address) <= float64(limit.Allowed)/float64(limit.Window) {
+	if limit.Window == 0 || c.habitualMisses(v) <= float64(limit.Allowed)/float64(limit.Window) {
 		return ""
 	}
 	return fmt.Sprintf("the validator signs too few blocks: the chain jails it unless it signs %d of every %d", limit.Window-limit.Allowed, limit.Window)
@@ -41,7 +45,7 @@ func (c *Census) missesTooMany(address string) string {
 // readSlashingWindow sets Slashing if a validator of this network keeps missing commits. A failed query keeps the last answer.
 func (t *Taker) readSlashingWindow(ctx context.Context, c *Census) {
 	reporter, reports := t.Adapter.(chain.DowntimeReporter)
-	i := slices.IndexFunc(c.Validators, func(v Validator) bool { return v.Member != nil && c.habitualMisses(v.Identity.Address) > 0 })
+	i := slices.IndexFunc(c.Validators, func(v Validator) bool { return c.habitualMisses(v) > 0 })
 	if !reports || i < 0 {
 		return
 	}

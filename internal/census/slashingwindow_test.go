@@ -62,6 +62,10 @@ func TestAMemberThatCannotMeetTheSlashingWindowIsNotHealthy(t *testing.T) {
 			require.Equal(t, test.reason == ReasonSigning, f.Next().Empty(), name)
 			require.True(t, c.Signs(v), name)
 		}
+		c := &Census{Units: &workload.Units{}, Set: m.set, Slashing: chain.Downtime{Allowed: test.allowed, Window: 100}}
+		c.SetHistory(m.commits)
+		ready.CreationTimestamp.Time = m.commits[len(m.commits)-Window].Time
+		require.Equal(t, ReasonSigning, c.Health(v).Reason, "%s: a new pod is not judged by its predecessor", name)
 		require.Equal(t, test.queries, adapter.queries, name)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
@@ -22,9 +23,10 @@ type proof struct {
 	complete  bool // only a block is missing, which shows that the chain continues
 	unsigned  bool // an idle chain has no block yet that newcomers could sign
 	proven    map[int]bool
-	stakeless map[int]int64 // since which height
-	silent    []string      // desired validators that a scale-down tolerates
-	late      []int         // not proven at the last poll
+	trials    map[int]*census.Trial // of the validators that have just joined
+	stakeless map[int]int64         // since which height
+	silent    []string              // desired validators that a scale-down tolerates
+	late      []int                 // not proven at the last poll
 }
 
 func (p *proof) poll(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
@@ -36,6 +38,7 @@ func (p *proof) poll(ctx context.Context, pulse *step.Pulse) (step.Outcome, erro
 		return step.Outcome{}, err
 	}
 	p.first, p.last = cmp.Or(p.first, c.Height), c
+	p.observeNewMembers(ctx, c)
 	waiting, blocksLeft, failure := p.checkValidators(c)
 	if failure != nil {
 		return step.Failed(failure), nil
@@ -47,6 +50,49 @@ func (p *proof) poll(ctx context.Context, pulse *step.Pulse) (step.Outcome, erro
 		waiting = append(waiting, fmt.Sprintf("a block after %d", c.Height))
 	}
 	return step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", c.Height, fault.Several(waiting), c.Takes(blocksLeft))), nil
+}
+
+// observeNewMembers compares the validators that have just joined the set with the other members.
+func (p *proof) observeNewMembers(ctx context.Context, c *census.Census) {
+	var trials []*census.Trial
+	for _, o := range p.subjects {
+		v := c.Get(o)
+		if v == nil || v.Member == nil || operation.Of(p.s.Part()).ScalesDown() {
+			continue
+		}
+		e := network.Entry(p.s.Network, o)
+		isNew := e != nil && e.Tx != "" || c.Joined(v.Identity.Address)
+		if isNew && p.trials[o] == nil {
+			p.trials[o] = &census.Trial{Address: v.Identity.Address}
+		}
+		if p.trials[o] != nil {
+			trials = append(trials, p.trials[o])
+		}
+	}
+	p.s.ObserveTrials(ctx, c, trials)
+}
+
+// failedTrial returns an error for a new member that signs clearly fewer blocks than the others.
+func (p *proof) failedTrial(c *census.Census, v census.Validator) error {
+	trial := p.trials[v.Ordinal]
+	if trial == nil || trial.Shortfall() == "" {
+		return nil
+	}
+	return c.RefuseFewBlocks(p.s.Network, v, trial)
+}
+
+// missingShare describes what a validator lacks besides its Streak; empty if it lacks nothing.
+func (p *proof) missingShare(c *census.Census, v census.Validator) string {
+	if !p.s.Wanted.Has(v.Ordinal) || operation.Of(p.s.Part()).ScalesDown() {
+		return ""
+	}
+	if c.Health(v).Reason == census.ReasonMissesBlocks {
+		return "to sign enough blocks for the slashing window"
+	}
+	if trial := p.trials[v.Ordinal]; trial != nil {
+		return trial.Lacks(p.blocks)
+	}
+	return ""
 }
 
 // checkValidators returns what the validators' proofs lack, and how many blocks that takes at best.
@@ -63,13 +109,15 @@ func (p *proof) checkValidators(c *census.Census) (waiting []string, blocksLeft 
 			p.silent = append(p.silent, fmt.Sprintf("%s (%s)", c.Title(o), v.Record.Status))
 			continue
 		}
-		if err := cantJoin(p.stakeless, c, &v, wanted); err != nil {
+		if err := cmp.Or(cantJoin(p.stakeless, c, &v, wanted), p.failedTrial(c, v)); err != nil {
 			return nil, 0, fault.About(err, fault.Subject{Validators: []string{p.s.Order.Name(o)}})
 		}
 		// In a large set, some validator misses a vote in almost every block. A proof outlasts that, but no outage.
 		stillSigns := p.proven[o] && wanted.Has(o) && v.Member != nil && !c.Stopped(v.Identity.Address)
 		what, blocks := missing(c, &v, wanted, p.blocks)
-		if p.proven[o] = what == "" || stillSigns; !p.proven[o] {
+		what = cmp.Or(what, p.missingShare(c, v))
+		p.proven[o] = what == "" || stillSigns
+		if !p.proven[o] {
 			waiting, p.late, blocksLeft = append(waiting, c.Title(o)+" "+what), append(p.late, o), max(blocksLeft, blocks)
 		}
 	}

@@ -12,6 +12,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
 )
 
+func justStaked(f *steptest.Fake, ordinal int) {
+	e := &f.Network.Status.Roster[ordinal]
+	e.Tx, e.Signing = "AB", false
+}
+
 func TestWhatTheVerificationRequires(t *testing.T) {
 	t.Parallel()
 	silent := func(f *steptest.Fake) { f.Validators[0].Signs = steptest.Never }
@@ -32,6 +37,20 @@ func TestWhatTheVerificationRequires(t *testing.T) {
 			f.Validators[0].Signs = func(height int64) bool { return height <= steptest.Height }
 			f.Validators[4].Signs = func(height int64) bool { return height > steptest.Height+2 }
 		}, "", "validator-0 to sign 3 blocks in a row"},
+		"a new validator signs a third of the blocks": {operation.ScaleUp, 5, func(f *steptest.Fake) {
+			justStaked(f, 4)
+			f.Validators[4].Signs = func(height int64) bool { return height%3 == 0 }
+		}, "", "validator-4 is in the consensus set, but misses too many blocks"},
+		"a new validator is as late as the others": {operation.ScaleUp, 5, func(f *steptest.Fake) {
+			justStaked(f, 4)
+			for o, v := range f.Validators {
+				v.Signs = func(height int64) bool { return height%5 != int64(o) }
+			}
+		}, "5 validators signed 3 recent blocks", ""},
+		"an earlier validator has always been late": {operation.ScaleUp, 5, func(f *steptest.Fake) {
+			f.Network.Status.Roster[4].Signing = false
+			f.Validators[4].Signs = func(height int64) bool { return height%3 == 0 }
+		}, "5 validators signed 3 recent blocks", ""},
 		"an idle chain has no block to sign": {
 			operation.ScaleUp, 5, func(f *steptest.Fake) { silent(f); f.LastBlock, f.Idle = steptest.LongAgo, true }, "their signatures will appear in that block", "",
 		},

@@ -45,7 +45,10 @@ var Step = step.New("verify-consensus", "verify the consensus set from block sig
 
 func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	wanted, n := s.Wanted, census.ProofBlocks(s.Network)
-	p := proof{s: s, blocks: n, subjects: newcomers(s, wanted), proven: map[int]bool{}, stakeless: map[int]int64{}}
+	p := proof{
+		s: s, blocks: n, subjects: newcomers(s, wanted),
+		proven: map[int]bool{}, trials: map[int]*census.Trial{}, stakeless: map[int]int64{},
+	}
 	if err := s.WaitBlocks(ctx, "consensus to be verified", c.VerifyTimeout, c.VerifyPoll, p.poll); err != nil {
 		return step.Result{}, fault.About(s.AskForSigners(err, p.late), fault.Subject{Validators: s.Order.Names(p.late)})
 	}

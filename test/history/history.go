@@ -113,6 +113,9 @@ const (
 	HandoverOut     Kind = "put the public key into the Secret; handover NAME --out"
 )
 
+// RollStarved is a command that the generators leave out, so that each seed keeps its history.
+const RollStarved Kind = "set a template that signs one block in N; roll"
+
 // Edits and votes. The generator leaves out ReorderAndForget, BreakImage and ResetManagers.
 const (
 	ScaleNetwork     Kind = "kubectl scale vnet --replicas=N"

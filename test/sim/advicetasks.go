@@ -460,7 +460,7 @@ func (w *world) lacksKey(v *validator) bool {
 func (w *world) hasMistake() bool {
 	t := w.template
 	return w.lacksFix() || strings.HasPrefix(t.behavior, crashes) || t.behavior == staysSilent || t.behavior == failsProbe ||
-		strings.HasSuffix(t.image, missingTag) || w.reverted && !strings.HasPrefix(t.image, w.currentImage())
+		strings.HasPrefix(t.behavior, starved) || strings.HasSuffix(t.image, missingTag) || w.reverted && !strings.HasPrefix(t.image, w.currentImage())
 }
 
 // lacksFix reports whether a new node would get the binary that panics at a past height.

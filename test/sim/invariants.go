@@ -133,6 +133,7 @@ func (w *world) checkSuccess(j *job, a history.Action, began time.Time, undistur
 			w.violate(Proven, "%s exits 0, but %s has signed only %d blocks since its stake or unjail", j.name, v.name, v.signatures)
 		}
 	}
+	w.checkNotStarved(j)
 	if a.Kind.IsUpgrade() {
 		w.checkUpgraded(j, a)
 	}

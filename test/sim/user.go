@@ -143,6 +143,8 @@ func (w *world) edit(a history.Action, v *validator) {
 		w.editTemplate(crashes, "")
 	case history.RollCrashingOne:
 		w.editTemplate(crashesIn(w.validators[a.N]), "")
+	case history.RollStarved:
+		w.editTemplate(signsOneIn(a.N), "")
 	case history.RollMigrating:
 		w.editTemplate(migrates, "")
 	case history.RollSilent:

@@ -163,9 +163,9 @@ func describe(p *corev1.PodSpec) string {
 // crashesIn is the behavior of a template that works for all other validators.
 func crashesIn(v *validator) string { return crashes + " in " + v.name }
 
-// broken reports whether no validator signs with a pod template, at any height.
+// broken reports whether no validator signs enough blocks with a pod template, at any height.
 func broken(p *corev1.PodSpec) bool {
-	return behavior(p) == crashes || behavior(p) == staysSilent || strings.HasSuffix(cluster.Main(p).Image, missingTag)
+	return behavior(p) == crashes || behavior(p) == staysSilent || votesOneIn(p) > 0 || strings.HasSuffix(cluster.Main(p).Image, missingTag)
 }
 
 // Place implements cluster.Runtime.
@@ -205,7 +205,7 @@ func (w *world) run(v *validator, p *corev1.Pod, secrets map[string]*corev1.Secr
 	c := &container{w: w, v: v, pod: p, node: chainmodel.Node{
 		Host: v.cluster.host(p.Name), Disk: &v.disk, Version: version(&p.Spec), Mute: v.mute || behavior(&p.Spec) == staysSilent, ExitsAtUpgrade: w.ExitsAtHalt,
 		Isolated: time.Now().Before(v.isolatedUntil), Fixed: fixed(&p.Spec), Forked: forked(&p.Spec), HaltHeight: w.haltHeightOf(&p.Spec),
-		HaltsLate: w.LateHalt, ForgetsProposals: w.InternalWAL && v.container != nil,
+		HaltsLate: w.LateHalt, ForgetsProposals: w.InternalWAL && v.container != nil, VotesOneIn: votesOneIn(&p.Spec),
 	}}
 	v.daemon.configure(&c.node)
 	c.fellBack = w.badSettings && v.container != nil && v.container.pod.UID == p.UID

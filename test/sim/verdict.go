@@ -50,7 +50,7 @@ func (w *world) noteMiss(v *validator, key string) {
 	if !f.until.Before(time.Now()) {
 		m.faultBegan = f.since
 	}
-	if m.cause == "" && w.available(v, key) {
+	if m.cause == "" && w.available(v, key) && !v.starves() {
 		m.cause = lateVote
 	} else if m.cause == "" {
 		m.planned = w.plannedOutage(v)
@@ -112,7 +112,7 @@ func (w *world) jailed(r chainmodel.Validator) {
 	v := w.operatedBy(r.Operator)
 	w.tracef("the chain jails %s", v.name)
 	f, t := w.explain(v), v.tally()
-	if f.cause == "" && w.available(v, r.Key) {
+	if f.cause == "" && w.available(v, r.Key) && !v.starves() {
 		f.cause = lateVote
 	}
 	switch v.misses = nil; {

@@ -35,13 +35,14 @@ type Proof struct {
 
 	ready   map[string]int64        // by pod UID: the height at which it was first seen ready
 	crashed map[types.UID]time.Time // when a pod was first seen to have crashed
+	trials  map[int]podTrial        // by ordinal
 }
 
 // NewProof returns a proof that has seen nothing yet.
 func NewProof(s *step.Session, p readiness.Patience) *Proof {
 	return &Proof{
 		Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), followers: readiness.NewWatcher(s, p),
-		ready: map[string]int64{}, crashed: map[types.UID]time.Time{},
+		ready: map[string]int64{}, crashed: map[types.UID]time.Time{}, trials: map[int]podTrial{},
 	}
 }
 
@@ -111,6 +112,9 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	}
 	if k := c.SignedSince(v.Identity.Address, max(height, p.ready[string(pod.UID)])); k < p.Blocks && !control.Disabled("restart-proof") {
 		return p.withCause(ordinal, fmt.Sprintf("to sign %s (%d so far)%s", c.DescribeStreak(p.Blocks), k, c.Takes(p.Blocks-k)))
+	}
+	if trial, observed := p.trials[ordinal]; observed {
+		return trial.Lacks(p.Blocks)
 	}
 	return ""
 }

@@ -142,6 +142,7 @@ func (p *prover) followStarts(
 		return p.Baselines.Outcome(err)
 	}
 	progress := p.starts.Progress(u, nodes, started) && !p.jailed || time.Now().Before(p.trialEnd) && !p.blind
+	progress = progress || p.Samples(p.left) && !p.blind
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
@@ -175,6 +176,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (step.Ou
 		return step.Outcome{}, err
 	}
 	p.all, p.left = p.all.And(joined), p.left.And(joined)
+	p.Observe(ctx, c, p.left, p.Pending)
 	var all []string
 	p.jailed = true
 	for _, o := range p.left {
@@ -208,7 +210,7 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (step.Ou
 // judge returns what the proof of a node still lacks, given the signatures that are missing.
 func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missing string) (_ step.Outcome, err error) {
 	t := p.Pending(ordinal)
-	if failure := cmp.Or(p.verdict(c, c.Get(ordinal), t, missing), p.checkProcess(ctx, c, ordinal, t)); failure != nil {
+	if failure := cmp.Or(p.verdict(c, c.Get(ordinal), t, missing), p.checkProcess(ctx, c, ordinal, t), p.SignsTooFew(c, ordinal)); failure != nil {
 		return step.Failed(failure), nil
 	}
 	if missing, err = p.followTrial(ctx, c, ordinal, missing); err != nil || missing != "" {

@@ -126,5 +126,8 @@ func (g *Runner) Symptom(nodes roster.Ordinals, cause error) string {
 	if roster.IsFollower(nodes[0]) || errors.Is(cause, errTrialFailed) || !g.Baselines.Remedy(cause).Empty() {
 		return "failed"
 	}
+	if errors.Is(cause, gate.ErrSignsTooFew) {
+		return "signed too few blocks"
+	}
 	return "did not sign"
 }

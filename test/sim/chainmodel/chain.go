@@ -238,14 +238,31 @@ func (c *Chain) Advance(now time.Time) bool {
 	if 3*power <= 2*total {
 		return false
 	}
-	for _, m := range set.Members {
-		if c.Late != nil && votes[m.Address] == chain.ForBlock && 3*(power-m.Power) > 2*total && c.Late() {
-			votes[m.Address], power = chain.Absent, power-m.Power
-		}
-	}
+	c.omitLateVotes(set, votes, power)
 	c.commit(chain.Commit{Height: height, Time: now, Votes: votes}, twice, forked)
 	c.Follow(now)
 	return true
+}
+
+// omitLateVotes removes votes without which the block has a quorum. power is that of all votes.
+func (c *Chain) omitLateVotes(set chain.Set, votes map[string]chain.Vote, power int64) {
+	total := set.Power()
+	dispensable := func(m chain.Member) bool { return votes[m.Address] == chain.ForBlock && 3*(power-m.Power) > 2*total }
+	omit := func(m chain.Member) { votes[m.Address], power = chain.Absent, power-m.Power }
+	for _, n := range c.nodes {
+		if n.VotesOneIn == 0 || set.Height%n.VotesOneIn == 0 {
+			continue
+		}
+		if m, member := set.Find(n.Key); member && dispensable(m) {
+			omit(m)
+			n.Omitted++
+		}
+	}
+	for _, m := range set.Members {
+		if c.Late != nil && dispensable(m) && c.Late() {
+			omit(m)
+		}
+	}
 }
 
 // commit appends a block. twice are the keys with two votes.

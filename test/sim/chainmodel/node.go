@@ -45,6 +45,9 @@ type Node struct {
 	Remote bool
 	// Mute nodes follow the chain and never vote.
 	Mute bool
+	// VotesOneIn, if set, is the distance between the blocks for which the node votes in time. Its other votes count only
+	// if the quorum needs them. Omitted is the number of those that have not counted.
+	VotesOneIn, Omitted int64
 	// ForgetsProposals nodes do not vote for the block within which they first restart.
 	ForgetsProposals bool
 	// Isolated nodes have no peers: they answer queries and fall behind.

@@ -88,6 +88,7 @@ const effectBlocks = 4
 func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit step.Limit) (proof string, err error) {
 	need, title := census.ProofBlocks(s.Network), s.Order.Title(ordinal)
 	var first int64
+	trial := &census.Trial{Above: above}
 	what := "signatures of " + title
 	err = s.WaitBlocks(ctx, what, limit, 2*time.Second, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}, Next: pulse.Idle()})
@@ -98,18 +99,25 @@ func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit
 			first = c.Height
 		}
 		v := c.Get(ordinal)
-		signed := c.SignedSince(v.Identity.Address, above)
+		trial.Address = v.Identity.Address
+		s.ObserveTrials(ctx, c, []*census.Trial{trial})
+		signed, lacks := c.SignedSince(v.Identity.Address, above), trial.Lacks(need)
+		if signed < need {
+			lacks = fmt.Sprintf("to sign %s (%d so far)", c.DescribeStreak(need), signed)
+		}
 		switch synced, _ := c.Synced(v); {
 		case v.Record.Status != chain.Bonded && c.Height >= first+effectBlocks:
 			return step.Failed(refuseOutside(c, v)), nil
 		case v.Record.Status != chain.Bonded || v.Member == nil:
 			return step.Waitingf("%s to join the consensus set (%s)", title, v.Record.Status), nil
-		case signed < need && c.Next && synced:
+		case trial.Shortfall() != "":
+			return step.Failed(c.RefuseFewBlocks(s.Network, *v, trial)), nil
+		case lacks != "" && c.Next && synced:
 			proof = "is in the set of the next block; the chain produces blocks only for transactions"
 			return step.Done(), nil
 		}
 		proof = fmt.Sprintf("signed %s up to height %d", c.DescribeStreak(need), c.Height-1)
-		return step.DoneIf(signed >= need, fmt.Sprintf("%s (%d so far)", c.DescribeStreak(need), signed)), nil
+		return step.DoneIf(lacks == "", title+" "+lacks), nil
 	})
 	if step.Expired(err, what) {
 		err = s.AskForSigners(err, []int{ordinal})

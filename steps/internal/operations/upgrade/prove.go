@@ -83,6 +83,7 @@ func (d *deployment) lossRemedy(err error) remedy.Advice {
 func (w *waiter) countSignatures(ctx context.Context, c *census.Census, f *Facts, subjects, behind roster.Ordinals) (done bool, waiting string) {
 	w.next.unproven, w.next.missed = behind, w.describe(f, slices.DeleteFunc(slices.Clone(behind), func(o int) bool { return w.late || !w.owed(o) }))
 	all, hopeful := w.describe(f, behind), false
+	w.proof.Observe(ctx, c, subjects, w.gate.Pending)
 	for _, o := range subjects {
 		v := c.Get(o)
 		missing := w.proof.Missing(c, o, "", w.record.Height)
