@@ -25,8 +25,8 @@ import (
 )
 
 // nodesOfPods lets the chain's nodes follow their pods, as a kubelet does: a new pod is a new
-// process. One whose template says broken=yes never starts. It returns how many were away at
-// once, at most.
+// process. One whose template says broken=yes never starts, and one with starved=yes runs only at
+// times. It returns how many were away at once, at most.
 func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (most func() int32) {
 	t.Helper()
 	var away, worst atomic.Int32
@@ -36,13 +36,21 @@ func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (m
 	for i := range validators {
 		known := w.pod(t, i).UID
 		all.Go(func() {
+			var starvedSince time.Time
 			for ctx.Err() == nil {
 				time.Sleep(50 * time.Millisecond)
+				if !starvedSince.IsZero() {
+					n.Signal(i, starvation(time.Since(starvedSince)))
+				}
 				p, err := w.Admin().CoreV1().Pods(w.NS).Get(ctx, w.podName(i), metav1.GetOptions{})
 				if err != nil || p.UID == known {
 					continue
 				}
 				known = p.UID
+				if !starvedSince.IsZero() {
+					n.Signal(i, syscall.SIGCONT)
+					starvedSince = time.Time{}
+				}
 				if now := away.Add(1); now > worst.Load() {
 					worst.Store(now)
 				}
@@ -61,11 +69,22 @@ func nodesOfPods(t *testing.T, w *world, n *localnet.Network, validators int) (m
 				n.StartNode(i)
 				n.WaitSynced(i)
 				away.Add(-1)
+				if p.Annotations["starved"] == "yes" {
+					starvedSince = time.Now()
+				}
 				w.patchStatus(ctx, p, `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`)
 			}
 		})
 	}
 	return worst.Load
+}
+
+// starvation returns the signal for a process that runs for one second, and is then stopped for 2.6 seconds.
+func starvation(age time.Duration) syscall.Signal {
+	if age%(3600*time.Millisecond) < time.Second {
+		return syscall.SIGCONT
+	}
+	return syscall.SIGSTOP
 }
 
 // patchStatus says what a kubelet would; a pod that is gone already needs none.
