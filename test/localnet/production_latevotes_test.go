@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -23,10 +22,7 @@ import (
 )
 
 // link delays connections in each direction.
-type link struct{ nanoseconds atomic.Int64 }
-
-func (k *link) delay() time.Duration     { return time.Duration(k.nanoseconds.Load()) }
-func (k *link) setDelay(d time.Duration) { k.nanoseconds.Store(int64(d)) }
+type link struct{ delay time.Duration }
 
 // listen returns an address whose connections reach a node's P2P port through the link.
 func (k *link) listen(t *testing.T, ip string) string {
@@ -62,7 +58,7 @@ func (k *link) copy(to, from net.Conn) {
 			if err != nil {
 				return
 			}
-			packets <- packet{data[:n], time.Now().Add(k.delay())}
+			packets <- packet{data[:n], time.Now().Add(k.delay)}
 		}
 	}()
 	for p := range packets {
@@ -84,8 +80,7 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 			near = append(near, n.Node(i).NodeID+"@"+n.Node(i).IP+":26656")
 		}
 	}
-	var slow link
-	slow.setDelay(40 * time.Millisecond)
+	slow := link{delay: 40 * time.Millisecond}
 	common := filepath.Join(n.Node(far).Home, "..", "persistent_peers") // every node also dials these
 	require.NoError(t, os.WriteFile(common, []byte(n.Node(far).NodeID+"@"+slow.listen(t, n.Node(far).IP)), 0o600))
 	restart(n, 0, 1, 2, far)
@@ -102,35 +97,31 @@ func TestProductionValidatorBehindADelayedLink(t *testing.T) {
 		c.SetHistory(commits)
 		return c
 	}
-	measure := func() (signed, alive int) {
-		first := n.Height(0) + census.HistoryWindow
-		for height := first; height < first+readings; height++ {
-			c := censusAt(height)
-			if c.SignedLast(address) {
-				signed++
-			}
-			if c.Alive(address) {
-				alive++
-			}
+	// The share of late votes depends on the host, and every share must pass. The census's
+	// TestRecordedVotesAroundTheLowestShare judges the shares at which the verdict changes.
+	first, signed, alive := n.Height(0)+census.HistoryWindow, 0, 0
+	for height := first; height < first+readings; height++ {
+		c := censusAt(height)
+		for i := range far {
+			require.True(t, c.Alive(n.Node(i).ConsensusAddress), "node %d at height %d", i, height)
 		}
-		t.Logf("with a delay of %s, the validator is in %d of %d commits, and counts as signing at %d of those heights", slow.delay(), signed, readings, alive)
-		return signed, alive
-	}
-	// The block time depends on the host, and so does the delay that makes only some of the votes late.
-	// The census's TestTheLowestShareThatCountsAsSigning judges the lower shares.
-	const fewest, most, attempts = readings / 4, readings * 3 / 4, 8
-	signed, alive := measure()
-	for attempt := 1; signed < fewest || signed >= most; attempt++ {
-		require.Less(t, attempt, attempts, "no delay makes only some of the votes late")
-		if signed < fewest {
-			slow.setDelay(slow.delay() * 2 / 3)
-		} else {
-			slow.setDelay(slow.delay() * 5 / 4)
+		if c.SignedLast(address) {
+			signed++
 		}
-		signed, alive = measure()
+		if c.Alive(address) {
+			alive++
+		}
 	}
-	require.GreaterOrEqual(t, alive, readings*95/100)
+	t.Logf("the validator is in %d of %d commits, and counts as signing at %d of those heights", signed, readings, alive)
+	require.Less(t, signed, readings, "the delay makes no vote late")
+	if signed >= readings/4 {
+		require.GreaterOrEqual(t, alive, readings*95/100)
+	}
 
-	n.StopNode(far, syscall.SIGKILL)
-	require.False(t, censusAt(n.Height(0)+2+census.MaxSilence).Alive(address))
+	// Without a near node, the quorum needs the delayed votes.
+	const stopped = 1
+	n.StopNode(stopped, syscall.SIGKILL)
+	c := censusAt(n.Height(0) + 2 + census.MaxSilence)
+	require.False(t, c.Alive(n.Node(stopped).ConsensusAddress))
+	require.True(t, c.Alive(address))
 }
