@@ -19,29 +19,10 @@ import (
 func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 	stored := f.Network.Status.Conditions
 	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
-	failure := v.Failure()
-	if v.State == verdict.Halted { // the board knows when the last block came, and not its time
-		failure = fmt.Sprintf("the chain is halted at height %d", v.Height)
-	}
-	joining := v.Count(verdict.Joining) > 0
-	recovered := ready != nil && failure == "" && !joining && slices.Contains(reasonsOfOutage, ready.Reason)
-	asRecorded := func(label string, c *metav1.Condition) Condition {
-		if recovered || !v.Observed || joining {
-			label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
-		}
-		return Condition{label, f.stored(c.Message)}
-	}
-	idle := f.currentRun().Operation == nil
-	switch {
-	case ready == nil:
-	case ready.Reason == v1alpha1.ReasonTransitionPending && idle:
-		all = append(all, Condition{"Not ready", sentence("unfinished: " + network.DescribeTransitions(f.Network))})
-	case failure != "" && (ready.Status == metav1.ConditionTrue || slices.Contains(reasonsOfOutage, ready.Reason)):
-		all = append(all, Condition{"Not ready", sentence(failure)})
-	case ready.Status == metav1.ConditionTrue:
-		all = append(all, asRecorded("Ready", ready))
-	default:
-		all = append(all, asRecorded("Not ready", ready))
+	recovered := ready != nil && v.Failure() == "" && slices.Contains(reasonsOfOutage, ready.Reason)
+	outdated := recovered || !v.Observed || v.Count(verdict.Joining) > 0
+	if ready != nil {
+		all = append(all, f.readiness(ready, v, outdated))
 	}
 	for _, kind := range []struct{ name, label string }{
 		{v1alpha1.ConditionReconciling, "Reconciling"},
@@ -53,7 +34,7 @@ func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 		switch c := meta.FindStatusCondition(stored, kind.name); {
 		case c == nil || c.Status != metav1.ConditionTrue:
 		case kind.name == v1alpha1.ConditionDrifted:
-			all = append(all, asRecorded(kind.label, c))
+			all = append(all, f.asRecorded(kind.label, c, outdated))
 		case kind.name == v1alpha1.ConditionReconciling && f.runDied():
 			all = append(all, Condition{"Interrupted", sentence("the last run ended without a result")})
 		default:
@@ -61,6 +42,29 @@ func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 		}
 	}
 	return all
+}
+
+func (f *Facts) readiness(ready *metav1.Condition, v verdict.Verdict, outdated bool) Condition {
+	failure, isTrue := v.Failure(), ready.Status == metav1.ConditionTrue
+	if v.State == verdict.Halted { // the board knows when the last block came, and not its time
+		failure = fmt.Sprintf("the chain is halted at height %d", v.Height)
+	}
+	switch {
+	case ready.Reason == v1alpha1.ReasonTransitionPending && f.currentRun().Operation == nil:
+		return Condition{"Not ready", sentence("unfinished: " + network.DescribeTransitions(f.Network))}
+	case failure != "" && (isTrue || slices.Contains(reasonsOfOutage, ready.Reason)):
+		return Condition{"Not ready", sentence(failure)}
+	case isTrue:
+		return f.asRecorded("Ready", ready, outdated)
+	}
+	return f.asRecorded("Not ready", ready, outdated)
+}
+
+func (f *Facts) asRecorded(label string, c *metav1.Condition, outdated bool) Condition {
+	if outdated {
+		label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
+	}
+	return Condition{label, f.stored(c.Message)}
 }
 
 // reasonsOfOutage are the reasons of Ready that report validators which do not sign.
