@@ -77,6 +77,8 @@ const (
 	ReasonUpgradePending        = "UpgradePending"
 	ReasonUpgradeIncomplete     = "UpgradeIncomplete"
 	ReasonHaltHeightPending     = "HaltHeightPending"
+	// ReasonKeyMismatch is also a reason of Stalled.
+	ReasonKeyMismatch = "KeyMismatch"
 )
 
 // ReasonManifestSaysAnother is the reason of Overridden=True.

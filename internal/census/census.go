@@ -69,6 +69,8 @@ type Validator struct {
 	SharesSigner bool
 	// KeySupplied is true if its stalled move waits for the private key, and its Secret now holds that key.
 	KeySupplied bool
+	// SecretKey is as in the roster: empty unless its Secret differs from its key. ReadSecretKeys updates it.
+	SecretKey string
 }
 
 // Power in the consensus set; 0 when it isn't in it.
@@ -291,7 +293,9 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 	if err := t.observe(ctx, c, o); err != nil {
 		return nil, noWitnessError{err}
 	}
-	return c, t.records(ctx, c)
+	err = t.records(ctx, c)
+	c.addRecordedKeys(t.Network)
+	return c, err
 }
 
 // ErrNoWitness is in the error of a census for which the nodes gave no usable view of consensus.

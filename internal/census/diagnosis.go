@@ -35,6 +35,7 @@ const (
 	CausePeersFailed     Cause = "PeersFailed" // the validators work, but their sentries or other peers do not
 	CauseStuckRound      Cause = "StuckRound"
 	CauseDoubleSignCheck Cause = "DoubleSignCheck"
+	CauseKeyMismatch     Cause = "KeyMismatch"
 	CauseStarting        Cause = "Starting" // the nodes run, but do not serve RPC yet
 	CauseUnknown         Cause = "Unknown"
 )
@@ -126,6 +127,8 @@ func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 		return cause, detail
 	}
 	switch {
+	case r.wrongKey != "":
+		return CauseKeyMismatch, r.wrongKey
 	case r.node != nil:
 		// The last node of a network has no peers because the others are down.
 		if r.node.Peers == 0 && responding > 1 {
@@ -192,7 +195,7 @@ func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	}
 	starting := findings[CauseStarting]
 	able.Live += starting.power // these nodes need no remedy
-	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers, CauseStuckRound}
+	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseKeyMismatch, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers, CauseStuckRound}
 	// A restart ends the last two, and is no remedy while the other problems alone prevent a quorum.
 	if restarted := (quorum.Power{Total: total, Live: able.Live + findings[CauseNoPeers].power + findings[CauseStuckRound].power}); !restarted.OK() {
 		causes = causes[:len(causes)-2]
@@ -301,6 +304,11 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 	case causeKeyless:
 		d.Cause, what = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
 		d.Remedy = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")
+	case CauseKeyMismatch:
+		what = "the staked key is missing"
+		d.Remedy = remedy.New("stop any other process that has the key and give the node its priv_validator_state.json, %s, then restart the nodes",
+			remedy.RestoreKey.As("restore the key in the Secret"))
+		d.Command = remedy.Recover()
 	case CauseDoubleSignCheck:
 		what = "double_sign_check_height stops the node at its own signature"
 		d.Remedy, d.Command = remedy.Text(hazard.DoubleSignAdvice+", then restart the nodes"), remedy.Recover()

@@ -63,6 +63,9 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		"a handover of a key that the quorum needs": {1, func(r *nodeReport) {
 			r.node, r.power, r.starting, r.keyless = nil, 150, true, true
 		}, 450, CauseTooLittlePower, "a handover has removed the key on validator-0"},
+		"another key in the Secret": {2, func(r *nodeReport) {
+			r.node, r.starting, r.wrongKey = nil, true, "its Secret holds only the public key"
+		}, 400, CauseKeyMismatch, "the staked key is missing on validator-0, validator-1"},
 		"a stuck round":       {2, func(r *nodeReport) { r.inspection.Stuck = true }, 400, CauseStuckRound, "prevote step on validator-0, validator-1"},
 		"external validators": {0, nil, 1000, CauseTooLittlePower, "only 400 of 1000"},
 		"a harmless fault":    {1, withoutPod, 400, CauseUnknown, "show no fault"},

@@ -58,6 +58,8 @@ type Subject struct {
 	Ordinal int
 	Pod     *corev1.Pod // may be nil
 	Halted  bool        // the chain
+
+	entry v1alpha1.RosterEntry // only for ReasonKeyMismatch
 }
 
 // Finding adds the remedy to a verdict.

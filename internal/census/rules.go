@@ -22,8 +22,8 @@ type Rule struct {
 	Fix    func(Subject) Fix
 }
 
-// Rules are in the order of precedence: the first reason that is detected explains most. Health itself detects those
-// without InPod and InNode.
+// Rules are in the order of precedence: the first reason that is detected explains most. Health and KeyFinding detect
+// those without InPod and InNode.
 var Rules = []Rule{
 	{Reason: ReasonPodOverdue, InPod: overdue, Fix: fenceLostNode},
 	{Reason: ReasonNodeLost, Fix: fenceLostNode, InPod: func(p *corev1.Pod, _ time.Time) string {
@@ -64,6 +64,7 @@ var Rules = []Rule{
 	{Reason: ReasonMissesBlocks, Fix: func(s Subject) Fix {
 		return s.kubectl("check the node's CPU, disk and latency to its peers and signer; start with the log", "logs "+s.podName())
 	}},
+	{Reason: ReasonKeyMismatch, Fix: restoreKey},
 
 	{Reason: ReasonJailed, Fix: func(s Subject) Fix {
 		return Fix{remedy.Text("fix the cause, then run"), remedy.Unjail(s.Order.Name(s.Order.ValidatorOf(s.Ordinal)))}

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -30,6 +31,7 @@ type nodeReport struct {
 	starting   bool          // its process runs without RPC, and shows no sign of failing
 	leftover   bool          // its data is from a previous history of the chain
 	keyless    bool          // a handover has taken its key, and needs blocks to continue
+	wrongKey   string        // why its Secret keeps it from signing
 	log        string        // its end, and the last termination message
 }
 
@@ -82,17 +84,20 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 	inspected := t.inspect(ctx, slices.Sorted(maps.Keys(nodes)))
 	diverged := t.divergences(ctx, t.references(current, witnesses), inspected, power)
 	ordinals := running.And(slices.Collect(maps.Keys(power))).And(units.Order.Followers())
-	keyless := map[int]bool{}
+	recorded := map[int]v1alpha1.RosterEntry{}
 	for _, e := range t.Network.Status.Roster {
-		keyless[int(e.Ordinal)] = e.Transition.AwaitsRelease()
+		recorded[int(e.Ordinal)] = e
 	}
 	found, _ := askEach(ordinals, func(o int) (nodeReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		r := nodeReport{ordinal: o, name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
-		r.keyless, r.leftover = keyless[o], leftovers.Has(o)
+		r.keyless, r.leftover = recorded[o].Transition.AwaitsRelease(), leftovers.Has(o)
 		if n, responds := nodes[o]; responds {
 			r.node = &n
+		}
+		if !r.mayRunKey(recorded[o].Address) {
+			r.wrongKey = keyMismatch(recorded[o])
 		}
 		if upgrader, ok := t.Adapter.(chain.Upgrader); ok && r.unexecuted() {
 			r.planned, _ = upgrader.PlannedUpgradeAt(ctx, t.endpoint(o)) // the log may name the upgrade too
@@ -109,6 +114,14 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 		reports = append(reports, found[o])
 	}
 	return &survey{units: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
+}
+
+// mayRunKey reports whether a node may still have a key that it loaded before an edit of its Secret.
+func (r nodeReport) mayRunKey(address string) bool {
+	if r.node != nil {
+		return r.node.Runs(address)
+	}
+	return workload.Ready(r.pod)
 }
 
 // startMargin is how much longer than its predecessor a container must run to count as starting.

@@ -55,7 +55,7 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 	var choices [][]census.Validator
 	for _, b := range open {
 		members, pods := coveredMembers(b, c, now)
-		if why := refuseRevisionChange(c, now, members); why != "" {
+		if why := cmp.Or(refuseKeyChange(n, c, members), refuseRevisionChange(c, now, members)); why != "" {
 			return why
 		}
 		allowed := evictions(b, len(pods))
@@ -129,6 +129,16 @@ func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (member
 	}
 	slices.SortStableFunc(members, func(a, b census.Validator) int { return cmp.Compare(b.Power(), a.Power()) })
 	return members, pods
+}
+
+// refuseKeyChange names a validator whose evicted pod would come back without its key.
+func refuseKeyChange(n *v1alpha1.ValidatorNetwork, c *census.Census, members []census.Validator) string {
+	for _, v := range members {
+		if f, found := c.KeyFinding(n, v); found {
+			return fmt.Sprintf("%s must keep its pod: %s; %s", c.Title(v.Ordinal), f.Message, f.Next())
+		}
+	}
+	return ""
 }
 
 // refuseRevisionChange names a validator whose evicted pod would come back with another revision:

@@ -3,13 +3,16 @@ package step
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
@@ -27,8 +30,8 @@ const noteTimeout = 8 * time.Second
 const censusTimeout = 8 * time.Second
 
 // censusAfterFailure returns the facts on which Ready rests after a failed run; nil when there
-// are none, and Ready then becomes false.
-func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
+// are none, and Ready then becomes false. over is true if no retry follows.
+func (s *Session) censusAfterFailure(ctx context.Context, over bool) *census.Census {
 	if ctx.Err() != nil || s.Adapter == nil || s.Network == nil || s.Network.Status.Bonded == 0 { // a failed write leaves no network
 		return nil
 	}
@@ -41,7 +44,22 @@ func (s *Session) censusAfterFailure(ctx context.Context) *census.Census {
 		s.Log.Debug("no census after the failure", "error", Line(err))
 		return nil
 	}
+	if over {
+		s.ReadSecretKeys(ctx, found, s.suspectedSecrets(found))
+	}
 	return found
+}
+
+// suspectedSecrets returns the validators whose Secrets a failed run may have left with an unaccepted key.
+// A watcher does not read every Secret, and learns of these from the roster.
+func (s *Session) suspectedSecrets(c *census.Census) roster.Ordinals {
+	if s.Step == "load-keys" {
+		return c.Ordinals()
+	}
+	if !operation.Of(s.Common.Operation).ChangesKey {
+		return nil
+	}
+	return slices.DeleteFunc(c.Ordinals(), func(o int) bool { return !slices.Contains(s.Common.Names, c.Units.Order.Name(o)) })
 }
 
 // failureMessage returns what the status records about the error of a step.
@@ -75,7 +93,7 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 	}
 	over := ctx.Err() != nil || code != fault.Transient
 	line := s.failureMessage(ctx, err)
-	found := s.censusAfterFailure(ctx)
+	found := s.censusAfterFailure(ctx, over)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()
 	n, uerr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {

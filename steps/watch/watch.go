@@ -282,7 +282,7 @@ type result struct {
 // once looks; a repair of the drift that failed before is left out.
 func (w *watcher) once(ctx context.Context, failed string) (r result) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show, Recorded: &w.recorded})
+	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show, Recorded: &w.recorded, Watching: true})
 	if n := w.s.Network; n != nil {
 		w.network.Store(n.DeepCopy())
 		r.returned = network.KeyReturned(n) != ""

@@ -49,3 +49,11 @@ func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
 		require.Regexp(t, "(?s)"+message+".*"+advice+": kubectl rollcall .*roll validator-1", text, view)
 	}
 }
+
+func TestStatusShowsAKeyMismatch(t *testing.T) {
+	t.Parallel()
+	n := recorded()
+	c := inZones(n, "a", "b")
+	c.Validators[1].Record.Status, c.Validators[1].SecretKey = chain.Bonded, "OTHER"
+	require.Regexp(t, "Key +validator-1: its Secret holds consensus key OTHER.*\\n +restore the staked key", statusText(t, picture{Network: n, census: c}))
+}

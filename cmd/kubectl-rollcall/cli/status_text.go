@@ -155,8 +155,15 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // unknownRows has named it
 			continue
 		}
+		if v.Finding.Reason == census.ReasonKeyMismatch { // it has a row below, also beside another finding
+			continue
+		}
 		row(label, paint(w, yellow, v.Name+": "+v.Finding.Message))
 		p.fixRow(v.Ordinal, v.Finding, row)
+	}
+	for _, f := range p.census.KeyFindings(n) {
+		row("Key", paint(w, yellow, f.Node+": "+f.Message))
+		row("", p.caller.Render(f.Next()))
 	}
 }
 

@@ -110,7 +110,11 @@ func (j judge) finding(v Validator, seen census.Validator) census.Finding {
 	if j.options.Explain != nil {
 		return j.options.Explain(v)
 	}
-	return j.census.Finding(j.network, j.census.Serving(seen))
+	f := j.census.Finding(j.network, j.census.Serving(seen))
+	if key, found := j.census.KeyFinding(j.network, seen); found && f.State == census.Healthy {
+		return key
+	}
+	return f
 }
 
 // wantedValidators returns the validators that belong in the consensus set. Until a plan has accepted

@@ -60,6 +60,7 @@ var Kinds = []Kind{
 	Wish, Replicas, OutOfBounds, Unstaked, Staked, Jailed, Tombstoned, Waiting, Silent, PodMissing, PodStuck, Foreign, StateLost, RunDied, TemplateWaits,
 	OrderChanged, OrderContradicted, Halted, TransitionPending, MixedRevisions, StrategyOverridden, UpgradePending, UpgradeIncomplete,
 	Diverged, HaltHeightPending, NodeLost, TransactionPending, ClusterUnknown, ClusterChanged, RestartRefused, FollowerDown, RolloutUnpaused,
+	KeyMismatch,
 }
 
 // Options of a comparison.
@@ -129,6 +130,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Repair, f.Blocked = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s", n.Spec.Workload.StatefulSet, remedy.Scale(f.Target))
 	}
 	// Last: a network with only these differences works as it should, and the first one is the reason.
+	f.keys()
 	f.followers()
 	f.restarts()
 	f.template()

@@ -32,6 +32,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
 		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
 		e.Signing = judged.Get(v.Ordinal).Signs()
+		e.SecretKey = v.SecretKey
 		recordPlacement(e, c, v)
 		expirePrepared(n, v)
 		switch {
@@ -56,7 +57,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	setReadiness(n, c, judged, f)
 }
 
-// Recheck updates only who signs and Ready from a census. Unlike Record it accepts no validator,
+// Recheck updates only who signs, the Secrets that differ, and Ready from a census. Unlike Record it accepts no validator,
 // key or stake into the roster, which a run that has failed must not do.
 func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	judged := Verdict(n, c, verdict.Options{})
@@ -64,6 +65,9 @@ func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e := &n.Status.Roster[i]
 		v := judged.Get(int(e.Ordinal))
 		e.Signing = v.Address == e.Address && v.Signs()
+		if seen := c.Get(int(e.Ordinal)); seen != nil && v.Address == e.Address {
+			e.SecretKey = seen.SecretKey
+		}
 	}
 	recordFollowers(n, c)
 	count(n)
@@ -127,7 +131,8 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 		return true
 	}
 	for _, e := range was.Roster {
-		if now := Entry(after, int(e.Ordinal)); now.State != e.State || now.Signing != e.Signing || now.Cluster != e.Cluster {
+		now := Entry(after, int(e.Ordinal))
+		if now.State != e.State || now.Signing != e.Signing || now.Cluster != e.Cluster || now.SecretKey != e.SecretKey {
 			return true
 		}
 	}

@@ -2002,6 +2002,12 @@ spec:
                         RemoteSigner is true if a remote signer holds the consensus key and the validator's Secret
                         holds only the public key.
                       type: boolean
+                    secretKey:
+                      description: |-
+                        SecretKey is set while the validator's Secret does not hold its key. It is the consensus address
+                        of the other key, PublicOnly if the private key is missing, or Unusable.
+                      maxLength: 128
+                      type: string
                     signing:
                       description: Signing is true if the validator signed the most
                         recently checked commits.

@@ -36,6 +36,8 @@ type Options struct {
 	Skip string
 	// Recorded is kept between the reconciliations of a watcher; nil for a single one.
 	Recorded *Recorded
+	// Watching is true for the frequent reconciliations of a watcher, which read only some Secrets.
+	Watching bool
 }
 
 // Ending is how a reconciliation ended.
@@ -120,6 +122,7 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 		return withoutCensus(ctx, s, c, o, before, err)
 	}
 	s.CompareAppHashes(ctx, o.found)
+	s.ReadSecretKeys(ctx, o.found, c.secretsToRead(s.Network, o.found.Units))
 	upgrades, err := upgrade.Check(ctx, s, o.found)
 	if err != nil {
 		return o, err
@@ -203,10 +206,11 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 // withoutCensus records that the nodes do not show the chain's state, and finds the accepted work
 // that must continue regardless.
 func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, is lock.Standing, cause error) (Outcome, error) {
-	if err := c.Recorded.unlessRepeated(s, "no census", func() error { return recordUnreachable(ctx, s, cause) }); err != nil {
+	units, unlisted := s.Workload.List(ctx) // accepted work continues without them
+	record := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, c, units)) }
+	if err := c.Recorded.unlessRepeated(s, "no census", record); err != nil {
 		return o, errors.Join(cause, err)
 	}
-	units, unlisted := s.Workload.List(ctx) // accepted work continues without them
 	if unlisted == nil && stillIdle(ctx, s, units, is) {
 		defer func() { markSets(ctx, s, units, o.Report) }()
 	}

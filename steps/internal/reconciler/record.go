@@ -26,7 +26,8 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	review := func(n *v1alpha1.ValidatorNetwork) bool { // of Reconciling and Stalled
 		gaveUp := network.GiveUpRetry(n, s.Now())
 		withdrawn := upgrade.ClearWithdrawn(n, found)
-		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp
+		keys := network.SetKeyMismatch(n, found.KeyFindings(n))
+		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp || keys
 	}
 	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
 		!network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
@@ -62,15 +63,17 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 // recordUnreachable makes Ready false when a census has failed because of the chain's nodes: none
 // responds, none is synced, or they disagree. Other causes, such as a missing Secret, show nothing
 // about the chain and are not recorded. It returns only the error of the write.
-func recordUnreachable(ctx context.Context, s *step.Session, cause error) error {
+func recordUnreachable(ctx context.Context, s *step.Session, cause error, secretKeys map[int]string) error {
 	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoWitness) {
 		return nil //nolint:nilerr // the caller reports the cause
 	}
 	line, changed := step.Line(cause), false
 	n, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		gaveUp := network.GiveUpRetry(n, s.Now())
+		noted := network.NoteSecretKeys(n, secretKeys)
+		stalled := network.SetKeyMismatch(n, census.RecordedKeyFindings(n, true))
 		changed = network.RecordUnreachable(n, line)
-		return changed || gaveUp
+		return changed || gaveUp || noted || stalled
 	})
 	switch {
 	case fault.Is(err, fault.LockLost):

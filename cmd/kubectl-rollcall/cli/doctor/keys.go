@@ -6,8 +6,10 @@ import (
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
 	"github.com/rollcall-dev/rollcall/internal/keys"
@@ -62,7 +64,26 @@ func (x *examination) keys(ctx context.Context) {
 		valid += fmt.Sprintf("; %d Secrets contain only a public key, for a remote signer", signers)
 	}
 	x.addProblems(check, valid, remedy.New("correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: %s", x.plugin(remedy.Restore())), problems)
+	x.stakedKeys(loaded)
 	x.operatorKeys(ctx, loaded)
+}
+
+// stakedKeys reports the valid keys that are not the staked ones. It needs no chain node.
+func (x *examination) stakedKeys(loaded []keys.Validator) {
+	ready := meta.FindStatusCondition(x.n.Status.Conditions, v1alpha1.ConditionReady)
+	halted := ready != nil && (ready.Reason == v1alpha1.ReasonChainHalted || ready.Reason == v1alpha1.ReasonChainUnreachable)
+	for _, k := range loaded {
+		recorded := network.Entry(x.n, k.Ordinal)
+		if recorded == nil {
+			continue
+		}
+		e := *recorded
+		e.SecretKey = census.SecretKeyOf(x.n, e, k)
+		subject := census.Subject{Network: x.n, Order: x.order, Ordinal: k.Ordinal, Halted: halted}
+		if f, found := subject.KeyFinding(e); found {
+			x.add("staked keys", Failed, x.fix(f), "%s: %s", f.Node, f.Message)
+		}
+	}
 }
 
 // nextCandidate checks the validator that a scale-up or a replacement would add. A network needs no

@@ -7,6 +7,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -42,4 +43,18 @@ func TestTheFixForAMissingCandidate(t *testing.T) {
 		x.nextCandidate(t.Context())
 		require.Contains(t, x.checks[0].Fix, c.fix, name)
 	}
+}
+
+func TestAValidKeyThatIsNotStakedFails(t *testing.T) {
+	t.Parallel()
+	staked, other := keys.Validator{Consensus: []byte("staked")}, keys.Validator{Consensus: []byte("other")}
+	x := examineFour(func(n *v1alpha1.ValidatorNetwork) {
+		*network.Ensure(n, 0) = v1alpha1.RosterEntry{Address: keys.Address(staked.Consensus), State: v1alpha1.BondBonded}
+	})
+	x.stakedKeys([]keys.Validator{staked})
+	require.Empty(t, x.checks)
+	x.stakedKeys([]keys.Validator{other})
+	require.Equal(t, Failed, x.checks[0].Result)
+	require.Contains(t, x.checks[0].Message, "validator-0: its Secret holds consensus key "+keys.Address(other.Consensus))
+	require.Regexp(t, "restore the staked key in the Secret, or finish the change: kubectl rollcall .*rotate validator-0", x.checks[0].Fix)
 }

@@ -67,6 +67,7 @@ func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) 
 	}
 	t.CompareAppHashes(ctx, c)
 	t.ReadZones(ctx, c)
+	t.ReadSecretKeys(ctx, c, c.Ordinals())
 	return c, nil
 }
 

@@ -1,0 +1,28 @@
+package network
+
+import (
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+// NoteSecretKeys records what the validators' Secrets hold, and reports whether that has changed.
+func NoteSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
+	for ordinal, key := range observed {
+		if e := Entry(n, ordinal); e != nil && e.SecretKey != key {
+			e.SecretKey = key
+			changed = true
+		}
+	}
+	return changed
+}
+
+// SetKeyMismatch shows the findings about keys in the condition Stalled, and reports whether that has changed.
+// Only a user can change a Secret, and until then no rollback, upgrade or repair can replace that pod.
+func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
+	var lines []remedy.Advice
+	for _, f := range findings {
+		lines = append(lines, remedy.New("%s: %s; %s", f.Node, f.Message, f.Next()))
+	}
+	return setUnlessTaken(n, v1alpha1.ConditionStalled, len(findings) > 0, v1alpha1.ReasonKeyMismatch, remedy.Join("; ", lines...))
+}

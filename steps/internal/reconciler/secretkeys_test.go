@@ -1,0 +1,151 @@
+package reconciler
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/census/verdict"
+	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/plan"
+	"github.com/rollcall-dev/rollcall/internal/plan/drift"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/steptest"
+)
+
+// observeKeys takes a census and records it, as a reconciliation does. It returns why drains are blocked.
+func observeKeys(t *testing.T, s *step.Session, o Options) (blocked string) {
+	t.Helper()
+	c, err := s.Take(t.Context(), census.Options{})
+	require.NoError(t, err)
+	s.ReadSecretKeys(t.Context(), c, o.secretsToRead(s.Network, c.Units))
+	require.NoError(t, recordDrift(t.Context(), s, c, drift.Find(s.Network, c, drift.Options{}), 0))
+	if len(c.KeyFindings(s.Network)) > 0 {
+		require.NotEqual(t, verdict.Healthy, network.Verdict(s.Network, c, verdict.Options{}).State)
+	}
+	s.ReadMesh(t.Context(), c)
+	return plan.RefuseDrain(s.Network, c, c.Units, pdb.Budget{Covers: labels.Everything(), MaxUnavailable: new(intstr.FromInt32(1))})
+}
+
+func stalledBy(s *step.Session) string {
+	c := meta.FindStatusCondition(s.Network.Status.Conditions, v1alpha1.ConditionStalled)
+	if c == nil || c.Status != metav1.ConditionTrue {
+		return ""
+	}
+	return c.Reason + ": " + c.Message
+}
+
+func secretReads(f *steptest.Fake) (count int) {
+	for _, a := range f.Kube.Actions() {
+		if a.GetResource().Resource == "secrets" {
+			count++
+		}
+	}
+	return count
+}
+
+func TestWhichSecretStallsTheNetwork(t *testing.T) {
+	t.Parallel()
+	otherKey := func(f *steptest.Fake) { f.Validators[2].Key = steptest.SpareKey }
+	publicOnly := func(f *steptest.Fake) { f.Validators[2].Remote = true }
+	for name, c := range map[string]struct {
+		change func(*steptest.Fake)
+		want   string
+	}{
+		"the staked key":  {func(*steptest.Fake) {}, "^$"},
+		"another key":     {otherKey, "^KeyMismatch: validator-2: its Secret holds consensus key " + steptest.Address(steptest.SpareKey) + ".*rotate validator-2$"},
+		"the public half": {publicOnly, "^KeyMismatch: validator-2: its Secret holds only the public key.*handover validator-2$"},
+		"no valid key":    {func(f *steptest.Fake) { f.Network.Spec.Keys.ConsensusEntry = "absent" }, "no valid consensus key.*restore the staked key in the Secret$"},
+		"a halted chain": {func(f *steptest.Fake) {
+			otherKey(f)
+			f.LastBlock = steptest.LongAgo
+		}, "^KeyMismatch: .*restore the staked key in the Secret$"},
+		"a remote signer": {func(f *steptest.Fake) {
+			publicOnly(f)
+			network.Entry(f.Network, 2).RemoteSigner = true
+		}, "^$"},
+		"no run has recorded the signers": {func(f *steptest.Fake) {
+			publicOnly(f)
+			f.Network.Status.History = nil
+		}, "^$"},
+		"a pending rotation": {func(f *steptest.Fake) {
+			otherKey(f)
+			network.Entry(f.Network, 2).Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate}
+		}, "^$"},
+		"no stake": {func(f *steptest.Fake) {
+			otherKey(f)
+			f.Validators[2].Status = chain.Unstaked
+		}, "^$"},
+		"no permission": {func(f *steptest.Fake) {
+			otherKey(f)
+			f.Kube.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
+				return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "keys", errors.New("denied by the fake"))
+			})
+		}, "^$"},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			f.Network.Status.History = []v1alpha1.Operation{{Step: "save-state"}}
+			c.change(f)
+			s := f.Session(t)
+			observeKeys(t, s, Options{})
+			require.Regexp(t, c.want, stalledBy(s))
+		})
+	}
+}
+
+func TestAWatcherReadsOnlyTheSecretsThatNeedIt(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "a recorded mismatch", func(t *testing.T, f *steptest.Fake) {
+		f.Validators[2].Key = steptest.SpareKey
+		s, watcher := f.Session(t), Options{Watching: true}
+		require.Empty(t, observeKeys(t, s, watcher))
+		require.Zero(t, secretReads(f), "a healthy network")
+
+		require.Contains(t, observeKeys(t, s, Options{}), "validator-2 must keep its pod", "the CronJob")
+		f.Kube.ClearActions()
+		require.Contains(t, observeKeys(t, s, watcher), "validator-2 must keep its pod")
+		require.Equal(t, 1, secretReads(f))
+
+		f.Validators[2].Key = 2
+		_, err := f.Kube.CoreV1().Secrets("test").Update(t.Context(), f.Validators[2].Secret(named(s.Order.Secret(2))), metav1.UpdateOptions{})
+		require.NoError(t, err)
+		require.Empty(t, observeKeys(t, s, watcher))
+		require.Empty(t, stalledBy(s))
+		require.Empty(t, network.Entry(s.Network, 2).SecretKey)
+	})
+	steptest.Run(t, "no census", func(t *testing.T, f *steptest.Fake) {
+		f.Validators[2].Key, f.Validators[2].Pod = steptest.SpareKey, nil
+		s := f.Session(t)
+		units, err := s.Workload.List(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, recordUnreachable(t.Context(), s, census.ErrNoWitness, readSecretKeys(t.Context(), s, Options{Watching: true}, units)))
+		require.Contains(t, stalledBy(s), "KeyMismatch: validator-2")
+		require.Equal(t, 1, secretReads(f))
+	})
+}
+
+func TestAWatcherReadsFewSecretsOfALargeHaltedNetwork(t *testing.T) {
+	t.Parallel()
+	f := steptest.New(steptest.SpareKey)
+	for i := range f.Network.Status.Roster {
+		f.Network.Status.Roster[i].Signing = false
+	}
+	network.Entry(f.Network, 90).SecretKey = census.SecretUnusable
+	selected := Options{Watching: true}.secretsToRead(f.Network, &workload.Units{})
+	require.Len(t, selected, maxWatchedSecrets)
+	require.Contains(t, selected, 90)
+}
