@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 
@@ -165,4 +166,40 @@ func TestWhichDependentDialsItsPeersAgain(t *testing.T) {
 	require.Nil(t, Redial(n, c, errors.New("another refusal"), nil, 2))
 	c.Units.Each = map[int]workload.Unit{1: {Revision: "lost"}}
 	require.Equal(t, c.Get(2), Redial(n, c, refusal, nil, 2), "a pod must be able to keep its revision")
+}
+
+// withLateMember makes every pod ready, and lets validator 0 sign every other block, except for the last few.
+func withLateMember(c *census.Census, missed int) {
+	for i := range c.Validators {
+		v := &c.Validators[i]
+		v.Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}
+		v.Record.Status = chain.Bonded
+	}
+	var commits []chain.Commit
+	for i, vote := range strings.Repeat(".S", 25) + strings.Repeat(".", missed) {
+		votes := maps.Clone(c.Commits[0].Votes)
+		if vote != 'S' {
+			votes["0"] = chain.Absent
+		}
+		commits = append(commits, chain.Commit{Height: int64(i + 1), Votes: votes})
+	}
+	c.SetHistory(commits)
+}
+
+func TestALateMemberThatMayHaveStoppedPermitsNoRedialAndNoResend(t *testing.T) {
+	t.Parallel()
+	for missed, permitted := range map[int]bool{0: true, 5: false} {
+		n, c := connected("3", "3", "3", "0 1 2")
+		withLateMember(c, missed)
+		require.True(t, c.Alive("0"), "late votes explain %d missed blocks", missed)
+		refusal := &DependentsError{Dependents: roster.Ordinals{1, 2}}
+		assert.Equal(t, permitted, Redial(n, c, refusal, nil, 2) != nil, "a redial after %d missed blocks", missed)
+
+		n, c = connected("1 2 3 4", "0 2 3 4", "0 1 3 4", "0 1 2 4", "0 1 2 3")
+		withLateMember(c, missed)
+		for _, kind := range []v1alpha1.TxKind{v1alpha1.TxRotate, v1alpha1.TxUnstake} {
+			err := RefuseResend(n, c, kind, roster.Ordinals{3}, 0)
+			assert.Equal(t, permitted, err == nil, "%s after %d missed blocks: %v", kind, missed, err)
+		}
+	}
 }

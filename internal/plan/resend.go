@@ -12,12 +12,14 @@ import (
 )
 
 // RefuseResend returns why the transactions of a batch that have had no effect yet must not be sent again.
-// Validators may have failed since the batch was chosen. stake is the voting power of a new stake.
+// Validators may have failed since the batch was chosen, so only the confirmed voting power counts. stake is the
+// voting power of a new stake.
 func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.TxKind, batch roster.Ordinals, stake int64) error {
-	switch kind {
-	case v1alpha1.TxRotate:
+	if kind == v1alpha1.TxRotate {
 		return RefuseRestart(n, c, batch[0])
-	case v1alpha1.TxUnstake:
+	}
+	c = c.Confirmed()
+	if kind == v1alpha1.TxUnstake {
 		leaving := slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool { return !batch.Has(v.Ordinal) || v.Member == nil })
 		d := Depart(n, c, leaving)
 		if k := d.Batch(); k < len(leaving) {

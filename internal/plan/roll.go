@@ -240,9 +240,9 @@ func dependable(c *census.Census, v census.Validator) bool {
 	return Available(c, v) && v.NodeErr == nil && !isolated && c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
-// RefuseRestart returns why the chain cannot spare one validator now.
+// RefuseRestart returns why the chain cannot spare one validator now. It counts only the confirmed voting power.
 func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) error {
-	_, waitFor, err := NextRestart(n, c, roster.Ordinals{ordinal}, 1)
+	_, waitFor, err := NextRestart(n, c.Confirmed(), roster.Ordinals{ordinal}, 1)
 	if waitFor != "" {
 		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).Hint("%s", remedy.Status())
 	}

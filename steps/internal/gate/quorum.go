@@ -138,7 +138,7 @@ func (g *Gate) refuseDeletion(ctx context.Context, c *census.Census, ordinal int
 	if t := g.Pending(ordinal); roster.IsFollower(ordinal) && transition.Of(t).ReplacesData {
 		return plan.RefuseLongOutage(c, *c.Get(ordinal))
 	}
-	return plan.RefuseRestart(g.s.Network, c.Confirmed(), ordinal)
+	return plan.RefuseRestart(g.s.Network, c, ordinal)
 }
 
 // idle reports whether the pod that a request stops is gone or not ready, or its node runs without the key that

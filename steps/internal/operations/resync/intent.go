@@ -234,5 +234,5 @@ func (rs *resyncer) refuseStop(c *census.Census, v *census.Validator, mayMiss in
 			c.Title(v.Ordinal), plan.Silence).
 			Hint("if that continues, find and %s", remedy.StopSigner.As("stop the other process that has the key"))
 	}
-	return plan.RefuseRestart(rs.s.Network, c.Confirmed(), v.Ordinal)
+	return plan.RefuseRestart(rs.s.Network, c, v.Ordinal)
 }
