@@ -72,6 +72,9 @@ func (w deployment) planned(ctx context.Context, d *appsv1.Deployment, p SetPlan
 // recreate replaces a pod, and returns once that pod is terminating. A successor that exists already stays,
 // unless it lacks the requested change: a lost pod never gets a staged one.
 func (w deployment) recreate(ctx context.Context, r Replacement, c Change) error {
+	if err := r.recheck(ctx); err != nil {
+		return err
+	}
 	err := w.write(ctx, "restart", c, r.Deadline, func(d *appsv1.Deployment, u Unit) (deploymentWrite, error) {
 		switch change, _ := stagedOn(d); {
 		case r.Revision == u.Current && (!stays(u) || u.Pod.UID != r.Pod.UID):

@@ -35,6 +35,16 @@ type Replacement struct {
 	Surplus bool
 	// Deadline is when the facts that permit the deletion are outdated; zero for never.
 	Deadline time.Time
+	// Recheck repeats a check immediately before the deletion, which its error prevents. It may be nil.
+	Recheck func(context.Context) error
+}
+
+// recheck runs Recheck, if there is one.
+func (r Replacement) recheck(ctx context.Context) error {
+	if r.Recheck == nil {
+		return nil
+	}
+	return r.Recheck(ctx)
 }
 
 // ErrLate is the error for a pod that was not deleted, because its Deadline had passed.
@@ -217,6 +227,9 @@ func (w *statefulSet) replace(ctx context.Context, pods []Replacement, wait bool
 // deleteInTime deletes a pod while the run has the lock, and its checks are current.
 func deleteInTime(ctx context.Context, clients *kube.Clients, p Replacement, c Change) error {
 	return kube.Repeat(ctx, func() error {
+		if err := p.recheck(ctx); err != nil {
+			return err
+		}
 		if err := c.before(p.Deadline, "pod "+p.Pod.Name+" was not deleted").Check(ctx); err != nil {
 			return err
 		}

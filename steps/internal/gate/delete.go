@@ -41,6 +41,7 @@ type deletion struct {
 	purpose admission.Purpose
 	// deadline is when the facts that permit the deletion are outdated; zero for never.
 	deadline time.Time
+	recheck  func(context.Context) error // may be nil
 }
 
 // dueOrders returns the deletions that the nodes' transitions have yet to make.
@@ -62,7 +63,7 @@ func (d deletion) dueOrders(nodes roster.Ordinals) (orders []Order) {
 
 // replacement adds what an order's transition demands of the deletion. An upgrade ignores a transition that outlives it.
 func (d deletion) replacement(order Order) workload.Replacement {
-	r := workload.Replacement{Pod: order.Pod, Revision: order.Revision, Deadline: d.deadline, Surplus: d.purpose == admission.Surplus}
+	r := workload.Replacement{Pod: order.Pod, Revision: order.Revision, Deadline: d.deadline, Recheck: d.recheck, Surplus: d.purpose == admission.Surplus}
 	if t := d.g.Pending(order.Ordinal); t != nil && t.Pod == string(order.Pod.UID) && d.purpose != admission.Upgrade {
 		r.Pin, r.GraceSeconds = network.Migrates(t), d.g.graceSeconds(order.Pod, t)
 	}

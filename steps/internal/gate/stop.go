@@ -26,6 +26,8 @@ type Request struct {
 	Units *workload.Units
 	// Decided is the time of the facts by which the chain can spare the nodes; zero if there are none, or they do not age.
 	Decided time.Time
+	// Resumed is set if only a halt permits the stop. It reports whether that halt is ending.
+	Resumed func(context.Context) bool
 }
 
 func (r Request) nodes() roster.Ordinals {
@@ -40,7 +42,7 @@ func (r Request) nodes() roster.Ordinals {
 //
 // If the purpose requires the quorum check, Stop waits until the chain can spare the nodes. Once it has stopped a
 // node, it does not wait for those that sign, so that the caller can prove the first ones. For any other purpose it
-// returns workload.ErrLate once the facts are too old.
+// returns workload.ErrLate once the facts are too old, or the halt that permits the stop is ending.
 func (g *Gate) Stop(ctx context.Context, r Request) error {
 	refused, left := Refusals{}, r.nodes()
 	if !admission.Quorum.Requires(r.Purpose) {
@@ -77,7 +79,7 @@ func (g *Gate) stopAdmitted(ctx context.Context, r Request, nodes roster.Ordinal
 	if err != nil {
 		return err
 	}
-	d := deletion{g: g, units: u, purpose: r.Purpose}
+	d := deletion{g: g, units: u, purpose: r.Purpose, recheck: recheckOf(r)}
 	if !r.Decided.IsZero() && !control.Disabled("outdated-restart") {
 		d.deadline = r.Decided.Add(DecisionLife + g.late)
 	}
@@ -89,7 +91,7 @@ func (g *Gate) stopAdmitted(ctx context.Context, r Request, nodes roster.Ordinal
 	default:
 		err = d.replace(ctx, d.dueOrders(nodes), refused)
 	}
-	if errors.Is(err, workload.ErrLate) { // a cluster that is always this slow must not prevent every restart
+	if errors.Is(err, workload.ErrLate) && !errors.Is(err, errResumed) { // a cluster that is always this slow must not prevent every restart
 		g.late += DecisionLife
 	}
 	return err

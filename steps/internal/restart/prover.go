@@ -232,7 +232,7 @@ func (p *prover) findMore(ctx context.Context, then *gate.Effects) error {
 	batch, err := p.options.More(ctx)
 	if err == nil && len(batch) > 0 {
 		then.Enlarge = func(ctx context.Context) error {
-			added, _, err := p.replacePods(ctx, batch)
+			added, _, err := p.replacePods(ctx, batch, true)
 			p.all, p.left = p.all.And(added), p.left.And(added)
 			return err
 		}

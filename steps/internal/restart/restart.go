@@ -26,9 +26,9 @@ var ErrRolledBack = errors.New("was rolled back")
 // Restart records the transitions of a batch that the chain can spare, replaces its pods, and
 // waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
 // deletion was delayed, for example by a network outage: the chain may have come to need them.
-// more may be nil.
+// more is nil unless the batch was chosen on a halted chain.
 func (g *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
-	deleted, skipped, err := g.replacePods(ctx, batch)
+	deleted, skipped, err := g.replacePods(ctx, batch, more != nil)
 	if err != nil && gate.RefusalsIn(err) == nil || len(deleted) == 0 {
 		return skipped, err
 	}
@@ -41,14 +41,18 @@ func (g *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
 // replacePods records the transitions of a batch that was chosen from the latest census, and deletes
-// its pods. It skips those for which that census has become too old.
-func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition) (deleted, skipped roster.Ordinals, err error) {
+// its pods. It skips those for which that census has become too old. halted is true if the batch relies on a halt.
+func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, halted bool) (deleted, skipped roster.Ordinals, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if err := g.Begin(ctx, batch); err != nil {
 		return nil, nil, err
 	}
 	g.s.Log.Info("restarting "+g.Names(ordinals), "revision", batch[ordinals[0]].ToRevision)
-	err = g.Stop(ctx, gate.Request{Purpose: admission.Restart, Nodes: ordinals, Decided: g.Last.Taken})
+	request := gate.Request{Purpose: admission.Restart, Nodes: ordinals, Decided: g.Last.Taken}
+	if halted {
+		request.Resumed = g.Resumed(g.Last, ordinals)
+	}
+	err = g.Stop(ctx, request)
 	if advice := g.Baselines.Remedy(err); !advice.Empty() { // the first node of a batch has failed
 		skipped, dropErr := g.DropUntouched(ctx, ordinals)
 		return nil, nil, cmp.Or(dropErr, g.Stall(ctx, ordinals.Without(skipped), fault.New(fault.TimedOut, "%w", err).Hint("%s", advice)))

@@ -102,6 +102,30 @@ func TestADelayedDeletionIsSkipped(t *testing.T) {
 	})
 }
 
+func TestAHaltIsCheckedAgainBeforeTheDeletion(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		meanwhile func(f *steptest.Fake, ready *corev1.Pod)
+		deleted   []string
+	}{
+		"still halted":     {func(*steptest.Fake, *corev1.Pod) {}, []string{"0 first"}},
+		"a new block":      {func(f *steptest.Fake, _ *corev1.Pod) { f.LastBlock++ }, nil},
+		"the pod is ready": {func(f *steptest.Fake, ready *corev1.Pod) { f.Validators[0].Pod = ready }, nil},
+	} {
+		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
+			ready := f.Validators[0].Pod.DeepCopy()
+			f.LastBlock = steptest.LongAgo
+			f.Validators[0].Unready()
+			g := runnerOn(t, f)
+			f.Change(func() { c.meanwhile(f, ready) })
+			_, skipped, err := g.replacePods(t.Context(), map[int]*v1alpha1.Transition{0: trialOf(f)}, true)
+			require.NoError(t, err)
+			require.Equal(t, c.deleted, f.Deleted)
+			require.Equal(t, c.deleted == nil, skipped.Has(0))
+		})
+	}
+}
+
 func TestATemplateThatReachesAKeyChangeIsRolledBackOnce(t *testing.T) {
 	t.Parallel()
 	steptest.Run(t, "strayed", func(t *testing.T, f *steptest.Fake) {

@@ -76,7 +76,15 @@ func (w fakeWorkloads) Apply(_ context.Context, plans []workload.SetPlan, _ work
 }
 
 // Recreate implements workload.Workloads.
-func (w fakeWorkloads) Recreate(_ context.Context, pods []workload.Replacement, _ workload.Change) (err error) {
+func (w fakeWorkloads) Recreate(ctx context.Context, pods []workload.Replacement, _ workload.Change) (err error) {
+	for _, r := range pods {
+		if r.Recheck == nil {
+			continue
+		}
+		if err := r.Recheck(ctx); err != nil {
+			return err
+		}
+	}
 	f := w.f
 	f.mu.Lock()
 	defer f.mu.Unlock()

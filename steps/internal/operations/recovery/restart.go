@@ -165,8 +165,13 @@ func (r *recovery) restart(ctx context.Context, batch roster.Ordinals, halted bo
 	r.s.Log.Info("restarting " + r.Names(batch))
 	// Kubernetes stops a pod that was scaled away meanwhile, and startMissing brings it back.
 	stop := slices.DeleteFunc(slices.Clone(batch), func(o int) bool { return !u.Each[o].Asked })
-	// After a delay, the next attempt proves the halt again.
-	refusal := r.Stop(ctx, gate.Request{Purpose: admission.Recovery, Nodes: stop, Units: u, Decided: time.Now()})
+	request := gate.Request{Purpose: admission.Recovery, Nodes: stop, Units: u, Decided: time.Now()}
+	if halted {
+		height := r.Pending(batch[0]).Height
+		request.Resumed = func(ctx context.Context) bool { return r.passed(ctx, stop, height) }
+	}
+	// After a delay or a new block, the next attempt proves the halt again.
+	refusal := r.Stop(ctx, request)
 	if refusal != nil {
 		refused := gate.RefusalsIn(refusal).Nodes()
 		if len(refused) == 0 || fault.Is(refusal, fault.Transient) {

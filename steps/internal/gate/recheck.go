@@ -1,0 +1,81 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/census"
+	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/roster"
+)
+
+// This file repeats the check of a halt immediately before a deletion. A halt waives the quorum check,
+// and an outage can end while the run records transitions and waits for the StatefulSet controller.
+
+const (
+	// recheckTimeout bounds the repetition. The halt is proven, so a node that does not respond changes nothing.
+	recheckTimeout = 2 * time.Second
+	// recheckLife is how long one repetition serves the deletions of a batch.
+	recheckLife = time.Second
+	// recheckSources is the number of nodes that are asked for a new block.
+	recheckSources = 3
+)
+
+var errResumed = errors.New("the chain is resuming")
+
+// Resumed returns a Request.Resumed for nodes that were chosen from the census of a halted chain. It reports
+// a new block, and a pod of those nodes that has become ready and so may be about to vote.
+func (g *Gate) Resumed(c *census.Census, nodes roster.Ordinals) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		now, err := g.s.Workload.List(ctx)
+		for _, o := range nodes {
+			before := c.Units.Each[o].Pod
+			if err != nil || before == nil || workload.Ready(before) {
+				continue
+			}
+			if pod := now.Each[o].Pod; workload.Ready(pod) && pod.UID == before.UID {
+				return true
+			}
+		}
+		return g.s.Advanced(ctx, c, recheckSources)
+	}
+}
+
+// haltCheck shares the result of Request.Resumed among the concurrent deletions of a batch.
+type haltCheck struct {
+	resumed func(context.Context) bool
+	turn    chan struct{} // unlike a mutex, the wait for it ends with a context
+	checked time.Time
+	err     error
+}
+
+// recheckOf returns the workload.Replacement.Recheck of a request; nil if the request does not depend on a halt.
+func recheckOf(r Request) func(context.Context) error {
+	if r.Resumed == nil || control.Disabled("halt-proof") {
+		return nil
+	}
+	h := &haltCheck{resumed: r.Resumed, turn: make(chan struct{}, 1)}
+	return h.check
+}
+
+func (h *haltCheck) check(ctx context.Context) error {
+	select {
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if h.err != nil || time.Since(h.checked) < recheckLife {
+		return h.err
+	}
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	if h.resumed(ctx) {
+		h.err = fault.New(fault.Transient, "no further pod is deleted, because %w: %w", errResumed, workload.ErrLate)
+	}
+	h.checked = time.Now()
+	return h.err
+}
