@@ -89,7 +89,7 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 // Covered returns the validators that a new template must reach: the desired ones, and every
 // other pod of a shared StatefulSet or with a stake. Kubernetes advances a StatefulSet's current
 // revision only when all of its pods are updated. An idle pod that an upgrade has left behind is no
-// such pod: no roll may restart it, so it would block every roll.
+// such pod: no roll may restart it, so it would block every roll. See RefuseStraggler.
 func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, v := range c.Validators {
@@ -99,6 +99,21 @@ func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordin
 		}
 	}
 	return c.Units.NodesOf(wanted.And(others)).Without(c.Units.Unknown()).Without(StoppedSources(n, c.Units))
+}
+
+// RefuseStraggler returns why a roll of the whole network cannot bring the pod template to every pod: an upgrade
+// has left behind an idle pod of a shared StatefulSet, which Covered omits.
+func RefuseStraggler(n *v1alpha1.ValidatorNetwork, units *workload.Units) error {
+	for _, o := range units.Asked() {
+		unit := units.Each[o]
+		upgrade := rollout.PodPredates(n, unit)
+		if upgrade == nil || unit.Pod == nil || !unit.Old || !units.AmongValidators(o) {
+			continue
+		}
+		return fault.New(fault.Refused, "the roll does not give %s the pod template, because it still runs the binary from before upgrade %q", units.Order.Title(o), upgrade.Name).
+			Hint("%s", UpgradeRemedy(n, units.Order, o))
+	}
+	return nil
 }
 
 // StartRoll decides which validators are restarted: the named ones; else those that lack the

@@ -83,6 +83,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		return step.Result{}, err
 	}
 	p.Warnings = append(p.Warnings, leftOut...)
+	if err := refuseStraggler(s, c); err != nil {
+		p.Warnings = append(p.Warnings, step.Advice(err))
+	}
 	p.Predict(c.Placement())
 	s.NoteHeight(c.Height, c.Taken)
 	return planning.Accept(ctx, s, p)

@@ -113,7 +113,20 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
 		r.pace.pass(slices.DeleteFunc(nodes, func(v census.Validator) bool { return skipped.Has(v.Ordinal) }))
 	}
-	return r.result(), r.gate.Settle(ctx)
+	if err := r.gate.Settle(ctx); err != nil {
+		return r.result(), err
+	}
+	return r.result(), refuseStraggler(r.s, r.gate.Last)
+}
+
+// refuseStraggler denies the success of a user's roll of the whole network if a pod has to keep its revision. The
+// other pods are restarted first, because they may need the template urgently. Reconcile reports that pod as drift.
+func refuseStraggler(s *step.Session, c *census.Census) error {
+	wholeNetwork := s.Common.Operation == operation.Roll && len(s.Common.Names) == 0
+	if !wholeNetwork || s.Common.Resume || s.ByReconcile() {
+		return nil
+	}
+	return plan.RefuseStraggler(s.Network, c.Units)
 }
 
 func (r *roller) result() step.Result {
