@@ -16,6 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 )
 
@@ -60,8 +61,9 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) e
 func unchanged(ctx context.Context, s *step.Session, u *workload.Units) (pods roster.Ordinals) {
 	for _, o := range plan.MissingPods(s.Network, u, s.Wanted) {
 		e := network.Entry(s.Network, o)
-		if e != nil && (e.Transition == nil || e.Transition.Kind == v1alpha1.TransitionRecover) &&
-			admission.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
+		// A change of the key or of the data may have stopped the pod on purpose.
+		mayStart := e != nil && !transition.Of(e.Transition).KeepsRevision()
+		if mayStart && admission.IntendRecordedKey(ctx, s, u, o, &v1alpha1.Transition{}) == nil {
 			pods = append(pods, o)
 		} else if u.Set != nil {
 			break
