@@ -62,14 +62,14 @@ func applicationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string)
 	})
 	if len(paths) > 0 {
 		rule := fmt.Sprintf("ignoreDifferences: [{group: apps, kind: StatefulSet, name: %s, jsonPointers: [%s]}]", set.Name, strings.Join(paths, ", "))
-		all = append(all, setting{rule, reverts(set, paths)})
+		all = append(all, setting{yaml: rule, consequence: reverts(set, paths)})
 	}
 	policy := spec.SyncPolicy
 	if !slices.Contains(policy.SyncOptions, "RespectIgnoreDifferences=true") {
-		all = append(all, setting{"syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}", "applies ignored fields at each sync"})
+		all = append(all, setting{yaml: "syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}", consequence: "applies ignored fields at each sync"})
 	}
 	if automated := policy.Automated != nil && ptr.Deref(policy.Automated.Enabled, true); automated && (policy.Retry.Limit >= 0 || !policy.Retry.Refresh) {
-		all = append(all, setting{"syncPolicy: {retry: {limit: -1, refresh: true}}", "may never apply a commit that arrives during a restart"})
+		all = append(all, setting{"syncPolicy: {retry: {limit: -1, refresh: true}}", "may never apply a commit that arrives during a restart", refreshField})
 	}
 	return all
 }

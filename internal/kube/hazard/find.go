@@ -116,14 +116,18 @@ type search struct {
 	clients     *kube.Clients
 	nodes       []Node
 	services    []corev1.Service
-	configMaps  map[string]*corev1.ConfigMap // that were requested, by name
-	managers    map[manager]*managerObject   // that were requested
-	needsGuard  bool                         // a GitOps tool applies a StatefulSet
-	resetsCount bool                         // and may apply an earlier count of validators
+	configMaps  map[string]*corev1.ConfigMap    // that were requested, by name
+	managers    map[manager]*managerObject      // that were requested
+	schemas     map[*managerKind]*openAPISchema // that were requested
+	needsGuard  bool                            // a GitOps tool applies a StatefulSet
+	resetsCount bool                            // and may apply an earlier count of validators
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {
-	return &search{clients: c, nodes: nodes, configMaps: map[string]*corev1.ConfigMap{}, managers: map[manager]*managerObject{}}
+	return &search{
+		clients: c, nodes: nodes,
+		configMaps: map[string]*corev1.ConfigMap{}, managers: map[manager]*managerObject{}, schemas: map[*managerKind]*openAPISchema{},
+	}
 }
 
 func (s *search) add(f Finding) {

@@ -75,7 +75,7 @@ func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
 }
 
 // missingRule returns the rule for the paths that no rule ignores, within a format.
-func missingRule(format string, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
+func missingRule(format string, needs newField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
 	})
@@ -83,11 +83,11 @@ func missingRule(format string, rules []fluxRule, set *appsv1.StatefulSet, paths
 		return nil
 	}
 	rule := fmt.Sprintf("ignore: [{paths: [%s], target: {kind: StatefulSet, name: %s}}]", strings.Join(paths, ", "), set.Name)
-	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths)}}
+	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths), needs}}
 }
 
 func kustomizationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting {
-	return missingRule("%s", spec.Ignore, set, paths)
+	return missingRule("%s", ignoreField, spec.Ignore, set, paths)
 }
 
 // releaseLacks requires a manifest without the update strategy, because a Helm upgrade disregards the ignore rules.
@@ -99,19 +99,19 @@ func releaseLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) (al
 	chosen := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OverrideAnnotation] == ""
 	if !removed && !chosen {
 		all = append(all, setting{
-			`postRenderers: [{kustomize: {patches: [{target: {kind: StatefulSet}, ` +
+			yaml: `postRenderers: [{kustomize: {patches: [{target: {kind: StatefulSet}, ` +
 				`patch: "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: all}, spec: {updateStrategy: null}}"}]}}]`,
-			"resets the update strategy at each Helm upgrade, if its chart has that field",
+			consequence: "resets the update strategy at each Helm upgrade, if its chart has that field",
 		})
 	}
 	if !spec.Upgrade.DisableWait {
-		all = append(all, setting{"upgrade: {disableWait: true}", "fails every commit while one node crashes"})
+		all = append(all, setting{yaml: "upgrade: {disableWait: true}", consequence: "fails every commit while one node crashes"})
 	}
 	if spec.Upgrade.Strategy.Name != "RetryOnFailure" {
-		all = append(all, setting{"upgrade: {strategy: {name: RetryOnFailure}}", "abandons or rolls back a commit that arrives during a restart"})
+		all = append(all, setting{"upgrade: {strategy: {name: RetryOnFailure}}", "abandons or rolls back a commit that arrives during a restart", strategyField})
 	}
 	if spec.DriftDetection.Mode == "enabled" && slices.Contains(paths, replicasPath) {
-		all = append(all, missingRule("driftDetection: {%s}", spec.DriftDetection.Ignore, set, []string{replicasPath})...)
+		all = append(all, missingRule("driftDetection: {%s}", newField{}, spec.DriftDetection.Ignore, set, []string{replicasPath})...)
 	}
 	return all
 }
@@ -144,13 +144,14 @@ func (s *search) fluxHealth(ctx context.Context, owner manager, name string, sta
 		return
 	}
 	health := all[i]
+	message := "Flux Kustomization " + health.Metadata.Name + " can report success for a commit that is not deployed"
 	lacks := func(format string, args ...any) {
-		message := "Flux Kustomization " + health.Metadata.Name + " can report success for a commit that is not deployed"
 		s.add(Finding{Kind: HealthChecks, Message: message, Fix: remedy.New(format, args...)})
 	}
 	for _, kind := range []string{"ValidatorNetwork", "StatefulSet"} {
 		if !slices.Contains(health.Spec.HealthCheckExprs, fluxReference{Kind: kind}) {
-			lacks("add the healthCheckExprs for %s from %s", kind, example)
+			fix := remedy.New("add the healthCheckExprs for %s from %s", kind, example)
+			s.add(Finding{Kind: HealthChecks, Message: message, Fix: s.ifServed(ctx, &kustomization, expressionsField, fix)})
 		}
 	}
 	for _, set := range statefulSets {

@@ -48,7 +48,10 @@ type managerKind struct {
 }
 
 // setting is a missing part of a spec, in YAML, and the consequence of its absence.
-type setting struct{ yaml, consequence string }
+type setting struct {
+	yaml, consequence string
+	needs             newField // zero if every release of the tool has the field
+}
 
 // managerSpec has the relevant fields of an Application, a Kustomization and a HelmRelease.
 type managerSpec struct {
@@ -100,7 +103,8 @@ func (s *search) gitOps(ctx context.Context, n Node) {
 		s.resetsCount = true
 	}
 	for _, missing := range m.lacks(object.Spec, n.Set, paths) {
-		s.add(Finding{Kind: SelfHeal, Message: m.String() + " " + missing.consequence, Fix: remedy.New("add to its spec: %s", missing.yaml)})
+		fix := s.ifServed(ctx, m.managerKind, missing.needs, remedy.New("add to its spec: %s", missing.yaml))
+		s.add(Finding{Kind: SelfHeal, Message: m.String() + " " + missing.consequence, Fix: fix})
 	}
 }
 
