@@ -195,7 +195,8 @@ type Origin struct {
 	// Check verifies that the run still holds the lock. It is called right before each broadcast, and an
 	// error prevents the broadcast.
 	Check func(context.Context) error
-	// Recheck, if set, is called before a rebroadcast at a later height. An error postpones the rebroadcast by a block.
+	// Recheck, if set, is called before a rebroadcast at a later height, and before a delayed first broadcast.
+	// An error postpones the broadcast by a block.
 	Recheck func(context.Context) error
 	// Record, if set, stores a transaction before its first broadcast; an error stops it.
 	Record func(context.Context, InFlight) error

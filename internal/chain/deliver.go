@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
@@ -16,6 +17,8 @@ const (
 	// indexLagBlocks is how many blocks past InFlight.Until the search for a transaction continues,
 	// because a node indexes a block after it commits the block.
 	indexLagBlocks = 2
+	// checksLife is how long the caller's checks permit the first broadcast. An outage can delay it for longer.
+	checksLife = 15 * time.Second
 )
 
 // Delivery is a signed transaction, with the adapter's functions to broadcast it and to find it.
@@ -41,6 +44,7 @@ type TxResult struct {
 // executes the same bytes only once. Origin.Check verifies the network's lock before every broadcast.
 // The error's message states whether the transaction may still be included.
 func Deliver(ctx context.Context, nodes Nodes, d Delivery, origin Origin) (Receipt, error) {
+	tx := pendingTx{Delivery: d, origin: origin, requested: time.Now()}
 	if origin.Record != nil {
 		if err := origin.Record(ctx, d.InFlight); err != nil {
 			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", d.Hash, err)
@@ -49,7 +53,6 @@ func Deliver(ctx context.Context, nodes Nodes, d Delivery, origin Origin) (Recei
 	if origin.Sending != nil {
 		origin.Sending(d.Hash)
 	}
-	tx := pendingTx{Delivery: d, origin: origin}
 	err := await(ctx, nodes, func(w *waiter) (bool, error) {
 		err := tx.poll(ctx, w, origin.Recheck)
 		return tx.result != nil, err
@@ -70,6 +73,7 @@ func Deliver(ctx context.Context, nodes Nodes, d Delivery, origin Origin) (Recei
 type pendingTx struct {
 	Delivery
 	origin         Origin
+	requested      time.Time // when Deliver was called
 	result         *TxResult // set when the wait is over
 	attempted      bool      // Broadcast was called at least once
 	found          bool      // result comes from Find
@@ -79,7 +83,7 @@ type pendingTx struct {
 }
 
 // poll searches for the transaction, and broadcasts it if a broadcast is due. If recheck is not nil,
-// a rebroadcast needs its approval.
+// a rebroadcast or a delayed first broadcast needs its approval.
 func (tx *pendingTx) poll(ctx context.Context, w *waiter, recheck func(context.Context) error) error {
 	if w.isIdle(ctx) {
 		// An idle chain has empty mempools, so the node that had the transaction has lost it.
@@ -97,7 +101,8 @@ func (tx *pendingTx) poll(ctx context.Context, w *waiter, recheck func(context.C
 		if err != nil || tx.result != nil || !due {
 			return err
 		}
-		needsRecheck = tx.nextBroadcast > 0 && recheck != nil
+		delayed := !tx.attempted && time.Since(tx.requested) > checksLife
+		needsRecheck = (tx.nextBroadcast > 0 || delayed) && recheck != nil
 		if needsRecheck {
 			return nil
 		}

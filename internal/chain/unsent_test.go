@@ -77,3 +77,25 @@ func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
 		})
 	}
 }
+
+func TestADelayedFirstBroadcastWaitsForItsRecheck(t *testing.T) {
+	t.Parallel()
+	for delay, wantSent := range map[time.Duration]bool{time.Second: true, 20 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			sent := false
+			_, err := chain.Deliver(t.Context(), &ledger{began: time.Now()}, chain.Delivery{
+				InFlight: chain.InFlight{Hash: "AB", Until: 40, Expires: true},
+				Broadcast: func(chain.Endpoint) (bool, error) {
+					sent = true
+					return true, nil
+				},
+				Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
+			}, chain.Origin{
+				Sending: func(string) { time.Sleep(delay) },
+				Recheck: func(context.Context) error { return fault.New(fault.Refused, "no margin") },
+			})
+			require.Error(t, err)
+			require.Equal(t, wantSent, sent, "after %s", delay)
+		})
+	}
+}
