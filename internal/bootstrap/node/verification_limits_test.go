@@ -1,15 +1,19 @@
 package node
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
 	chains "github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
 func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
@@ -83,5 +87,20 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 			got = unproven
 		}
 		require.Equal(t, c.want, got, name)
+	}
+}
+
+func TestAResultIsRepeatedOnlyWhileItsRequestExists(t *testing.T) {
+	t.Parallel()
+	for current, repeated := range map[string]bool{"x": true, "later": false} {
+		c := site(t)
+		request(t, c, nodeapi.Resync{ID: current})
+		require.NoError(t, resynced(t, c.Home).Accept())
+		var log strings.Builder
+		v, err := resync.Open(c.Home, slog.New(slog.NewJSONHandler(&log, nil)))
+		require.NoError(t, err)
+		m := &monitor{trial: trial{c: c}, log: quiet, verifying: &verification{volume: v, id: "x"}}
+		require.NoError(t, m.verifyData(sample{at: time.Now()}, symptoms{}))
+		require.Equal(t, repeated, strings.Contains(log.String(), string(nodeapi.Replaced)), "the current request is %s", current)
 	}
 }
