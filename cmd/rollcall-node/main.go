@@ -57,14 +57,16 @@ func realMain(args []string) (code int, err error) {
 	f.StringVar(&c.Settings, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
 	f.StringVar(&c.Listen, "listen", "0.0.0.0", "run: address that the chain node listens on")
 	f.StringVar(&c.Ready, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
-	f.DurationVar(&c.Wait, "wait", time.Minute, "maximum wait for the first peer's name to resolve, and for a peer to report whether the key is in use")
+	f.DurationVar(&c.Wait, "wait", time.Minute,
+		"maximum wait for the first peer's name to resolve, and for a peer to report whether the key is in use")
 	f.DurationVar(&c.Settle, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")
 	guard := f.Bool("double-sign-guard", true, "run: refuse to start while another process signs with the key; "+
 		"disable only if no other process has the key")
-	writes := f.String("init", "init", "run: subcommand of the chain binary that writes its default files")
+	initCommand := f.String("init", "init", "run: subcommand of the chain binary that writes its default files")
 	chainID := f.String("chain-id", "", "init: ID of the new chain")
 	out := f.String("output", "/work", "init, validate: directory with the genesis files")
-	validates := f.String("validate", "", "validate: subcommand of the chain binary that validates a genesis file, or "+node.SkipValidation+"; by default the usual ones are tried")
+	validateCommand := f.String("validate", "", "validate: subcommand of the chain binary that validates a genesis file, or "+
+		node.SkipValidation+"; by default the usual ones are tried")
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
@@ -89,10 +91,15 @@ func realMain(args []string) (code int, err error) {
 	if err := f.Parse(rest); err != nil {
 		return 0, fault.New(fault.Config, "%w", err)
 	}
-	if f.NArg() == 0 || f.NArg() == 1 && command != "validate" {
-		return 0, fault.New(fault.Config, "specify the chain binary and its subcommand after --").Hint("for example: rollcall-node run -- gaiad start")
+	lacksSubcommand := f.NArg() == 1 && command != "validate"
+	if f.NArg() == 0 || lacksSubcommand {
+		return 0, fault.New(fault.Config, "specify the chain binary and its subcommand after --").
+			Hint("for example: rollcall-node run -- gaiad start")
 	}
-	c.Program, c.Start, c.Init, c.Unguarded = f.Arg(0), f.Args()[1:], strings.Fields(*writes), !*guard
+	c.Program = f.Arg(0)
+	c.Start = f.Args()[1:]
+	c.Init = strings.Fields(*initCommand)
+	c.Unguarded = !*guard
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if command == "init" {
@@ -101,10 +108,11 @@ func realMain(args []string) (code int, err error) {
 	}
 	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	if command == "validate" {
-		return 0, node.ValidateGenesis(ctx, c, *validates, *out, log)
+		return 0, node.ValidateGenesis(ctx, c, *validateCommand, *out, log)
 	}
 	if text := strings.TrimSpace(os.Getenv(nodeapi.HaltHeightVariable)); text != "" {
-		if c.HaltHeight, err = strconv.ParseInt(text, 10, 64); err != nil || c.HaltHeight < 0 {
+		c.HaltHeight, err = strconv.ParseInt(text, 10, 64)
+		if err != nil || c.HaltHeight < 0 {
 			return 0, fault.New(fault.Config, "%s is %q, which is not a block height", nodeapi.HaltHeightVariable, text)
 		}
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/reconcile"
 )
 
-// reconcileGCPercent replaces Go's default of 100 in the step that runs on a schedule. It shrinks the
-// heap by a third for more CPU time, which the steps that users wait for should not spend.
+// reconcileGCPercent replaces Go's default GOGC of 100 in the reconcile step, which runs on a schedule. It shrinks
+// the heap by a third, but costs CPU time. The other steps keep the default, because users wait for them.
 const reconcileGCPercent = 30
 
 func main() {

@@ -11,8 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/spool"
 )
 
-// printLog is the process of the container "main" in a workflow's pod. It succeeds whatever the steps do: Argo stops
-// all containers when one fails, and decides on a retry by the first container that has failed.
+// printLog prints the logs of the steps in a workflow's pod. It runs in the container "main". It succeeds even if a
+// step fails, because Argo stops all containers when one fails, and bases a retry on the first container that
+// failed.
 func printLog(steps []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()

@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// restoreVolume is the process of the Job that a resync creates. It is not a step, because its pod has
-// no access to the cluster.
+// restoreVolume replaces the chain data on a node's volume. It runs in the Job that a resync creates. It is not a
+// step, because its pod has no access to the Kubernetes API.
 func restoreVolume(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()

@@ -1,5 +1,5 @@
 package nodeapi
 
-// PeerEntry is the entry of ConfigMap chain-settings with the ID@HOST:PORT of a validator whose keys were
-// generated after the genesis.
+// PeerEntry returns the key in ConfigMap chain-settings that holds a validator's P2P address, as ID@HOST:PORT. Only
+// validators whose keys were generated after the genesis have this entry.
 func PeerEntry(name string) string { return "peer." + name }

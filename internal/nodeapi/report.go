@@ -12,7 +12,7 @@ const (
 	WorkMessage     = "node is starting"
 )
 
-// Phase is how far the replacement of a volume's chain data has come.
+// Phase is a stage of a resync, which replaces the chain data on a node's volume.
 type Phase string
 
 // The phases. Replaced and Refused are final.
@@ -25,7 +25,7 @@ const (
 	StateSyncing Phase = "StateSyncing"
 	// Verifying means that the new data is in place, and has not been proven to work yet.
 	Verifying Phase = "Verifying"
-	// Replaced means that the node stays with the new data. It may still have to catch up.
+	// Replaced means that the node keeps the new data. It may still have to catch up.
 	Replaced Phase = "Replaced"
 	// Refused means that the request has failed and is not tried again.
 	Refused Phase = "Refused"
@@ -33,20 +33,21 @@ const (
 
 // Sync reports the replacement of chain data. It is the field "sync" of a log line.
 type Sync struct {
-	// ID is the request's; empty when the node syncs by itself.
+	// ID is the ID of the Resync request. It is empty if the node syncs without a request.
 	ID    string `json:"id,omitempty"`
 	Phase Phase  `json:"phase"`
-	// Detail is one line for users: the progress, or the cause of a refusal with its remedy.
+	// Detail is one line for users: the progress, or why the request failed and how to fix that.
 	Detail string `json:"detail,omitempty"`
-	// Bytes of the archive that have been read.
+	// Bytes is how much of the archive has been read.
 	Bytes int64 `json:"bytes,omitempty"`
 	// DataLost is true once the request has deleted the previous data before the new data worked.
 	DataLost bool `json:"dataLost,omitempty"`
-	// Revertible is true while the previous data is set aside, and the node can return to it.
+	// Revertible is true while the volume still has the previous data, and the node can roll back to it.
 	Revertible bool `json:"revertible,omitempty"`
 }
 
-// Work reports a chain binary that has no block yet. It is the field "work" of a log line.
+// Work reports the activity of a chain binary that is starting and has no block yet. It is the field "work" of a
+// log line.
 type Work struct {
 	// Phase is one line for users.
 	Phase string `json:"phase"`
@@ -56,24 +57,26 @@ type Work struct {
 
 // Prepared is the line that rollcall-node logs right before it starts the chain binary.
 type Prepared struct {
-	// Resync is the ID of the request in the pod's ConfigMap; empty if it has none.
+	// Resync is the ID of the resync request in the pod's ConfigMap. It is empty if there is no request.
 	Resync string `json:"resync"`
-	// SnapshotInterval is the number of blocks between the state sync snapshots that the node
-	// offers; 0 if it offers none, and nil from a rollcall-node that predates requests.
+	// SnapshotInterval is the number of blocks between the node's state sync snapshots, or 0 if the node takes
+	// none. It is nil if rollcall-node is too old to support resync requests.
 	SnapshotInterval *int64 `json:"snapshotInterval"`
 	// HaltHeight is the value of HaltHeightVariable that is in effect.
 	HaltHeight int64 `json:"haltHeight"`
-	// Joined is true when the node state-syncs from public nodes instead of its siblings.
+	// Joined is true if the node has joined an existing chain. It then state-syncs from public nodes, and not from
+	// the other nodes of its ValidatorNetwork.
 	Joined bool `json:"joined"`
-	// Reverts is false from a rollcall-node that deletes the previous data before the new data works.
+	// Reverts is true if rollcall-node keeps the previous data until the new data works. Older versions do not.
 	Reverts bool `json:"reverts"`
-	// SetAsideHeight is the last block of the volume's data, if the node has chosen a state sync over a replay.
+	// SetAsideHeight is the last block of the data that the node has moved aside, because a state sync is faster
+	// than a replay of the missing blocks. Otherwise it is 0.
 	SetAsideHeight int64 `json:"setAsideHeight,omitempty"`
 	// UnknownSettings are warnings about the user's settings that the binary's default files lack.
 	UnknownSettings []string `json:"unknownSettings,omitempty"`
 }
 
-// Log is the latest of each kind of report in a log; nil for a kind that it lacks.
+// Log holds the latest report of each kind in a container's log. A field is nil if the log has no such report.
 type Log struct {
 	Prepared *Prepared
 	Sync     *Sync
@@ -83,7 +86,10 @@ type Log struct {
 // ReadLog finds the reports in any part of a container's log.
 func ReadLog(text string) (l Log) {
 	for line := range strings.Lines(text) {
-		if !strings.Contains(line, PreparedMessage) && !strings.Contains(line, SyncMessage) && !strings.Contains(line, WorkMessage) {
+		mayBeReport := strings.Contains(line, PreparedMessage) ||
+			strings.Contains(line, SyncMessage) ||
+			strings.Contains(line, WorkMessage)
+		if !mayBeReport {
 			continue
 		}
 		var entry struct {
@@ -92,8 +98,10 @@ func ReadLog(text string) (l Log) {
 			Sync    *Sync  `json:"sync"`
 			Work    *Work  `json:"work"`
 		}
+		if err := json.Unmarshal([]byte(line), &entry); err != nil {
+			continue
+		}
 		switch {
-		case json.Unmarshal([]byte(line), &entry) != nil:
 		case entry.Message == PreparedMessage:
 			l.Prepared = &entry.Prepared
 		case entry.Message == SyncMessage && entry.Sync != nil:

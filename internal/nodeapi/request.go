@@ -16,23 +16,25 @@ import (
 const (
 	// HaltHeightVariable in the node container's environment sets the chain binary's halt-height.
 	HaltHeightVariable = "ROLLCALL_HALT_HEIGHT"
-	// ResyncVariable holds the encoded Resync for the Job that restores a volume.
+	// ResyncVariable is the environment variable that passes an encoded Resync to the restore Job.
 	ResyncVariable = "ROLLCALL_RESYNC"
-	// Port is rollcall-node's own.
+	// Port is the HTTP port of rollcall-node.
 	Port = 26670
-	// DataPath is where that port serves an archive of a halted node's chain data.
+	// DataPath is the path on Port that serves an archive of a halted node's chain data.
 	DataPath = "/data.tar"
 )
 
-// Resync requests that a volume's chain data is replaced. The signing state stays.
+// Resync is a request to replace the chain data on a node's volume. The signing state (priv_validator_state.json)
+// is kept. Either rollcall-node carries out the request, or a restore Job that mounts the volume does.
 type Resync struct {
-	// ID identifies the request. A volume carries out each ID once.
+	// ID identifies the request. Each ID is carried out only once on a volume.
 	ID string `json:"id"`
 	// Snapshot is the URL of an archive. Without it, the node uses state sync.
 	Snapshot string `json:"snapshot,omitempty"`
 	// SHA256 is the archive's digest in hex; optional.
 	SHA256 string `json:"sha256,omitempty"`
-	// KeepOld moves the previous data to old-data/ID on the volume for good, instead of until the new data works.
+	// KeepOld keeps the previous data permanently, in old-data/ID on the volume. By default it is deleted once the
+	// new data works.
 	KeepOld bool `json:"keepOld,omitempty"`
 	// DeleteFirst allows the deletion of the previous data before the new data works, if the volume
 	// cannot hold both.
@@ -42,32 +44,32 @@ type Resync struct {
 	MinSigningHeight int64 `json:"minSigningHeight,omitempty"`
 	// UpgradeHeight is the height of the chain's last upgrade. Older data is refused.
 	UpgradeHeight int64 `json:"upgradeHeight,omitempty"`
-	// ChainID is the chain that the archive must belong to. Only that Job reads it.
+	// ChainID is the chain that the archive must belong to. Only the restore Job reads it.
 	ChainID string `json:"chainID,omitempty"`
-	// RPC are URLs of synced nodes that confirm the archive's last block; optional. Only that Job
-	// reads them.
+	// RPC optionally lists the URLs of synced nodes that confirm the archive's last block. Only the restore Job
+	// reads it.
 	RPC []string `json:"rpc,omitempty"`
-	// DataOnly is true if that Job mounts the data directory, but not the home directory.
+	// DataOnly is true if the restore Job mounts the data directory, but not the home directory.
 	DataOnly bool `json:"dataOnly,omitempty"`
-	// CheckOwner makes that Job refuse data that belongs to another user.
+	// CheckOwner makes the restore Job refuse data that belongs to another user.
 	CheckOwner bool `json:"checkOwner,omitempty"`
-	// Conclude, if set, makes that Job end a request that an earlier Job has carried out.
+	// Conclude, if set, makes the restore Job finish a request whose new data an earlier Job has installed.
 	Conclude Conclusion `json:"conclude,omitempty"`
 }
 
-// Conclusion is what happens to the previous data that a request has set aside.
+// Conclusion specifies what happens to the previous chain data, which a resync has moved aside.
 type Conclusion string
 
 // The conclusions.
 const (
-	// Revert returns to the previous data.
+	// Revert rolls back to the previous data.
 	Revert Conclusion = "Revert"
 	// Discard deletes the previous data.
 	Discard Conclusion = "Discard"
 )
 
-// ResyncEntry is the entry of the settings ConfigMap that holds a validator's request. name is the
-// value of POD_NAME in the validator's pod.
+// ResyncEntry returns the key in the settings ConfigMap that holds a validator's resync request. name is the value
+// of POD_NAME in the validator's pod.
 func ResyncEntry(name string) string { return "resync." + name + ".json" }
 
 // Encode returns the request as ParseResync reads it.

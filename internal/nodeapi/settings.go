@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// SettingsPath is where Port serves the SettingsDigest of the settings that the node runs with.
+// SettingsPath is the path on Port that serves the SettingsDigest of the running node's settings.
 const SettingsPath = "/settings"
 
-// GenesisEntry of the settings ConfigMap is read only by the genesis Job.
+// GenesisEntry is the entry of the settings ConfigMap that only the genesis Job reads.
 const GenesisEntry = "genesis.yaml"
 
 // IsRequest reports whether an entry of the settings ConfigMap is a ResyncEntry or a PeerEntry, which Rollcall writes.
@@ -22,7 +22,7 @@ func IsRequest(entry string) bool {
 // IsSetting reports whether rollcall-node applies an entry of the settings ConfigMap to the chain binary's configuration.
 func IsSetting(entry string) bool { return strings.HasSuffix(entry, ".toml") }
 
-// SettingsDigest identifies the settings among the entries of a ConfigMap.
+// SettingsDigest returns a SHA-256 of those entries of a ConfigMap that are settings.
 func SettingsDigest(entries map[string]string) string {
 	sum := sha256.New()
 	for _, name := range slices.Sorted(maps.Keys(entries)) {

@@ -63,7 +63,7 @@ func serveMockOffer(t *testing.T, host string, height int64) {
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", net.JoinHostPort(host, strconv.Itoa(ReadyPort)))
 	require.NoError(t, err)
 	s := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(offer{Interval: 10, Heights: []int64{height}})
+		_ = json.NewEncoder(w).Encode(snapshotOffer{Interval: 10, Heights: []int64{height}})
 	})}}
 	s.Start()
 	t.Cleanup(s.Close)

@@ -202,7 +202,7 @@ func (p *casePod) start(t *testing.T, s nodecases.Start) (nodecases.Outcome, str
 func (p *casePod) decided(t *testing.T, s nodecases.Start, log string) bool {
 	t.Helper()
 	if s.Signer {
-		r, err := readRelease(p.Home)
+		r, err := readHandover(p.Home)
 		require.NoError(t, err)
 		return r.SignerConnected
 	}

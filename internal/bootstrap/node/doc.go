@@ -7,11 +7,13 @@
 //     key that replaced it on the chain.
 //   - The binary starts only on the chain that the volume's blocks belong to.
 //   - The binary does not start while a peer shows a recent vote by the key above that signing
-//     state, or with a key that the volume has handed over.
-//   - Settings come from the pod. If the node fails with changed settings, the next start in the
+//     state. This check is called the double-sign guard.
+//   - The binary does not start with a key that was handed over from this volume to another signer.
+//   - Settings come from a ConfigMap. If the node fails with changed settings, the next start in the
 //     same pod uses the last settings that worked.
 //   - Chain data is deleted only on request (see internal/bootstrap/resync). Data that is too old to
-//     catch up is set aside, and the node state-syncs from its siblings.
+//     catch up is moved aside, and the node state-syncs from its siblings, which are the other nodes
+//     of the same ValidatorNetwork.
 //   - Keys are kept only in memory.
 //   - rollcall-node exits when the binary exits, with the binary's exit code.
 //

@@ -12,18 +12,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/atomicfile"
 )
 
-// DefaultGenesis has a chain's program write the default genesis of a new chain, and puts it
-// into the folder out. Settings that no node could read are refused here, before there is
-// anything.
+// DefaultGenesis runs the chain binary to generate a new chain's default genesis, and writes it to the directory
+// out. It first checks the node settings, so that invalid TOML is reported before the chain is created.
 func DefaultGenesis(ctx context.Context, c Config, chainID, out string) error {
 	if err := CheckSettings(c.Settings); err != nil {
 		return err
 	}
-	program, err := findProgram(c.Program)
+	binary, err := findBinary(c.Program)
 	if err != nil {
 		return err
 	}
-	if err := makeFiles(ctx, program, c.Init, "genesis", chainID, c.defaultsDir()); err != nil {
+	if err := runInit(ctx, binary, c.Init, "genesis", chainID, c.defaultsDir()); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(filepath.Join(c.defaultsDir(), "config", "genesis.json"))
@@ -33,11 +32,11 @@ func DefaultGenesis(ctx context.Context, c Config, chainID, out string) error {
 	return atomicfile.Write(filepath.Join(out, "genesis.json"), text)
 }
 
-// authorities are the public ones, for who is asked by https. Many chains' images have none.
-const authorities = "/etc/ssl/certs/ca-certificates.crt"
+// caCertificates is the bundle of public CA certificates for HTTPS requests. Many chain images lack it.
+const caCertificates = "/etc/ssl/certs/ca-certificates.crt"
 
-// Install copies this program into a folder, for a container whose image hasn't got it, and
-// the public authorities of its own image, if they are there.
+// Install copies the rollcall-node binary into a directory, so that a container with the chain's image can run it.
+// It also copies the CA certificates, if this image has them.
 func Install(dir string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -46,27 +45,27 @@ func Install(dir string) error {
 	if err := copyFile(self, filepath.Join(dir, "rollcall-node"), 0o755); err != nil {
 		return fmt.Errorf("copy the rollcall-node binary: %w", err)
 	}
-	err = copyFile(authorities, filepath.Join(dir, filepath.Base(authorities)), 0o644)
+	err = copyFile(caCertificates, filepath.Join(dir, filepath.Base(caCertificates)), 0o644)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("copy the CA certificates: %w", err)
 	}
 	return nil
 }
 
-// copyFile replaces a file, and never writes into it: a container that is started again finds
-// the copy that runs.
+// copyFile writes a new file and renames it over the destination. After a container restart the destination may be
+// a running binary, which cannot be opened for writing.
 func copyFile(path, to string, mode fs.FileMode) error {
 	from, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = from.Close() }()
-	now, err := os.OpenFile(to+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, mode)
+	temp, err := os.OpenFile(to+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, mode)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(now, from)
-	if err := errors.Join(err, now.Close()); err != nil {
+	_, err = io.Copy(temp, from)
+	if err := errors.Join(err, temp.Close()); err != nil {
 		return err
 	}
 	return os.Rename(to+".new", to)

@@ -21,21 +21,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Join is how a node comes to a chain that exists. Without a ChainID the network is a new one,
-// and its ConfigMap has the genesis.
+// Join specifies how a node joins an existing chain. If ChainID is empty, the node belongs to a new chain, whose
+// genesis is in ConfigMap chain-genesis.
 type Join struct {
 	ChainID string
-	// Genesis is where the file is loaded from, and SHA256 what it must have, in hex.
+	// Genesis is the URL of genesis.json, and SHA256 is the file's expected digest in hex.
 	Genesis, SHA256 string
-	// Snapshot is where another node's data is loaded from, in place of state sync.
+	// Snapshot is the URL of an archive of another node's data. If it is empty, the node uses state sync.
 	Snapshot string
 	// SnapshotSHA256 is that archive's digest in lowercase hex; optional.
 	SnapshotSHA256 string
-	// RPC are nodes of the chain that tell a block to trust, peers, and whether a key is in use.
+	// RPC lists nodes of the chain. They provide a trusted block for state sync, the addresses of peers, and the
+	// recent votes that the double-sign guard searches.
 	RPC []chains.Endpoint
 }
 
-// Flags adds those that say it.
+// Flags registers the command-line flags that set the fields of j.
 func (j *Join) Flags(f *flag.FlagSet) {
 	f.StringVar(&j.ChainID, "join", "", "run: ID of an existing chain to join; the ConfigMap then has no genesis")
 	f.Func("genesis-url", "run: URL of that chain's genesis.json, which is downloaded once", withCredentials(&j.Genesis))
@@ -47,14 +48,16 @@ func (j *Join) Flags(f *flag.FlagSet) {
 		return err
 	})
 	f.Func("rpc", "run: comma-separated RPC addresses of at least two nodes of that chain", func(list string) (err error) {
-		if list, err = chains.FillCredentials(list); err == nil {
+		list, err = chains.FillCredentials(list)
+		if err == nil {
 			j.RPC, err = join.Endpoints(list)
 		}
 		return err
 	})
 }
 
-// withCredentials parses an address that may refer to variables, so that no argument holds a secret.
+// withCredentials returns a flag parser for a URL that may refer to environment variables. Such references keep
+// credentials out of the pod's arguments.
 func withCredentials(into *string) func(string) error {
 	return func(address string) (err error) {
 		*into, err = chains.FillCredentials(address)
@@ -62,36 +65,36 @@ func withCredentials(into *string) func(string) error {
 	}
 }
 
-// findChain returns the network's public side: of a new one from its ConfigMap, of one that
-// exists from its genesis and its nodes.
-func (c Config) findChain(ctx context.Context, ownID string) (to chain, err error) {
+// findChain returns the chain's genesis and peers. For a new chain it reads them from ConfigMap chain-genesis. For
+// an existing chain it downloads the genesis, and asks the RPC nodes for peers.
+func (c Config) findChain(ctx context.Context, ownID string) (info chainInfo, err error) {
 	if c.Join.ChainID == "" {
 		return readChain(c.Genesis, ownID)
 	}
 	if c.Join.Genesis == "" || c.Join.SHA256 == "" || c.Join.RPC == nil {
-		return chain{}, fault.New(fault.Config, "--join also requires --genesis-url, --genesis-sha256 and --rpc").
+		return chainInfo{}, fault.New(fault.Config, "--join also requires --genesis-url, --genesis-sha256 and --rpc").
 			Hint("generate a manifest with all of these flags: %s", remedy.NewNode())
 	}
-	if err := to.readNodes(c.Genesis, ownID); err != nil {
-		return chain{}, err
+	if err := info.readNodes(c.Genesis, ownID); err != nil {
+		return chainInfo{}, err
 	}
-	if to.genesis, err = c.Join.genesis(ctx, c.Home); err != nil {
-		return chain{}, err
+	if info.genesis, err = c.Join.genesis(ctx, c.Home); err != nil {
+		return chainInfo{}, err
 	}
-	to.id, to.digest = c.Join.ChainID, c.Join.SHA256
+	info.id, info.digest = c.Join.ChainID, c.Join.SHA256
 	for _, e := range c.Join.RPC {
-		to.witnesses = append(to.witnesses, string(e))
+		info.publicRPC = append(info.publicRPC, string(e))
 	}
-	nodes := join.Nodes{ChainID: to.id, Endpoints: c.Join.RPC, Client: comet.New()}
-	for _, p := range nodes.Peers(ctx) { // which may know this node from before
+	nodes := join.Nodes{ChainID: info.id, Endpoints: c.Join.RPC, Client: comet.New()}
+	for _, p := range nodes.Peers(ctx) { // after a restart, the list may include this node
 		if !strings.HasPrefix(p, ownID+"@") {
-			to.peers = append(to.peers, p)
+			info.peers = append(info.peers, p)
 		}
 	}
-	return to, nil
+	return info, nil
 }
 
-// genesis returns the chain's, from the volume if it is there already.
+// genesis returns the chain's genesis. It downloads the file unless the volume has a copy with the right digest.
 func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
 	text, err := os.ReadFile(filepath.Join(home, "config", "genesis.json"))
 	if err == nil && join.Digest(text) == j.SHA256 {
@@ -106,26 +109,29 @@ func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
 	return text, join.Same(text, j.SHA256)
 }
 
-// makeDefaults has the program write its default files, and adds the settings of a state sync.
-// Some programs load their live network's genesis when they see its id, so they get another one.
-func (c Config) makeDefaults(ctx context.Context, program, chainID string, restoring *stateSync) error {
-	initID, more := chainID, map[string]map[string]any{}
+// makeDefaults runs the chain binary to generate its default configuration files. It adds the settings for a state
+// sync, if restoring is not nil.
+func (c Config) makeDefaults(ctx context.Context, binary, chainID string, restoring *stateSync) error {
+	initID := chainID
+	overrides := map[string]map[string]any{} // by file name
 	if c.Join.ChainID != "" {
-		initID, more["client.toml"] = chainID+"0", map[string]any{"chain-id": chainID}
+		// Some binaries load their public network's genesis if init gets that network's chain ID.
+		initID = chainID + "0"
+		overrides["client.toml"] = map[string]any{"chain-id": chainID}
 	}
 	if restoring != nil {
-		more["config.toml"] = restoring.settings
+		overrides["config.toml"] = restoring.settings
 	}
 	if restoring != nil && c.Join.ChainID == "" {
 		// IAVL before 1.2.6 can build its fast node index before the import has reached the disk. Keys are then
 		// missing, and the node panics or computes a wrong app hash. The next start builds the index instead, which
 		// would take too long on a live network.
-		more["app.toml"] = map[string]any{"iavl-disable-fastnode": true}
+		overrides["app.toml"] = map[string]any{"iavl-disable-fastnode": true}
 	}
-	if err := makeFiles(ctx, program, c.Init, c.Name, initID, c.defaultsDir()); err != nil {
+	if err := runInit(ctx, binary, c.Init, c.Name, initID, c.defaultsDir()); err != nil {
 		return err
 	}
-	for name, settings := range more {
+	for name, settings := range overrides {
 		path := filepath.Join(c.defaultsDir(), "config", name)
 		all, err := readSettings(path, "the default file "+name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -134,7 +140,7 @@ func (c Config) makeDefaults(ctx context.Context, program, chainID string, resto
 		if err != nil {
 			return err
 		}
-		put(all, settings)
+		mergeSettings(all, settings)
 		text, err := toml.Marshal(all)
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)

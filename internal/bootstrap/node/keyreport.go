@@ -5,14 +5,16 @@ import (
 	"time"
 )
 
-// The kubelet serves only the newest file of a rotated log, and the steps read its first 256 KiB. So the
-// report on the key is repeated after this much output of each of the two streams, or this much time.
+// Rollcall's steps read from a pod's log whether the node has a private key. The kubelet serves only the newest
+// file of a rotated log, and the steps read only its first 256 KiB. The report is therefore repeated after
+// keyReportBytes of output on stdout or on stderr, or after keyReportEvery.
 const (
 	keyReportBytes = 96 << 10
 	keyReportEvery = 30 * time.Second
 )
 
-// keyReport repeats whether the node has a private key, between the lines of one stream.
+// keyReport periodically logs whether the node uses a remote signer or a local key. It inserts that report between
+// the lines of one output stream of the chain binary.
 type keyReport struct {
 	log    *slog.Logger
 	remote bool
@@ -20,9 +22,12 @@ type keyReport struct {
 	bytes  int
 }
 
-// precede is called before the daemon's output is passed on, so that the last line of a log is the daemon's.
-func (k *keyReport) precede(size int, startsLine bool) {
-	if k.bytes += size; k.log != nil && startsLine && (k.bytes >= keyReportBytes || time.Since(k.at) >= keyReportEvery) {
+// beforeWrite logs the report if it is due. It runs before the chain binary's output is forwarded, so that the last
+// line of the log always comes from the chain binary.
+func (k *keyReport) beforeWrite(size int, startsLine bool) {
+	k.bytes += size
+	due := k.bytes >= keyReportBytes || time.Since(k.at) >= keyReportEvery
+	if k.log != nil && startsLine && due {
 		k.log.Info("consensus key", "remoteSigner", k.remote)
 		k.at, k.bytes = time.Now(), 0
 	}

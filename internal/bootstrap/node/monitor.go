@@ -17,58 +17,58 @@ import (
 
 const (
 	monitorEvery = 500 * time.Millisecond
-	// peerEvery is the time between two requests to peers. A healthy node on a live network waits
-	// publicEvery instead, which makes 2,700 requests a day: public RPC nodes have quotas.
+	// peerEvery is the time between two requests to peers. A healthy node on a public chain waits publicEvery
+	// instead, because public RPC nodes have quotas. That interval makes 2,700 requests a day.
 	peerEvery   = 2 * time.Second
 	publicEvery = 32 * time.Second
-	// outdatedEvery limits how often a stalled node asks whether it can catch up at all.
+	// outdatedEvery limits how often a stalled node checks whether its data is too old to catch up.
 	outdatedEvery = 10 * time.Second
 )
 
-// monitor follows a running node. It supplies the readiness probe, and decides the trial of the
-// node's settings.
+// monitor polls a running node. It answers the readiness probe, and decides whether the node's settings and chain
+// data work.
 type monitor struct {
 	rpc    chains.Endpoint
-	peers  subject
+	local  localNode
 	remote bool // a remote signer has the key
-	trial  trial
-	output output
+	trial  settingsTrial
+	output logScanner
 	log    *slog.Logger
 
 	// Only run uses these fields until it has returned.
-	restoring     *stateSync // nil once the node has a block
+	restoring     *stateSync // the state sync in progress; nil once the node has a block
 	verifying     *verification
-	failure       error // why run has stopped the daemon, apart from its settings
+	failure       error // why run has stopped the chain binary, unless the settings are the cause
 	haltNoted     bool
 	askedSiblings time.Time
 
-	// unverified is true while the node may return to the previous data of a resync.
+	// unverified is true while the node may still roll back to the data that it had before a resync.
 	unverified atomic.Bool
 
 	mu       sync.Mutex
 	progress progress
-	head     int64
-	proven   bool
-	stall    string
+	head     int64  // highest block of any peer
+	proven   bool   // the node has kept up with the chain, so its settings work
+	stall    string // how the node has stalled with changed settings; empty if it has not
 }
 
-// run polls until ctx ends. It calls stop if the node stalls while its settings are on trial, or
-// cannot continue with its data.
+// run polls until ctx ends. It calls stop if the node stalls with changed settings that are not proven to work yet,
+// or if the node cannot continue with its data.
 func (m *monitor) run(ctx context.Context, stop func()) {
-	client := comet.New(comet.WithTimeout(askTimeout))
+	client := comet.New(comet.WithTimeout(requestTimeout))
 	var peers sync.WaitGroup
 	defer peers.Wait()
 	peers.Go(func() {
-		m.followPeers(ctx, func(host string) (peer, error) { return statusOf(ctx, client, host, m.peers.chainID) })
+		m.followPeers(ctx, func(host string) (peer, error) { return statusOf(ctx, client, host, m.local.chainID) })
 	})
-	var symptomsAt int64 // the node's height when it had logged a symptom
+	var symptomsAt int64 // the node's height when it logged a sign of failure
 	for range ticks(ctx, monitorEvery) {
 		seen := m.output.symptoms()
 		s := sample{at: time.Now()}
 		if n, err := client.Status(ctx, m.rpc); err == nil {
 			s.own = &n
 			switch {
-			case seen.kind == nodelog.None && !seen.migrating:
+			case seen.kind == nodelog.None && !seen.migrating: // nothing to clear
 			case symptomsAt == 0:
 				symptomsAt = n.Height
 			case n.Height > symptomsAt+1:
@@ -77,16 +77,20 @@ func (m *monitor) run(ctx context.Context, stop func()) {
 			}
 		}
 		m.noteHalt(seen)
-		if m.failure = m.checkData(ctx, s, seen); m.failure != nil || m.record(s, seen) || m.missedSigner(seen) {
+		m.failure = m.checkData(ctx, s, seen)
+		if m.failure != nil || m.record(s, seen) || m.missedSigner(seen) {
 			stop()
 		}
 	}
 }
 
-// missedSigner reports whether the daemon's start has failed for lack of its remote signer. Before Cosmos
-// SDK 0.50, a start that fails after 5 seconds neither logs its error nor exits, and no signer can help it.
+// missedSigner reports whether the chain binary has failed to start because its remote signer did not connect in
+// time. Before Cosmos SDK 0.50, a binary whose start fails after 5 seconds neither logs the error nor exits, and a
+// signer that connects later does not help.
 func (m *monitor) missedSigner(seen symptoms) bool {
-	if !m.remote || seen.signer != nodelog.SignerMissed || seen.kind == nodelog.SignerMissing || m.progress.startup > 0 {
+	timedOut := m.remote && seen.signer == nodelog.SignerMissed
+	alreadyReported := seen.kind == nodelog.SignerMissing
+	if !timedOut || alreadyReported || m.progress.startup > 0 {
 		return false
 	}
 	m.log.Error(nodelog.SignerMissedMessage)
@@ -94,11 +98,11 @@ func (m *monitor) missedSigner(seen symptoms) bool {
 	return true
 }
 
-// checkData returns why the daemon cannot continue with its chain data; nil if it can.
+// checkData returns an error if the chain binary cannot continue with its chain data.
 func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error {
-	c := m.trial.c
-	if s.own != nil && s.own.ChainID != m.peers.chainID { // CometBFT prefers the genesis in its database
-		return fault.New(fault.Refused, "the chain data of %s belongs to chain %q, not to %q", c.Name, s.own.ChainID, m.peers.chainID).
+	c := m.trial.config
+	if s.own != nil && s.own.ChainID != m.local.chainID { // CometBFT prefers the genesis in its database
+		return fault.New(fault.Refused, "the chain data of %s belongs to chain %q, not to %q", c.Name, s.own.ChainID, m.local.chainID).
 			Hint("replace the data: %s", remedy.Resync(c.Name))
 	}
 	if m.restoring != nil {
@@ -128,24 +132,31 @@ func (m *monitor) checkData(ctx context.Context, s sample, seen symptoms) error 
 	return nil
 }
 
-// outdated returns why a node that has failed or stalled at a height needs a state sync; nil if it
-// does not. The data of a node on a live network is replaced only on request.
+// outdated returns an error if a node that has failed or stalled at a height needs a state sync to catch up. It
+// returns nil on a chain that the node has joined, where data is replaced only on request.
 func (m *monitor) outdated(ctx context.Context, height int64, seen symptoms) *outdatedError {
-	if m.trial.c.Join.ChainID != "" || seen.migrating || seen.kind == nodelog.HaltReached || seen.kind == nodelog.SignerMissing {
+	hasOtherCause := seen.migrating || seen.kind == nodelog.HaltReached || seen.kind == nodelog.SignerMissing
+	if m.trial.config.Join.ChainID != "" || hasOtherCause {
 		return nil
 	}
-	return m.peers.history(ctx).outdates(height)
+	return m.local.querySiblings(ctx).checkCatchUp(height)
 }
 
-// outdatedAfter is outdated for a daemon that has exited.
-func (m *monitor) outdatedAfter(ctx context.Context, e exit) *outdatedError {
+// outdatedAfter is like outdated, for a chain binary that has exited.
+func (m *monitor) outdatedAfter(ctx context.Context, e exitStatus) *outdatedError {
 	seen := m.output.symptoms()
-	// Changed settings are the likelier cause of an unexplained failure, and are tried first.
-	if e.code == 0 || e.signaled || m.proven || m.restoring != nil || ctx.Err() != nil || m.trial.changed && !m.trial.fallback && m.verdict(e) != "" {
+	if e.code == 0 || e.signaled || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed on outdated data
 	}
+	if m.proven || m.restoring != nil {
+		return nil
+	}
+	// Changed settings are the likelier cause of an unexplained failure, so they are rolled back first.
+	if m.trial.changed && !m.trial.fallback && m.settingsFailure(e) != "" {
+		return nil
+	}
 	height := m.progress.height
-	if head, err := resync.ReadHead(m.trial.c.Home); err == nil {
+	if head, err := resync.ReadHead(m.trial.config.Home); err == nil {
 		height = head.Height
 	} else if height == 0 {
 		return nil
@@ -153,18 +164,18 @@ func (m *monitor) outdatedAfter(ctx context.Context, e exit) *outdatedError {
 	return m.outdated(ctx, height, seen)
 }
 
-// planned reports whether the daemon has halted at the height that the pod specifies.
-func (m *monitor) planned(seen symptoms) bool {
-	return seen.kind == nodelog.HaltReached && m.trial.c.HaltHeight > 0
+// isPlannedHalt reports whether the chain binary has stopped at the halt height that the pod specifies.
+func (m *monitor) isPlannedHalt(seen symptoms) bool {
+	return seen.kind == nodelog.HaltReached && m.trial.config.HaltHeight > 0
 }
 
-// noteHalt records a planned halt for siblings that start later.
+// noteHalt records a planned halt on the volume. Nodes that start later ask for that height to detect the upgrade.
 func (m *monitor) noteHalt(seen symptoms) {
-	if m.haltNoted || !m.planned(seen) {
+	if m.haltNoted || !m.isPlannedHalt(seen) {
 		return
 	}
 	m.haltNoted = true
-	if err := recordHalt(m.trial.c.Home, m.trial.c.HaltHeight); err != nil {
+	if err := recordHalt(m.trial.config.Home, m.trial.config.HaltHeight); err != nil {
 		m.log.Warn("failed to record the halt on the volume", "error", err)
 	}
 }
@@ -175,7 +186,7 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 	defer m.mu.Unlock()
 	s.head = m.head
 	if m.remote && s.own != nil && m.progress.startup == 0 {
-		if err := noteSigner(m.trial.c.Home, s.own.Address); err != nil {
+		if err := noteSigner(m.trial.config.Home, s.own.Address); err != nil {
 			m.log.Warn("failed to record the remote signer on the volume", "error", err)
 		}
 	}
@@ -183,45 +194,48 @@ func (m *monitor) record(s sample, seen symptoms) bool {
 	if m.proven || m.stall != "" {
 		return false
 	}
-	if m.proven = m.progress.followed(m.trial.blocks()); m.proven {
+	m.proven = m.progress.stayedInSync(m.trial.requiredBlocks())
+	if m.proven {
 		if err := m.trial.succeed(m.progress.startup); err != nil {
 			m.log.Warn("failed to save the working settings", "error", err)
 		}
 		return false
 	}
-	if m.trial.changed && m.restoring == nil && !seen.migrating && !m.unrelated(seen) {
+	busy := m.restoring != nil || seen.migrating
+	if m.trial.changed && !busy && !m.unrelatedToSettings(seen) {
 		m.stall = m.progress.stalled()
 	}
 	return m.stall != ""
 }
 
-// followPeers keeps head current. It asks one peer at a time, in turn.
+// followPeers keeps m.head up to date. It queries one peer in each interval, round-robin.
 func (m *monitor) followPeers(ctx context.Context, ask func(host string) (peer, error)) {
-	if len(m.peers.hosts) == 0 {
+	if len(m.local.peerHosts) == 0 {
 		return
 	}
 	heights, turn := map[string]int64{}, 0
 	var asked time.Time
 	for range ticks(ctx, peerEvery) {
-		public := m.trial.c.Join.ChainID != ""
+		public := m.trial.config.Join.ChainID != ""
 		if public && m.healthy() && time.Since(asked) < publicEvery {
 			continue
 		}
 		asked = time.Now()
-		// Siblings have no quota, and many of them may be down, so the next one is asked at once.
-		for range m.peers.hosts {
-			host := m.peers.hosts[turn%len(m.peers.hosts)]
+		// The network's own nodes have no quota, and many may be down, so a failure moves on to the next host immediately.
+		for range m.local.peerHosts {
+			host := m.local.peerHosts[turn%len(m.local.peerHosts)]
 			turn++
 			p, err := ask(host)
 			if err == nil {
 				heights[host] = p.Height
 				break
 			}
-			if delete(heights, host); public {
+			delete(heights, host)
+			if public {
 				break
 			}
 		}
-		var head int64 // without peers the node is judged alone
+		var head int64 // stays 0 if no peer responds
 		for _, height := range heights {
 			head = max(head, height)
 		}
@@ -231,45 +245,48 @@ func (m *monitor) followPeers(ctx context.Context, ask func(host string) (peer, 
 	}
 }
 
-// healthy reports whether the node is level with what its peers have last reported.
+// healthy reports whether the node is in sync with the height that its peers have last reported.
 func (m *monitor) healthy() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	own := m.progress.latest.own
-	return m.proven && own != nil && !own.CatchingUp && m.head-own.Height <= syncedLag
+	inSync := own != nil && !own.CatchingUp && m.head-own.Height <= syncedLag
+	return m.proven && inSync
 }
 
-// unrelated reports whether a failure has a known cause other than the settings. The caller
+// unrelatedToSettings reports whether a failure has a known cause other than the settings. The caller
 // holds mu.
-func (m *monitor) unrelated(seen symptoms) bool {
-	if m.planned(seen) {
+func (m *monitor) unrelatedToSettings(seen symptoms) bool {
+	if m.isPlannedHalt(seen) {
 		return true
 	}
 	if seen.kind == nodelog.HaltReached { // a halt is intended unless the chain has continued
-		return m.head <= max(seen.height, m.progress.height)+syncedLag || seen.height == 0 && m.progress.height == 0
+		heightUnknown := seen.height == 0 && m.progress.height == 0
+		return m.head <= max(seen.height, m.progress.height)+syncedLag || heightUnknown
 	}
 	wrongBinary := seen.kind == nodelog.BinaryTooOld || seen.kind == nodelog.BinaryTooNew
-	return seen.kind == nodelog.UpgradeNeeded || wrongBinary || seen.kind == nodelog.SignerMissing && m.remote
+	signerMissing := seen.kind == nodelog.SignerMissing && m.remote
+	return seen.kind == nodelog.UpgradeNeeded || wrongBinary || signerMissing
 }
 
-// verdict returns the failure that counts against the settings after the daemon has exited;
-// empty if there is none.
-func (m *monitor) verdict(e exit) string {
+// settingsFailure describes a failure that the settings may have caused, after the chain binary has exited. It
+// returns an empty string if there is no such failure.
+func (m *monitor) settingsFailure(e exitStatus) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case m.stall != "":
 		return m.stall
-	case m.proven || e.signaled || m.unrelated(m.output.symptoms()):
+	case m.proven || e.signaled || m.unrelatedToSettings(m.output.symptoms()):
 		return ""
 	}
 	return e.String()
 }
 
-// unready returns why a node that answers RPC is not ready; empty if it is. A node that has
+// unreadyReason returns why a node that answers RPC is not ready; empty if it is. A node that has
 // halted for an upgrade stays ready until its peers continue, so that Services still reach it.
-func (m *monitor) unready() string {
-	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != nodelog.UpgradeNeeded && !m.planned(seen) {
+func (m *monitor) unreadyReason() string {
+	if seen := m.output.symptoms(); seen.consensusFailed && seen.kind != nodelog.UpgradeNeeded && !m.isPlannedHalt(seen) {
 		return "consensus has failed: " + seen.cause
 	}
 	if m.unverified.Load() {
@@ -280,7 +297,7 @@ func (m *monitor) unready() string {
 	return m.progress.behind()
 }
 
-// ticks yields at once and then after each interval, until ctx ends.
+// ticks yields immediately and then after each interval, until ctx ends.
 func ticks(ctx context.Context, interval time.Duration) func(yield func() bool) {
 	return func(yield func() bool) {
 		for ctx.Err() == nil && yield() {

@@ -51,7 +51,7 @@ func TestTheMonitorsVerdicts(t *testing.T) {
 			t.Parallel()
 			start := time.Unix(0, 0)
 			m := &monitor{
-				trial: trial{c: Config{Home: t.TempDir()}, changed: true}, log: slog.New(slog.DiscardHandler),
+				trial: settingsTrial{config: Config{Home: t.TempDir()}, changed: true}, log: slog.New(slog.DiscardHandler),
 				progress: progress{started: start, usualStartup: scene.usualStartup},
 			}
 			m.output.scan(scene.log)
@@ -63,9 +63,9 @@ func TestTheMonitorsVerdicts(t *testing.T) {
 				}
 			}
 			require.Equal(t, scene.stoppedAt, stoppedAt)
-			require.Equal(t, stoppedAt > 0, m.verdict(exit{signaled: true}) != "")
-			require.Equal(t, scene.unready, m.unready() != "")
-			_, saved := loadSettings(m.trial.c.workingFile(), m.log)
+			require.Equal(t, stoppedAt > 0, m.settingsFailure(exitStatus{signaled: true}) != "")
+			require.Equal(t, scene.unready, m.unreadyReason() != "")
+			_, saved := loadSettings(m.trial.config.workingFile(), m.log)
 			require.Equal(t, scene.proven, saved)
 		})
 	}
@@ -90,7 +90,7 @@ func TestTheCauseIsFoundAmongStackTraces(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var passedOn strings.Builder
-			s := &stream{to: &passedOn, out: &output{}}
+			s := &stream{to: &passedOn, out: &logScanner{}}
 			_, err := io.CopyBuffer(s, struct{ io.Reader }{strings.NewReader(scene.log)}, make([]byte, 7))
 			require.NoError(t, err)
 			require.Equal(t, scene.want, s.out.symptoms().explain())

@@ -32,70 +32,78 @@ const (
 	RPCPort     = 26657
 	SignerPort  = 26659 // open only where a remote signer has the key
 	MetricsPort = 26660
-	ReadyPort   = nodeapi.Port // rollcall-node's own, where siblings ask for snapshots
+	ReadyPort   = nodeapi.Port // rollcall-node's HTTP port, for the readiness probe and for requests from other nodes
 )
 
-// Config is where everything is, and how the node is to run.
+// Config holds the paths, addresses and options of rollcall-node.
 type Config struct {
-	// Name is the pod's, and IP the address that other nodes reach it at.
+	// Name is the pod's name. IP is the address at which other nodes reach the pod.
 	Name, IP string
-	// Listen is the address that the node's ports are opened at.
+	// Listen is the address that the chain node listens on.
 	Listen string
-	// Home is the node's home on its volume, Memory a folder in memory for the rest.
+	// Home is the node's home directory, on its volume. Memory is an in-memory directory for keys and temporary
+	// files.
 	Home, Memory string
-	// Secrets holds this node's two keys (or, where a remote signer has the one for blocks, its
-	// public half), Genesis what the network's ConfigMap has, Settings config.toml and app.toml
-	// as far as people set them.
-	Secrets, Genesis, Settings string
-	// Join says how to come to a chain that exists; empty for a new one.
+	// Secrets is the directory with the node key and the consensus key. With a remote signer, it has only the
+	// public part of the consensus key.
+	Secrets string
+	// Genesis is the directory where ConfigMap chain-genesis is mounted.
+	Genesis string
+	// Settings is the directory where ConfigMap chain-settings is mounted, with the user's config.toml and app.toml.
+	Settings string
+	// Join specifies how to join an existing chain. It is empty for a new chain.
 	Join Join
-	// Program and Start are the daemon and its arguments; Init are those by which it writes
-	// its default files.
-	Program     string
+	// Program is the chain binary.
+	Program string
+	// Init holds the arguments that make the binary write its default files, and Start the arguments that run the node.
 	Init, Start []string
 	// Ready is the address that /readyz is served at.
 	Ready string
-	// Wait bounds the waits for the first peer's name and for a peer that tells who signs.
-	// Settle is how long names are waited for that don't resolve yet once another one does.
-	Wait, Settle time.Duration
+	// Wait limits the wait for the first peer's DNS name to resolve, and for a peer to answer the double-sign guard.
+	Wait time.Duration
+	// Settle limits the wait for the other peers' DNS names after the first name has resolved.
+	Settle time.Duration
 	// Unguarded starts the node without asking peers whether its key signs elsewhere.
 	Unguarded bool
-	// HaltHeight, unless 0, is the halt-height of an upgrade without a vote.
+	// HaltHeight is the halt-height for an upgrade without a governance proposal, or 0.
 	HaltHeight int64
 }
 
-// Run prepares the volume and runs the program until it ends. It returns its exit code, or an
-// error if it wasn't started or has failed with changed settings (BadSettings).
+// Run prepares the volume, runs the chain binary until it exits, and returns the binary's exit code. It returns an
+// error if the binary was not started, or has failed with changed settings (BadSettings).
 func Run(ctx context.Context, c Config, log *slog.Logger) (code int, err error) {
 	code, err = c.start(ctx, nil, log)
-	if abandoned := (*replayError)(nil); errors.As(err, &abandoned) {
+	var abandoned *replayError
+	if errors.As(err, &abandoned) {
 		log.Warn("the state sync has failed: replaying the blocks instead", "reason", abandoned.Error())
 		code, err = c.start(ctx, nil, log)
 	}
-	// Only a failure shows that the binary is too new for old data: an old binary can still catch up
-	// to the upgrade.
-	if old := (*outdatedError)(nil); errors.As(err, &old) {
+	// Old data is replaced only after the binary has failed on it, because a binary from before an upgrade can
+	// still catch up to the upgrade height.
+	var old *outdatedError
+	if errors.As(err, &old) {
 		log.Warn("setting the chain data aside for a state sync", "reason", old.Error())
 		return c.start(ctx, old, log)
 	}
 	return code, err
 }
 
-// start is one attempt of Run. old is why the previous attempt has failed.
+// start makes one attempt to run the node. old is not nil if the previous attempt has failed on outdated chain
+// data.
 func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger) (code int, err error) {
-	program, err := findProgram(c.Program)
+	binary, err := findBinary(c.Program)
 	if err != nil {
 		return 0, err
 	}
-	own, err := loadKeys(c.Secrets, c.Name)
+	nodeKeys, err := loadKeys(c.Secrets, c.Name)
 	if err != nil {
 		return 0, err
 	}
-	floor, err := readFloor(c.Secrets)
+	minState, err := readMinState(c.Secrets)
 	if err != nil {
 		return 0, err
 	}
-	chain, err := c.findChain(ctx, own.nodeID)
+	info, err := c.findChain(ctx, nodeKeys.nodeID)
 	if err != nil {
 		return 0, err
 	}
@@ -104,88 +112,115 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		return 0, err
 	}
 	request := c.readRequest(log)
-	volume, err := c.checkVolumeFor(request, data, chain.digest)
+	volume, err := c.checkVolumeFor(request, data, info.digest)
 	if err != nil {
 		return 0, err
 	}
-	peers := slices.Concat(chain.peers, joined(ctx, append(addedPeers(c.Settings, own.nodeID, log), chain.later...)))
-	s := subject{name: c.Name, address: own.address, chainID: chain.id, inGenesis: chain.inGenesis, hosts: hostsOf(peers), initialHeight: chain.initialHeight}
-	if chain.witnesses != nil {
-		s.hosts = chain.witnesses
+	laterPeers := append(addedPeers(c.Settings, nodeKeys.nodeID, log), info.laterPeers...)
+	peers := slices.Concat(info.peers, resolvablePeers(ctx, laterPeers))
+	local := localNode{
+		name:          c.Name,
+		address:       nodeKeys.address,
+		chainID:       info.id,
+		inGenesis:     info.inGenesis,
+		peerHosts:     hostsOf(peers),
+		initialHeight: info.initialHeight,
 	}
-	if !own.remote() {
-		if err := c.admit(ctx, &s, volume, floor); err != nil {
+	if info.publicRPC != nil {
+		local.peerHosts = info.publicRPC
+	}
+	if !nodeKeys.remote() {
+		if err := c.checkKeyOwnership(ctx, &local, volume, minState); err != nil {
 			return 0, err
 		}
 	}
-	if volume.stateLost { // the guard must find the key silent, as for a new volume
-		s.lastSigned, s.inGenesis = 0, false
+	if volume.stateLost { // the double-sign guard must find no recent vote at all, as for a new volume
+		local.lastSigned, local.inGenesis = 0, false
 	}
-	restoring, err := supplier{c: c, program: program, volume: data, peers: s, log: log}.supply(ctx, request, old)
+	restoring, err := dataSupplier{config: c, binary: binary, volume: data, local: local, log: log}.supply(ctx, request, old)
 	if err != nil {
 		return 0, err
 	}
-	if end, _ := data.Result(request.ID); end.Phase != nodeapi.Refused || s.lastSigned == 0 {
-		s.request = request
+	if result, _ := data.Result(request.ID); result.Phase != nodeapi.Refused || local.lastSigned == 0 {
+		local.request = request
 	}
-	if err := c.makeDefaults(ctx, program, chain.id, restoring); err != nil {
+	if err := c.makeDefaults(ctx, binary, info.id, restoring); err != nil {
 		return 0, err
 	}
 	settings, err := c.chooseSettings(log)
 	if err != nil {
 		return 0, err
 	}
-	if err := c.configure(settings.files(), peers, own.remote()); err != nil {
+	if err := c.configure(settings.files(), peers, nodeKeys.remote()); err != nil {
 		if fault.Is(err, fault.Config) {
 			err = cmp.Or(settings.fail(err.Error()), err)
 		}
 		return 0, err
 	}
 	unknown := c.warnOfUnknown(settings.files(), log)
-	if err := atomicfile.Write(filepath.Join(c.Home, "config", "genesis.json"), chain.genesis); err != nil {
+	if err := atomicfile.Write(filepath.Join(c.Home, "config", "genesis.json"), info.genesis); err != nil {
 		return 0, err
 	}
-	if err := own.copyTo(c.keysDir()); err != nil {
+	if err := nodeKeys.copyTo(c.keysDir()); err != nil {
 		return 0, err
 	}
-	chain.peers = c.choosePeers(settings.files(), chain.peers)
-	if err := c.awaitPeers(ctx, chain, log); err != nil {
+	info.peers = c.choosePeers(settings.files(), info.peers)
+	if err := c.awaitPeers(ctx, info, log); err != nil {
 		return 0, err
 	}
-	if err := c.takeVolume(ctx, s, identity{ConsensusAddress: own.address, GenesisSHA256: chain.digest}, floor, log); err != nil {
+	if err := c.takeVolume(ctx, local, identity{ConsensusAddress: nodeKeys.address, GenesisSHA256: info.digest}, minState, log); err != nil {
 		return 0, err
 	}
-	log.Info(nodeapi.PreparedMessage, "validator", c.Name, "chain", chain.id, "address", own.address, "remoteSigner", own.remote(), "inGenesis", chain.inGenesis,
-		"hasSigned", volume.lastSigned > 0 && (own.remote() || s.lastSigned > 0), "peers", len(peers), "previousSettings", settings.fallback,
-		"resync", request.ID, "snapshotInterval", c.configuredInterval(), "haltHeight", c.HaltHeight, "joined", c.Join.ChainID != "", "reverts", true, "unknownSettings", unknown,
+	log.Info(nodeapi.PreparedMessage,
+		"validator", c.Name,
+		"chain", info.id,
+		"address", nodeKeys.address,
+		"remoteSigner", nodeKeys.remote(),
+		"inGenesis", info.inGenesis,
+		"hasSigned", volume.lastSigned > 0 && (nodeKeys.remote() || local.lastSigned > 0),
+		"peers", len(peers),
+		"previousSettings", settings.fallback,
+		"resync", request.ID,
+		"snapshotInterval", c.configuredInterval(),
+		"haltHeight", c.HaltHeight,
+		"joined", c.Join.ChainID != "",
+		"reverts", true,
+		"unknownSettings", unknown,
 		"setAsideHeight", restoring.setAsideHeight())
-	if ctx.Err() != nil { // told to end meanwhile
+	if ctx.Err() != nil { // a termination signal has arrived during the preparation
 		return 0, fmt.Errorf("start %s: %w", c.Program, context.Cause(ctx))
 	}
 	m := &monitor{
-		rpc: chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)), peers: s, remote: own.remote(), trial: settings, restoring: restoring, log: log,
+		rpc:       chains.Endpoint(fmt.Sprintf("http://%s:%d", c.Listen, RPCPort)),
+		local:     local,
+		remote:    nodeKeys.remote(),
+		trial:     settings,
+		restoring: restoring,
+		log:       log,
 		progress:  progress{started: time.Now(), usualStartup: settings.working.Startup},
 		verifying: &verification{volume: data, id: request.ID, patience: 2 * c.Wait},
 	}
 	m.unverified.Store(data.Revertible())
-	return c.runDaemon(ctx, program, m)
+	return c.runDaemon(ctx, binary, m)
 }
 
-// runDaemon runs the daemon under the monitor, and reports why it has failed.
-func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int, error) {
+// runDaemon runs the chain binary together with the monitor. It returns the binary's exit code, or an error that
+// explains its failure.
+func (c Config) runDaemon(ctx context.Context, binary string, m *monitor) (int, error) {
 	if m.restoring != nil && m.restoring.optional != nil {
 		if err := m.restoring.optional.begin(); err != nil {
 			return 0, err
 		}
 	}
-	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the daemon gets the signal itself
+	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // supervise forwards signals to the chain binary
 	defer stop()
 	var background sync.WaitGroup
 	background.Go(func() { serveReady(running, c.Ready, m) })
 	background.Go(func() { m.watchStart(running) })
 	background.Go(func() { m.reportWork(running) })
 	background.Go(func() { m.run(running, stop) })
-	e, err := supervise(running, program, append(c.Start, "--home", c.Home), &m.output, keyReport{log: m.log, remote: m.remote, at: time.Now()})
+	report := keyReport{log: m.log, remote: m.remote, at: time.Now()}
+	e, err := supervise(running, binary, append(c.Start, "--home", c.Home), &m.output, report)
 	stop()
 	background.Wait()
 	if err != nil {
@@ -204,7 +239,7 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 	if old := m.outdatedAfter(ctx, e); old != nil {
 		return 0, old
 	}
-	if cause := m.verdict(e); cause != "" && ctx.Err() == nil {
+	if cause := m.settingsFailure(e); cause != "" && ctx.Err() == nil {
 		if err := m.trial.fail(cause); err != nil {
 			return 0, err
 		}
@@ -218,12 +253,13 @@ func (c Config) runDaemon(ctx context.Context, program string, m *monitor) (int,
 
 func (c Config) keysDir() string { return filepath.Join(c.Memory, "keys") }
 
-// publicEntry is in a Secret in place of the consensus key that a remote signer has.
+// publicEntry is the Secret's entry with the public consensus key. It replaces the private key if a remote signer
+// holds that key.
 const publicEntry = "pub_validator_key.json"
 
-// keyFiles are a node's key files, checked, and their public side.
+// keyFiles holds a node's validated key files, and the identifiers that derive from them.
 type keyFiles struct {
-	address string // empty where a remote signer has the key
+	address string // consensus address; empty if a remote signer holds the key
 	nodeID  string
 	files   map[string][]byte
 }
@@ -263,9 +299,9 @@ func loadKeys(dir, name string) (keyFiles, error) {
 	return k, nil
 }
 
-// copyTo puts the key files into a folder, and nothing else. The program doesn't read the
-// Secret's own one: when another Secret of the same volume changes, the kubelet empties it
-// under a running container. A program whose key a remote signer has makes up one of its own.
+// copyTo replaces the content of a directory with the key files. The chain binary must not read the mounted Secret
+// directly: the kubelet empties that directory under a running container when another Secret of the same projected
+// volume changes. With a remote signer, the binary generates an unused consensus key in dir.
 func (k keyFiles) copyTo(dir string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 		return fmt.Errorf("copy keys to memory: %w", err)

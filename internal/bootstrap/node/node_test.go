@@ -377,7 +377,7 @@ func TestOnlyTheFirstNodesStartWithoutPeers(t *testing.T) {
 func TestANodeThatHasJoinedFindsItsChainAgainByItsAddressBook(t *testing.T) {
 	t.Parallel()
 	c := Config{Memory: "/memory"}
-	require.Contains(t, c.decided(nil, false)["p2p"], "addr_book_file", "pods get other addresses")
+	require.Contains(t, c.podSettings(nil, false)["p2p"], "addr_book_file", "pods get other addresses")
 	c.Join.ChainID = "their-1"
-	require.NotContains(t, c.decided(nil, false)["p2p"], "addr_book_file", "the default is on the volume")
+	require.NotContains(t, c.podSettings(nil, false)["p2p"], "addr_book_file", "the default is on the volume")
 }

@@ -17,12 +17,13 @@ const (
 	maxCause = 800
 )
 
-// symptoms are what the daemon has logged since it last committed a block.
+// symptoms are the signs of failure or slow progress that the chain binary has logged since it last committed a
+// block.
 type symptoms struct {
-	kind   nodelog.Kind
-	cause  string // the line of that kind
-	height int64  // in that line; 0 if it has none
-	last   string // the last line that is not routine; without one, the last line
+	kind   nodelog.Kind // the highest-ranking kind of failure in the log
+	cause  string       // the log line that showed kind
+	height int64        // the height in that line; 0 if it has none
+	last   string       // the last line that is not routine output, or else the last line
 	// consensusFailed is true after CometBFT has stopped its consensus routine.
 	consensusFailed bool
 	// migrating is true while x/upgrade runs an upgrade handler.
@@ -31,7 +32,7 @@ type symptoms struct {
 	signer    nodelog.SignerWait
 }
 
-// explain returns the line that best explains why the daemon has failed.
+// explain returns the line that best explains why the chain binary has failed.
 func (s symptoms) explain() string {
 	if s.kind == nodelog.None {
 		return tidy(s.last)
@@ -39,26 +40,26 @@ func (s symptoms) explain() string {
 	return s.cause
 }
 
-// output finds symptoms in the daemon's log. It is safe for concurrent use.
-type output struct {
+// logScanner finds symptoms in the chain binary's log. It is safe for concurrent use.
+type logScanner struct {
 	mu   sync.Mutex
 	seen symptoms
 }
 
-func (o *output) symptoms() symptoms {
+func (o *logScanner) symptoms() symptoms {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.seen
 }
 
-// reset forgets the symptoms of a daemon that has continued despite them.
-func (o *output) reset() {
+// reset clears the symptoms. The monitor calls it when the node has committed blocks despite them.
+func (o *logScanner) reset() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.seen = symptoms{}
 }
 
-func (o *output) scan(line string) {
+func (o *logScanner) scan(line string) {
 	if strings.TrimSpace(line) == "" {
 		return
 	}
@@ -82,16 +83,16 @@ func (o *output) scan(line string) {
 
 func tidy(line string) string { return fault.Clip(nodelog.Tidy(line), maxCause) }
 
-// stream passes one of the daemon's output streams on unchanged, and scans its lines.
+// stream forwards the chain binary's stdout or stderr unchanged, and scans its lines.
 type stream struct {
 	to     io.Writer
-	out    *output
+	out    *logScanner
 	line   []byte
 	report keyReport
 }
 
 func (s *stream) Write(p []byte) (int, error) {
-	s.report.precede(len(p), len(s.line) == 0)
+	s.report.beforeWrite(len(p), len(s.line) == 0)
 	for part := range bytes.Lines(p) {
 		s.line = append(s.line, part[:min(len(part), maxLine-len(s.line))]...)
 		if part[len(part)-1] == '\n' {

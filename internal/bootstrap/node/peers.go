@@ -29,30 +29,32 @@ import (
 const (
 	pollEvery     = 250 * time.Millisecond
 	lookupTimeout = 2 * time.Second
-	maxGenesis    = 256 << 20 // unpacked
+	maxGenesis    = 256 << 20 // bytes after decompression
 )
 
-// chain is the network's public side as one node sees it.
-type chain struct {
+// chainInfo holds the genesis and the peers of the chain that the node runs on.
+type chainInfo struct {
 	id            string
 	initialHeight int64
 	genesis       []byte
 	digest        string
-	// peers are id@host:port of the nodes that the network started with, later those of
-	// nodes that may have joined since; both without this node.
-	peers, later []string
-	inGenesis    bool // this node is one of the first
-	// witnesses are URLs of RPC nodes of a chain that exists, which know who signs there.
-	witnesses []string
+	// peers are the nodes that the network started with, as id@host:port, without this node.
+	peers []string
+	// laterPeers are the nodes that may have been added since, in the same format.
+	laterPeers []string
+	inGenesis  bool // this node is one of those that the network started with
+	// publicRPC holds the URLs of RPC nodes of an existing chain. The double-sign guard queries them instead of the
+	// peers.
+	publicRPC []string
 }
 
-// readChain reads what the ConfigMap chain-genesis has.
-func readChain(dir, ownID string) (c chain, err error) {
+// readChain reads the genesis and the peers from ConfigMap chain-genesis, which is mounted at dir.
+func readChain(dir, ownID string) (c chainInfo, err error) {
 	if c.genesis, err = readGenesis(dir); err != nil {
-		return chain{}, fault.New(fault.Config, "read genesis: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
+		return chainInfo{}, fault.New(fault.Config, "read genesis: %w", err).Hint("check that ConfigMap chain-genesis is mounted")
 	}
 	if c.id, c.initialHeight, err = readHeader(c.genesis); err != nil {
-		return chain{}, err
+		return chainInfo{}, err
 	}
 	sum := sha256.Sum256(c.genesis)
 	c.digest = hex.EncodeToString(sum[:])
@@ -60,12 +62,13 @@ func readChain(dir, ownID string) (c chain, err error) {
 	return c, err
 }
 
-// readNodes reads who else this deployment has.
-func (c *chain) readNodes(dir, ownID string) (err error) {
-	if c.peers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownID); err == nil {
-		c.later, _, err = readPeers(filepath.Join(dir, "later_peers"), ownID)
-		if errors.Is(err, fs.ErrNotExist) { // the network is of an earlier version
-			c.later, err = laterInSummary(dir, c.peers, ownID), nil
+// readNodes reads the addresses of the network's other nodes from ConfigMap chain-genesis.
+func (c *chainInfo) readNodes(dir, ownID string) (err error) {
+	c.peers, c.inGenesis, err = readPeers(filepath.Join(dir, "persistent_peers"), ownID)
+	if err == nil {
+		c.laterPeers, _, err = readPeers(filepath.Join(dir, "later_peers"), ownID)
+		if errors.Is(err, fs.ErrNotExist) { // an earlier version of Rollcall has created the ConfigMap
+			c.laterPeers, err = laterPeersFromSummary(dir, c.peers, ownID), nil
 		}
 	}
 	if err != nil {
@@ -74,9 +77,9 @@ func (c *chain) readNodes(dir, ownID string) (err error) {
 	return nil
 }
 
-// laterInSummary returns the nodes that aren't in the genesis by the list of all nodes, if there
-// is one. They are pods of the first ones' Service.
-func laterInSummary(dir string, first []string, ownID string) []string {
+// laterPeersFromSummary returns the nodes that network.json lists but that are not in the genesis. It returns nil
+// without that file. It assumes that they share the headless Service of the genesis nodes.
+func laterPeersFromSummary(dir string, first []string, ownID string) []string {
 	var all genesis.Summary
 	raw, err := os.ReadFile(filepath.Join(dir, "network.json"))
 	if err != nil || json.Unmarshal(raw, &all) != nil || len(first) == 0 {
@@ -102,7 +105,8 @@ func addedPeers(settings, ownID string, log *slog.Logger) (all []string) {
 	return all
 }
 
-// readGenesis reads a genesis that may be packed, since a ConfigMap holds a megabyte.
+// readGenesis reads genesis.json, or else genesis.json.gz. A large genesis is compressed, because a ConfigMap holds
+// only 1 MiB.
 func readGenesis(dir string) ([]byte, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, "genesis.json"))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -120,14 +124,16 @@ func readGenesis(dir string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(z, maxGenesis))
 }
 
-// readPeers reads a list of peers, without the node itself, and whether it is among them.
-func readPeers(path, ownID string) (peers []string, own bool, err error) {
+// readPeers reads a comma-separated list of peers. It omits this node, and reports in listed whether the list has
+// it.
+func readPeers(path, ownID string) (peers []string, listed bool, err error) {
 	list, err := os.ReadFile(path)
 	if err != nil {
 		return nil, false, err
 	}
 	for peer := range strings.SplitSeq(string(list), ",") {
-		if peer = strings.TrimSpace(peer); peer == "" {
+		peer = strings.TrimSpace(peer)
+		if peer == "" {
 			continue
 		}
 		id, addr, ok := strings.Cut(peer, "@")
@@ -135,12 +141,12 @@ func readPeers(path, ownID string) (peers []string, own bool, err error) {
 			return nil, false, fmt.Errorf("%q is not id@host:port", peer)
 		}
 		if id == ownID {
-			own = true
+			listed = true
 			continue
 		}
 		peers = append(peers, peer)
 	}
-	return peers, own, nil
+	return peers, listed, nil
 }
 
 func hostsOf(peers []string) (hosts []string) {
@@ -155,20 +161,21 @@ func hostsOf(peers []string) (hosts []string) {
 
 var errUnresolved = errors.New("some peer names do not resolve yet")
 
-// awaitPeers waits until the peers' names resolve: CometBFT looks them up only once, at its
-// start. One of the first nodes goes on without any, since someone must be first; any other
-// has nothing to start from then.
-func (c Config) awaitPeers(ctx context.Context, to chain, log *slog.Logger) error {
-	var last error
-	var since time.Time
-	some := 0
-	hosts := hostsOf(to.peers)
+// awaitPeers waits until the peers' DNS names resolve, because CometBFT resolves them only once, at startup. If no
+// name resolves, a genesis node starts anyway, because it may be the first node to start. Any other node fails,
+// because it has no peer to sync from.
+func (c Config) awaitPeers(ctx context.Context, info chainInfo, log *slog.Logger) error {
+	var lastErr error
+	var firstResolved time.Time
+	resolved := 0
+	hosts := hostsOf(info.peers)
 	err := retry.Do(ctx, retry.WithMaxDuration(c.Wait, retry.NewConstant(pollEvery)), func(ctx context.Context) error {
-		some, last = resolve(ctx, hosts)
-		if some > 0 && since.IsZero() {
-			since = time.Now()
+		resolved, lastErr = resolve(ctx, hosts)
+		if resolved > 0 && firstResolved.IsZero() {
+			firstResolved = time.Now()
 		}
-		if last == nil || some > 0 && time.Since(since) >= c.Settle {
+		settled := resolved > 0 && time.Since(firstResolved) >= c.Settle
+		if lastErr == nil || settled {
 			return nil
 		}
 		return retry.RetryableError(errUnresolved)
@@ -176,39 +183,39 @@ func (c Config) awaitPeers(ctx context.Context, to chain, log *slog.Logger) erro
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("wait for peers: %w", context.Cause(ctx))
-	case last == nil:
+	case lastErr == nil:
 		return nil
-	case err == nil || to.inGenesis:
-		log.Warn("starting without the peers whose names do not resolve", "resolved", some, "of", len(hosts), "error", last)
+	case err == nil || info.inGenesis:
+		log.Warn("starting without the peers whose names do not resolve", "resolved", resolved, "of", len(hosts), "error", lastErr)
 		return nil
 	}
-	return fault.New(fault.Transient, "cannot resolve any of the peers %s: %w", strings.Join(hosts, ", "), last).
+	return fault.New(fault.Transient, "cannot resolve any of the peers %s: %w", strings.Join(hosts, ", "), lastErr).
 		Hint("check that the peers' pods exist: %s", remedy.Kubectl("get pods"))
 }
 
 // resolve counts the hosts whose names resolve, and returns the last error of the others.
-func resolve(ctx context.Context, hosts []string) (some int, last error) {
+func resolve(ctx context.Context, hosts []string) (resolved int, lastErr error) {
 	for _, host := range hosts {
 		lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
 		_, err := net.DefaultResolver.LookupHost(lookup, host)
 		cancel()
 		if err != nil {
-			last = fmt.Errorf("resolve %s: %w", host, err)
+			lastErr = fmt.Errorf("resolve %s: %w", host, err)
 			continue
 		}
-		some++
+		resolved++
 	}
-	return some, last
+	return resolved, lastErr
 }
 
-// joined returns those of the later nodes that are there now. A pod that was restarted has
-// another address: one that nobody knows by its name would be left alone once all others
-// have restarted.
-func joined(ctx context.Context, later []string) (peers []string) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout) // for all of them: there may be many
+// resolvablePeers returns the peers whose DNS names resolve now. Nodes that were added after the genesis must be
+// dialed by name too. A restarted pod has a new IP address, so a node that is known only by its address would be
+// isolated once all other pods have restarted.
+func resolvablePeers(ctx context.Context, later []string) (peers []string) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout) // one timeout for all lookups, because there may be many
 	defer cancel()
 	for _, peer := range later {
-		if some, _ := resolve(ctx, hostsOf([]string{peer})); some > 0 {
+		if resolved, _ := resolve(ctx, hostsOf([]string{peer})); resolved > 0 {
 			peers = append(peers, peer)
 		}
 	}

@@ -19,9 +19,9 @@ func TestANetworkOfAnEarlierReleaseHasLaterPeersToo(t *testing.T) {
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	var c chain
+	var c chainInfo
 	require.NoError(t, c.readNodes(dir, "b"))
-	require.Equal(t, []string{"c@validator-2.validator:26656"}, c.later)
+	require.Equal(t, []string{"c@validator-2.validator:26656"}, c.laterPeers)
 }
 
 func TestPeersThatWereAddedAfterTheGenesis(t *testing.T) {

@@ -8,18 +8,19 @@ import (
 )
 
 const (
-	// syncedLag is how many blocks a node may be behind its peers while it proves its settings,
-	// and provenBlocks how many it must commit like that.
-	syncedLag    = 2
+	// syncedLag is how many blocks a node may be behind its peers and still count as in sync.
+	syncedLag = 2
+	// provenBlocks is for how many blocks a node must stay in sync to prove that its settings work.
 	provenBlocks = 3
-	// trialBlocks replaces provenBlocks for changed settings, whose proof overwrites those that worked.
-	// A node that is far slower than its chain stays within syncedLag for its first few blocks.
+	// trialBlocks replaces provenBlocks for changed settings. They need a longer proof, because they then overwrite
+	// the last working settings. A node that is far slower than its chain stays within syncedLag for its first few
+	// blocks.
 	trialBlocks = 10
-	// A node is not ready once it has been more than maxLag blocks behind for lagPatience.
-	maxLag      = 5
-	lagPatience = 3 * time.Second
-	// A node has stalled when it has made no progress for both stallTime and stallBlocks of its
-	// peers. With the restart that follows, that fits into 60 missed blocks of one second.
+	// A node is not ready once it has been more than maxLag blocks behind for lagGrace.
+	maxLag   = 5
+	lagGrace = 3 * time.Second
+	// A node has stalled when it has made no progress for stallTime, and its peers have committed stallBlocks. At a
+	// block time of one second, the stall and the following restart miss at most 60 blocks.
 	stallTime   = 20 * time.Second
 	stallBlocks = 20
 	// Loading a large database shows no progress, so a node whose RPC has not answered yet gets
@@ -36,23 +37,24 @@ type sample struct {
 	head int64
 }
 
-// progress judges a node by its samples.
+// progress tracks, from a series of samples, whether a node keeps up with its peers.
 type progress struct {
 	started time.Time
-	// usualStartup is how long the node took to answer RPC the last time, and startup this time.
+	// usualStartup is how long the node took to answer RPC at its previous start. startup is that time for this
+	// start, or 0 while the node has not answered.
 	usualStartup, startup time.Duration
 	latest                sample
 	// height is the node's highest block.
 	height int64
-	// advanced is the sample at which the node last gained on its peers or was level with them,
-	// and lag how far behind it was then.
+	// advanced is the last sample in which the node gained on its peers or was in sync. lag is how many blocks it
+	// was behind in that sample.
 	advanced sample
 	lag      int64
-	// syncedAt is the height since which the node is level with its peers; 0 when it is not.
+	// syncedAt is the height since which the node has been in sync. It is 0 while the node is not in sync.
 	syncedAt int64
 	// behindSince is zero while the node is at most maxLag blocks behind.
 	behindSince time.Time
-	start       start
+	start       startActivity
 }
 
 func (p *progress) add(s sample) {
@@ -68,7 +70,10 @@ func (p *progress) add(s sample) {
 	if first {
 		p.startup = max(s.at.Sub(p.started), time.Millisecond)
 	}
-	if first || unmeasured || lag <= syncedLag || lag < p.lag || s.own.CatchingUp && s.own.Height > p.height {
+	gained := lag <= syncedLag || lag < p.lag
+	blockSyncing := s.own.CatchingUp && s.own.Height > p.height
+	madeProgress := gained || blockSyncing
+	if first || unmeasured || madeProgress {
 		p.advanced, p.lag = s, lag
 	}
 	p.height = max(p.height, s.own.Height)
@@ -86,24 +91,25 @@ func (p *progress) add(s sample) {
 	}
 }
 
-// followed reports whether the node has been level with its peers for a number of blocks.
-func (p *progress) followed(blocks int64) bool {
+// stayedInSync reports whether the node has been in sync with its peers for a number of blocks.
+func (p *progress) stayedInSync(blocks int64) bool {
 	return p.syncedAt > 0 && p.height >= p.syncedAt+blocks
 }
 
 // behind returns why the node is too far behind its peers to be ready; empty if it is not.
 func (p *progress) behind() string {
-	if p.behindSince.IsZero() || p.latest.at.Sub(p.behindSince) < lagPatience {
+	if p.behindSince.IsZero() || p.latest.at.Sub(p.behindSince) < lagGrace {
 		return ""
 	}
 	return fmt.Sprintf("at height %d, behind its peers at height %d", p.height, p.latest.head)
 }
 
-// stalled returns how the node has failed to follow its advancing peers; empty if it has not.
+// stalled describes how the node has failed to keep up while its peers advanced. It is empty if the node has not
+// stalled.
 func (p *progress) stalled() string {
-	limit, how := stallTime, fmt.Sprintf("the node did not catch up from height %d", p.height)
+	limit, problem := stallTime, fmt.Sprintf("the node did not catch up from height %d", p.height)
 	if p.startup == 0 {
-		limit, how = limit+startupFactor*p.usualStartup, "the node's RPC did not answer"
+		limit, problem = limit+startupFactor*p.usualStartup, "the node's RPC did not answer"
 	}
 	if p.advanced.head == 0 || p.latest.head-p.advanced.head < stallBlocks || p.latest.at.Sub(p.advanced.at) < limit {
 		return ""
@@ -111,5 +117,5 @@ func (p *progress) stalled() string {
 	if p.startup == 0 && p.stillStarting(limit) {
 		return ""
 	}
-	return fmt.Sprintf("%s while its peers advanced from height %d to %d", how, p.advanced.head, p.latest.head)
+	return fmt.Sprintf("%s while its peers advanced from height %d to %d", problem, p.advanced.head, p.latest.head)
 }

@@ -18,16 +18,18 @@ const readyTimeout = 1500 * time.Millisecond
 // so that the pod is ready as soon as the node is. The hold is below a probe's default timeout.
 const syncHold, syncPoll = 900 * time.Millisecond, 100 * time.Millisecond
 
-// serveReady answers /readyz with 200 while the node has blocks, is not catching up, is not
-// behind its peers, and its consensus has not failed. On a chain that lacks a quorum all nodes
-// stay ready, so that nothing cuts off validators that are needed to resume. It also serves the
-// node's offer of snapshots, its data, and the digest of its settings.
+// serveReady runs rollcall-node's HTTP server. /readyz returns 200 while the node has blocks, is not catching up,
+// is not behind its peers, and has no consensus failure. If the chain halts for lack of a quorum, all nodes stay
+// ready, so that Services still reach the validators that the chain needs to resume. The server also serves the
+// node's list of snapshots, its chain data, and the digest of its settings.
 func serveReady(ctx context.Context, address string, m *monitor) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /readyz", ready(m))
-	mux.Handle("GET "+offerPath, serveOffer(m.trial.c.Home, m.trial.c.configuredInterval()))
+	mux.Handle("GET "+offerPath, serveOffer(m.trial.config.Home, m.trial.config.configuredInterval()))
 	mux.Handle("GET "+nodeapi.DataPath, serveData(m))
-	mux.HandleFunc("GET "+nodeapi.SettingsPath, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, nodeapi.SettingsDigest(m.trial.files())) })
+	mux.HandleFunc("GET "+nodeapi.SettingsPath, func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, nodeapi.SettingsDigest(m.trial.files()))
+	})
 	s := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()
@@ -43,7 +45,7 @@ func ready(m *monitor) http.Handler {
 		if err == nil && n.CatchingUp {
 			n = awaitSynced(r.Context(), client, m.rpc, n)
 		}
-		why := m.unready()
+		why := m.unreadyReason()
 		switch {
 		case err != nil:
 			why = err.Error()

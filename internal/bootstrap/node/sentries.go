@@ -11,15 +11,15 @@ type topology struct {
 	externalAddress string   // p2p.external_address
 }
 
-// topology returns what the user's config.toml specifies. Invalid TOML, which configure reports,
-// specifies nothing.
+// topology reads the user's config.toml. It ignores invalid TOML, which configure reports.
 func (f settingsFiles) topology() (t topology) {
 	own, _ := f.parse("config.toml")
 	p2p := map[string]any{"persistent_peers": "", "external_address": ""}
-	put(map[string]any{"p2p": p2p}, own)
+	mergeSettings(map[string]any{"p2p": p2p}, own)
 	list, _ := p2p["persistent_peers"].(string)
 	for peer := range strings.SplitSeq(list, ",") {
-		if peer = strings.TrimSpace(peer); peer != "" {
+		peer = strings.TrimSpace(peer)
+		if peer != "" {
 			t.peers = append(t.peers, peer)
 		}
 	}
@@ -27,8 +27,9 @@ func (f settingsFiles) topology() (t topology) {
 	return t
 }
 
-// choosePeers returns the user's peers, if there are any, in place of those that were found. A node
-// of a new chain keeps both, because the network's other nodes are the whole chain.
+// choosePeers returns the node's persistent peers. On an existing chain, the user's peers, if any, replace the
+// discovered peers. On a new chain the node uses both, because the network's own nodes are the only nodes of that
+// chain.
 func (c Config) choosePeers(user settingsFiles, found []string) []string {
 	all := user.topology().peers
 	if len(all) > 0 && c.Join.ChainID != "" {
@@ -42,8 +43,9 @@ func (c Config) choosePeers(user settingsFiles, found []string) []string {
 	return all
 }
 
-// keptAddress is the setting that overrides the pod's own address; empty if the user has none.
-func (f settingsFiles) keptAddress() map[string]any {
+// externalAddressSetting returns the user's p2p.external_address, which overrides the pod's IP address. It returns
+// nil if the user has not set it.
+func (f settingsFiles) externalAddressSetting() map[string]any {
 	if address := f.topology().externalAddress; address != "" {
 		return map[string]any{"p2p": map[string]any{"external_address": address}}
 	}

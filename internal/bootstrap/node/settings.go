@@ -14,14 +14,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// defaultsDir is where the program writes its default files.
+// defaultsDir is where the chain binary writes its default files.
 func (c Config) defaultsDir() string { return filepath.Join(c.Memory, "defaults") }
 
-// addressBook is the address book of a node that has all its peers in persistent_peers.
+// addressBook returns the path of the in-memory address book, for a node whose peers are all in persistent_peers.
 func (c Config) addressBook() string { return filepath.Join(c.Memory, "addrbook.json") }
 
 // forgetAddresses removes the address book of a previous container. CometBFT starts its reactors in
-// random order, and PEX dials the book at once. A peer that connects before the consensus reactor has
+// random order, and PEX dials its entries immediately. A peer that connects before the consensus reactor has
 // started never gets this node's votes, so the validator may follow the chain and miss every block.
 // Persistent peers are dialed only after all reactors have started.
 func (c Config) forgetAddresses() error {
@@ -31,15 +31,15 @@ func (c Config) forgetAddresses() error {
 	return nil
 }
 
-// preferred are settings of CometBFT that people may choose otherwise. Rollcall asks what
-// became of a transaction; Celestia's nodes keep neither by default.
-func preferred() map[string]any {
+// indexingDefaults returns the CometBFT settings that Rollcall needs to query the result of a transaction. Users
+// can override them. Celestia's nodes, for example, disable both by default.
+func indexingDefaults() map[string]any {
 	return map[string]any{"tx_index": map[string]any{"indexer": "kv"}, "storage": map[string]any{"discard_abci_responses": false}}
 }
 
-// configure writes the node's settings: the program's defaults, over them what people have
-// set, and over that what the pod decides. They are made anew at each start, so that a new
-// version of the program finds its new settings.
+// configure writes the node's TOML files. The user's settings override the chain binary's defaults, and the
+// settings that depend on the pod override both. The files are generated at each start, so that a new version of
+// the binary gets its new defaults.
 func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool) error {
 	files, err := filepath.Glob(filepath.Join(c.defaultsDir(), "config", "*.toml"))
 	if err != nil {
@@ -54,19 +54,20 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 		if err != nil {
 			return err
 		}
-		own, err := user.parse(name)
+		userSettings, err := user.parse(name)
 		if err != nil {
 			return err
 		}
-		over := []map[string]any{own}
+		layers := []map[string]any{userSettings}
 		if name == "config.toml" {
-			over = []map[string]any{preferred(), own, c.decided(c.choosePeers(user, peers), remoteSigner), user.keptAddress()}
+			podSettings := c.podSettings(c.choosePeers(user, peers), remoteSigner)
+			layers = []map[string]any{indexingDefaults(), userSettings, podSettings, user.externalAddressSetting()}
 		}
 		if name == "app.toml" {
-			over = []map[string]any{c.snapshotDefaults(all, own), own, c.plannedHalt()}
+			layers = []map[string]any{c.snapshotDefaults(all, userSettings), userSettings, c.plannedHalt()}
 		}
-		for _, settings := range over {
-			put(all, settings)
+		for _, settings := range layers {
+			mergeSettings(all, settings)
 		}
 		text, err := toml.Marshal(all)
 		if err != nil {
@@ -79,8 +80,8 @@ func (c Config) configure(user settingsFiles, peers []string, remoteSigner bool)
 	return c.forgetAddresses()
 }
 
-// decided are the settings of CometBFT that override the user's.
-func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
+// podSettings returns the CometBFT settings that depend on the pod. They override the user's settings.
+func (c Config) podSettings(peers []string, remoteSigner bool) map[string]any {
 	at := func(port int) string { return fmt.Sprintf("%s:%d", c.Listen, port) }
 	all := map[string]any{
 		"moniker":                 c.Name,
@@ -88,26 +89,29 @@ func (c Config) decided(peers []string, remoteSigner bool) map[string]any {
 		"node_key_file":           filepath.Join(c.keysDir(), genesis.NodeEntry),
 		"rpc":                     map[string]any{"laddr": "tcp://" + at(RPCPort)},
 		"p2p": map[string]any{
-			"laddr": "tcp://" + at(P2PPort), "external_address": fmt.Sprintf("%s:%d", c.IP, P2PPort), "persistent_peers": strings.Join(peers, ","),
-			// Pods' addresses are private, and may be one machine's.
-			"addr_book_strict": false, "allow_duplicate_ip": true,
+			"laddr":            "tcp://" + at(P2PPort),
+			"external_address": fmt.Sprintf("%s:%d", c.IP, P2PPort),
+			"persistent_peers": strings.Join(peers, ","),
+			// Pod IP addresses are private, and several nodes may connect from the same address.
+			"addr_book_strict":   false,
+			"allow_duplicate_ip": true,
 		},
 		"instrumentation": map[string]any{"prometheus": true, "prometheus_listen_addr": at(MetricsPort)},
 	}
 	if c.Join.ChainID == "" {
-		// Not on the volume: a book of former pods' addresses keeps CometBFT from dialling the
-		// present ones. A node that has joined finds its chain by what it has written there.
-		put(all, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBook()}})
+		// The address book is kept in memory, because the addresses of former pods would keep CometBFT from dialing
+		// the current pods. A node on an existing chain keeps the book on its volume, and needs it to find peers.
+		mergeSettings(all, map[string]any{"p2p": map[string]any{"addr_book_file": c.addressBook()}})
 	}
 	if remoteSigner {
 		all["priv_validator_laddr"] = "tcp://" + at(SignerPort)
-		// The volume's state stays what it is: that of a key of its own.
+		// The signing state on the volume belongs to a local key, and must stay unchanged.
 		all["priv_validator_state_file"] = filepath.Join(c.keysDir(), "unused_state.json")
 	}
 	return all
 }
 
-// plannedHalt is the setting of app.toml for an upgrade without a vote.
+// plannedHalt returns the halt-height setting of app.toml, for an upgrade without a governance proposal.
 func (c Config) plannedHalt() map[string]any {
 	if c.HaltHeight == 0 {
 		return nil
@@ -115,7 +119,7 @@ func (c Config) plannedHalt() map[string]any {
 	return map[string]any{"halt-height": c.HaltHeight}
 }
 
-// CheckSettings refuses settings that can't be read.
+// CheckSettings returns an error if a settings file in dir is unreadable or is not valid TOML.
 func CheckSettings(dir string) error {
 	files, err := readSettingsFiles(dir)
 	if err != nil {
@@ -144,33 +148,35 @@ func readSettings(path, title string) (map[string]any, error) {
 
 func parseSettings(raw []byte, title string) (map[string]any, error) {
 	all := map[string]any{}
-	var wrong *toml.DecodeError
-	if err := toml.Unmarshal(raw, &all); errors.As(err, &wrong) {
-		line, _ := wrong.Position()
+	err := toml.Unmarshal(raw, &all)
+	var syntaxErr *toml.DecodeError
+	if errors.As(err, &syntaxErr) {
+		line, _ := syntaxErr.Position()
 		return nil, fault.New(fault.Config, "%s, line %d: invalid TOML: %w", title, line, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fault.New(fault.Config, "%s: invalid TOML: %w", title, err)
 	}
 	return all, nil
 }
 
-// plainName is the form in which keys are compared: chains write the same name with dashes or with underscores.
-func plainName(name string) string { return strings.ReplaceAll(name, "-", "_") }
+// normalizeKey is the form in which keys are compared: chains write the same name with dashes or with underscores.
+func normalizeKey(name string) string { return strings.ReplaceAll(name, "-", "_") }
 
-// put lays settings over others.
-func put(into, from map[string]any) {
+// mergeSettings copies settings recursively, and overwrites existing values. An existing key keeps its spelling.
+func mergeSettings(into, from map[string]any) {
 	known := map[string]string{}
 	for name := range into {
-		known[plainName(name)] = name
+		known[normalizeKey(name)] = name
 	}
 	for name, value := range from {
-		if is, ok := known[plainName(name)]; ok {
-			name = is
+		if existingName, ok := known[normalizeKey(name)]; ok {
+			name = existingName
 		}
-		object, isObject := into[name].(map[string]any)
-		own, ownIsObject := value.(map[string]any)
-		if isObject && ownIsObject {
-			put(object, own)
+		table, isTable := into[name].(map[string]any)
+		override, overrideIsTable := value.(map[string]any)
+		if isTable && overrideIsTable {
+			mergeSettings(table, override)
 			continue
 		}
 		into[name] = value

@@ -18,29 +18,31 @@ import (
 )
 
 const (
-	// verifyBlocks must follow a snapshot: the light client reads two more headers and their commits.
+	// verifyBlocks is how many blocks must follow a snapshot. The light client reads two more headers and their
+	// commits.
 	verifyBlocks = 3
-	// lightServers bounds the nodes that the light client compares.
+	// lightServers is the maximum number of RPC servers for the light client.
 	lightServers = 3
 )
 
-// sibling is a synced node of the same network.
+// sibling is another node of the same ValidatorNetwork that is in sync with the chain.
 type sibling struct {
 	peer
-	offer *offer // nil if its rollcall-node did not answer
+	offer *snapshotOffer // nil if its rollcall-node did not answer
 }
 
-// history is what the siblings report about the chain's past.
-type history struct {
-	siblings []sibling // the most advanced first
+// siblingReport is what the siblings report about the chain: its height, its last upgrade, and the available blocks
+// and snapshots.
+type siblingReport struct {
+	siblings []sibling // highest block first
 	head     int64     // 0 if no synced sibling has answered
 	upgrade  int64     // the height of the last upgrade; 0 if there was none
-	earliest int64     // the lowest block that a peer has; 0 if one has all blocks
+	earliest int64     // the lowest block that any peer has; 0 if a peer has all blocks
 }
 
-func (s subject) history(ctx context.Context) (h history) {
-	client := comet.New(comet.WithTimeout(askTimeout))
-	peers, _ := s.survey(ctx, client) // without an answer nothing is known to be missing
+func (n localNode) querySiblings(ctx context.Context) (h siblingReport) {
+	client := comet.New(comet.WithTimeout(requestTimeout))
+	peers, _ := n.queryPeers(ctx, client) // if no peer responds, the report is empty
 	peers = slices.DeleteFunc(peers, func(p peer) bool { return p.Height == 0 })
 	for _, p := range peers {
 		if !p.CatchingUp {
@@ -52,7 +54,7 @@ func (s subject) history(ctx context.Context) (h history) {
 	}
 	var asked sync.WaitGroup
 	for i := range h.siblings {
-		asked.Go(func() { h.siblings[i].offer = askOffer(ctx, h.siblings[i].name) })
+		asked.Go(func() { h.siblings[i].offer = fetchOffer(ctx, h.siblings[i].name) })
 	}
 	h.head, h.upgrade = h.siblings[0].Height, resync.LastUpgrade(ctx, client, h.siblings[0].rpc)
 	asked.Wait()
@@ -61,7 +63,8 @@ func (s subject) history(ctx context.Context) (h history) {
 			h.upgrade = max(h.upgrade, p.offer.HaltedAt)
 		}
 	}
-	if lowest := slices.MinFunc(peers, func(a, b peer) int { return cmp.Compare(a.Earliest, b.Earliest) }); lowest.Earliest > max(1, s.initialHeight) {
+	lowest := slices.MinFunc(peers, func(a, b peer) int { return cmp.Compare(a.Earliest, b.Earliest) })
+	if lowest.Earliest > max(1, n.initialHeight) {
 		h.earliest = lowest.Earliest
 	}
 	return h
@@ -77,8 +80,8 @@ func (e *outdatedError) Error() string {
 	return fmt.Sprintf("the chain data ends at height %d, but %s", e.height, e.why)
 }
 
-// outdates returns nil if a node at a height can catch up block by block.
-func (h history) outdates(height int64) *outdatedError {
+// checkCatchUp returns an error if a node at the given height cannot catch up block by block.
+func (h siblingReport) checkCatchUp(height int64) *outdatedError {
 	switch {
 	case resync.Predates(height, h.upgrade):
 		return &outdatedError{height, fmt.Sprintf("the chain was upgraded at height %d", h.upgrade)}
@@ -97,7 +100,7 @@ type snapshot struct {
 }
 
 // snapshot returns the newest snapshot that the current binary can restore; the zero value if there is none.
-func (h history) snapshot() (newest snapshot) {
+func (h siblingReport) snapshot() (newest snapshot) {
 	verifies := func(p sibling, height int64) bool {
 		return p.Earliest <= height && height+verifyBlocks <= p.Height && p.Height+maxLag >= h.head
 	}
@@ -120,12 +123,13 @@ func (h history) snapshot() (newest snapshot) {
 }
 
 // interval returns the shortest snapshot interval of the siblings, and whether any has answered.
-func (h history) interval() (blocks int64, known bool) {
+func (h siblingReport) interval() (blocks int64, known bool) {
 	for _, p := range h.siblings {
 		if p.offer == nil {
 			continue
 		}
-		if known = true; p.offer.Interval > 0 && (blocks == 0 || p.offer.Interval < blocks) {
+		known = true
+		if p.offer.Interval > 0 && (blocks == 0 || p.offer.Interval < blocks) {
 			blocks = p.offer.Interval
 		}
 	}
@@ -133,49 +137,53 @@ func (h history) interval() (blocks int64, known bool) {
 }
 
 // awaitSnapshot waits until a sibling offers a snapshot from after the last upgrade. The siblings
-// belong to the same owner, so the block of one of them is trusted.
-func (d supplier) awaitSnapshot(ctx context.Context, r nodeapi.Resync) (source, error) {
-	archive := remedy.New("or use an archive: %s", remedy.Resync(d.c.Name).With(operation.ParamSnapshot, "URL"))
+// belong to the same owner, so a block from a single sibling is trusted.
+func (d dataSupplier) awaitSnapshot(ctx context.Context, request nodeapi.Resync) (trustSource, error) {
+	archive := remedy.New("or use an archive: %s", remedy.Resync(d.config.Name).With(operation.ParamSnapshot, "URL"))
 	var first int64
 	var reported time.Time
 	answered := time.Now()
-	for range ticks(ctx, askEvery) {
-		h := d.peers.history(ctx)
-		h.upgrade = max(h.upgrade, r.UpgradeHeight)
-		if from, found := trust(ctx, h); found {
+	for range ticks(ctx, retryEvery) {
+		h := d.local.querySiblings(ctx)
+		h.upgrade = max(h.upgrade, request.UpgradeHeight)
+		if from, found := trustNewestSnapshot(ctx, h); found {
 			return from, nil
 		}
 		interval, known := h.interval()
 		detail := "waiting for a synced peer to report its snapshots"
-		switch first = cmp.Or(first, h.head); {
-		case !known && (len(d.peers.hosts) == 0 || time.Since(answered) > d.c.Wait):
-			return source{}, fault.New(fault.Transient, "no synced peer reports its state sync snapshots on port %d", ReadyPort).
+		first = cmp.Or(first, h.head)
+		switch {
+		case !known && (len(d.local.peerHosts) == 0 || time.Since(answered) > d.config.Wait):
+			return trustSource{}, fault.New(fault.Transient, "no synced peer reports its state sync snapshots on port %d", ReadyPort).
 				Hint("check the other nodes with %s, %s", remedy.Status(), archive)
-		case !known:
+		case !known: // keep waiting
 		case interval == 0 || h.head > first+2*interval+stallBlocks:
-			return source{}, fault.New(fault.Refused, "no peer offers a state sync snapshot").
-				Hint("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run %s, %s", remedy.Roll(), archive)
+			return trustSource{}, fault.New(fault.Refused, "no peer offers a state sync snapshot").
+				Hint("set state-sync.snapshot-interval in app.toml of ConfigMap chain-settings and run %s, %s",
+					remedy.Roll(), archive)
 		default:
 			next := (max(h.head-verifyBlocks, h.upgrade-1)/interval + 1) * interval
-			answered, detail = time.Now(), fmt.Sprintf("no peer offers a usable snapshot yet: the next one is due at height %d, and the chain is at %d", next, h.head)
+			answered = time.Now()
+			detail = fmt.Sprintf("no peer offers a usable snapshot yet: the next one is due at height %d, and the chain is at %d",
+				next, h.head)
 		}
 		if time.Since(reported) >= resync.ReportEvery {
 			reported = time.Now()
-			d.volume.Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.WaitingForSnapshot, Detail: detail})
+			d.volume.Report(nodeapi.Sync{ID: request.ID, Phase: nodeapi.WaitingForSnapshot, Detail: detail})
 		}
 	}
-	return source{}, fmt.Errorf("wait for a snapshot: %w", context.Cause(ctx))
+	return trustSource{}, fmt.Errorf("wait for a snapshot: %w", context.Cause(ctx))
 }
 
-// trust returns the block of the newest usable snapshot. The light client verifies later snapshots
-// from there, too.
-func trust(ctx context.Context, h history) (from source, found bool) {
+// trustNewestSnapshot returns the block of the newest usable snapshot as the trusted block. The light client can
+// verify later snapshots from that block too.
+func trustNewestSnapshot(ctx context.Context, h siblingReport) (from trustSource, found bool) {
 	newest := h.snapshot()
 	height, servers := newest.height, newest.servers
 	if height == 0 {
 		return from, false
 	}
-	hash, _, err := comet.New(comet.WithTimeout(askTimeout)).BlockHash(ctx, servers[0].rpc, height)
+	hash, _, err := comet.New(comet.WithTimeout(requestTimeout)).BlockHash(ctx, servers[0].rpc, height)
 	if len(servers) == 1 { // CometBFT requires two entries
 		servers = append(servers, servers[0])
 	}

@@ -39,7 +39,7 @@ func TestAVolumeOfRelease149a465(t *testing.T) {
 	require.FileExists(t, c.Home+"/saw-config.toml", "the chain binary has started")
 	require.Contains(t, log.Sync.Detail, "no synced peer reports", "the stored result of the request")
 	require.Equal(t, "previous\n", string(read(t, c.Home, "data/application.db/mark")))
-	for _, file := range []func(string) string{identityFile, stateFile, releaseFile} {
+	for _, file := range []func(string) string{identityFile, stateFile, handoverFile} {
 		require.Equal(t, read(t, file(stored)), read(t, file(c.Home)))
 	}
 }

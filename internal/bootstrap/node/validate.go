@@ -20,12 +20,12 @@ import (
 // SkipValidation is the subcommand that makes ValidateGenesis accept any genesis.
 const SkipValidation = "none"
 
-// validateCommands are the names that releases of the Cosmos SDK and their chains use.
+// validateCommands are the subcommands that validate a genesis in various Cosmos SDK releases and chains.
 var validateCommands = [][]string{{"genesis", "validate"}, {"genesis", "validate-genesis"}, {"validate-genesis"}, {"validate"}}
 
-// ValidateGenesis has the chain binary validate the draft genesis in dir, and copies an accepted
-// draft to genesis.ValidatedFile. Without a draft the network has its genesis already. An empty
-// subcommand tries the usual ones.
+// ValidateGenesis runs the chain binary to validate the draft genesis in dir, and copies a valid draft to
+// genesis.ValidatedFile. It does nothing if there is no draft, which means that the network already has a genesis.
+// If subcommand is empty, it tries validateCommands in order.
 func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log *slog.Logger) error {
 	draft := filepath.Join(dir, genesis.DraftFile)
 	text, err := os.ReadFile(draft)
@@ -45,7 +45,7 @@ func ValidateGenesis(ctx context.Context, c Config, subcommand, dir string, log 
 }
 
 func (c Config) validate(ctx context.Context, chosen []string, draft string, log *slog.Logger) error {
-	program, err := findProgram(c.Program)
+	binary, err := findBinary(c.Program)
 	if err != nil {
 		return err
 	}
@@ -54,10 +54,11 @@ func (c Config) validate(ctx context.Context, chosen []string, draft string, log
 		commands = [][]string{chosen}
 	}
 	for _, words := range commands {
-		var out output
+		var out logScanner
 		lines := &stream{to: os.Stderr, out: &out}
-		raw, err := exec.CommandContext(ctx, program, slices.Concat(words, []string{draft, "--home", c.defaultsDir()})...).CombinedOutput()
-		command, printed := filepath.Base(program)+" "+strings.Join(words, " "), string(raw)
+		args := slices.Concat(words, []string{draft, "--home", c.defaultsDir()})
+		raw, err := exec.CommandContext(ctx, binary, args...).CombinedOutput()
+		command, printed := filepath.Base(binary)+" "+strings.Join(words, " "), string(raw)
 		// A command group answers an unknown subcommand with an error, or with its help and exit code 0.
 		unknown := strings.Contains(printed, "unknown command") || strings.Contains(printed, "Available Commands:")
 		switch {
@@ -74,8 +75,10 @@ func (c Config) validate(ctx context.Context, chosen []string, draft string, log
 		_, _ = lines.Write(raw)
 		lines.flush()
 		return fault.New(fault.Config, "%s rejects the genesis, which was not stored: %s", command, out.symptoms().explain()).
-			Hint("correct genesis.yaml in ConfigMap chain-settings; if the check itself is wrong, add --validate=%s to this container in the genesis Job", SkipValidation)
+			Hint("correct genesis.yaml in ConfigMap chain-settings; "+
+				"if the check itself is wrong, add --validate=%s to this container in the genesis Job", SkipValidation)
 	}
-	log.Warn("the genesis is not validated: the chain binary has none of the usual commands; name its command with --validate", "binary", c.Program)
+	log.Warn("the genesis is not validated: the chain binary has none of the usual commands; name its command with --validate",
+		"binary", c.Program)
 	return nil
 }

@@ -13,71 +13,78 @@ import (
 )
 
 const (
-	// confirmBlocks must be stored on new data: the second block's header confirms the app hash that
-	// the node has computed for the first.
+	// confirmBlocks is how many blocks the node must commit on new data. The second block's header confirms the app
+	// hash that the node has computed for the first.
 	confirmBlocks = 2
-	// A node stays with new data that no block can prove once it has been level with its peers for
-	// levelTime, and their last block is older than haltAge. The previous data remains set aside.
+	// On a halted chain no block can prove new data. The node accepts the data once it has been at its peers'
+	// height for levelTime, and the last block is older than haltAge. The previous data is not deleted then.
 	levelTime = 10 * time.Second
 	haltAge   = 90 * time.Second
 )
 
-// verification follows a node until its chain data is proven to work. It then deletes the previous
-// data that a resync has set aside.
+// verification tracks a node after a resync, until the new chain data is proven to work. The previous data, which
+// the resync has moved aside, can then be deleted.
 type verification struct {
 	volume *resync.Volume
-	id     string // of the request
+	id     string // ID of the resync request; empty without a request
 	// patience bounds the time without a new block while the peers are ahead.
 	patience time.Duration
 
-	first, height      int64
-	advanced, reported time.Time
-	confirmed          bool
+	first, height int64     // the node's first and latest height on the new data
+	advanced      time.Time // when height last increased
+	reported      time.Time // when report last logged
+	confirmed     bool      // new blocks have proven the data
 	// hasNextBlocks is true if the peers are known to have every block after the new data.
 	hasNextBlocks bool
 }
 
-// afterOptionalSync lets the blocks after a sibling's snapshot prove it, so that the proof delays no scale-up.
-func (y *verification) afterOptionalSync(firstBlock int64) {
-	y.first, y.hasNextBlocks = firstBlock, true
+// afterOptionalSync accepts the blocks right after the snapshot as proof, even while the node is catching up. The
+// proof then does not delay a scale-up.
+func (v *verification) afterOptionalSync(firstBlock int64) {
+	v.first, v.hasNextBlocks = firstBlock, true
 }
 
 // observe returns an error if the volume has unproven data that does not work.
-func (y *verification) observe(s sample, seen symptoms) error {
-	if s.own != nil && s.own.Height > y.height {
-		if y.first == 0 {
-			y.first = s.own.Height
+func (v *verification) observe(s sample, seen symptoms) error {
+	if s.own != nil && s.own.Height > v.height {
+		if v.first == 0 {
+			v.first = s.own.Height
 		}
-		y.height, y.advanced = s.own.Height, s.at
+		v.height, v.advanced = s.own.Height, s.at
 	}
-	level := s.own != nil && y.height > 0 && !s.own.CatchingUp && s.head-y.height <= syncedLag
+	running := s.own != nil && v.height > 0
+	inSync := running && !s.own.CatchingUp && s.head-v.height <= syncedLag
+	noRecentBlock := inSync && s.at.Sub(v.advanced) > levelTime && s.at.Sub(s.own.BlockTime) > haltAge
+	farBehind := v.height > 0 && s.head-v.height > maxLag
 	switch {
-	case y.volume.Verifying() && seen.consensusFailed && blamesData(seen):
+	case v.volume.Verifying() && seen.consensusFailed && blamesData(seen):
 		return fault.New(fault.Refused, "consensus has failed on the new data: %s", seen.cause).Hint("use another snapshot")
-	case (level || y.hasNextBlocks) && y.height >= y.first+confirmBlocks:
-		y.confirmed = true
-		return y.volume.Accept()
-	case !y.volume.Verifying() || s.own == nil:
-	case level && s.head <= y.height && s.at.Sub(y.advanced) > levelTime && s.at.Sub(s.own.BlockTime) > haltAge:
-		return y.volume.Accept()
-	case y.height > 0 && s.head-y.height > maxLag && s.at.Sub(y.advanced) > y.patience && !seen.migrating:
-		return fault.New(fault.Refused, "the node has not advanced from height %d of the new data for %s, and its peers are at height %d", y.height, y.patience, s.head).
-			Hint("use a newer snapshot, or add a peer that has block %d", y.height+1)
+	case (inSync || v.hasNextBlocks) && v.height >= v.first+confirmBlocks:
+		v.confirmed = true
+		return v.volume.Accept()
+	case !v.volume.Verifying() || s.own == nil:
+		return nil
+	case noRecentBlock && s.head <= v.height: // the chain is halted
+		return v.volume.Accept()
+	case farBehind && s.at.Sub(v.advanced) > v.patience && !seen.migrating:
+		return fault.New(fault.Refused, "the node has not advanced from height %d of the new data for %s, and its peers are at height %d",
+			v.height, v.patience, s.head).
+			Hint("use a newer snapshot, or add a peer that has block %d", v.height+1)
 	}
 	return nil
 }
 
-// report logs the progress of the request, or repeats its result: a step reads only the end of a
-// long log. requested reports whether a step may still wait for that.
-func (y *verification) report(now time.Time, requested func() bool) {
-	if y.id == "" || now.Sub(y.reported) < resync.ReportEvery {
+// report logs the progress of the resync request. It repeats the result of a finished request, because a step reads
+// only the end of a long log. requested reports whether a step may still wait for that result.
+func (v *verification) report(now time.Time, requested func() bool) {
+	if v.id == "" || now.Sub(v.reported) < resync.ReportEvery {
 		return
 	}
-	y.reported = now
-	if end, finished := y.volume.Result(y.id); finished && requested() {
-		y.volume.Report(end)
-	} else if y.volume.Verifying() {
-		y.volume.Report(nodeapi.Sync{ID: y.id, Phase: nodeapi.Verifying, Detail: "waiting for the node to execute new blocks"})
+	v.reported = now
+	if result, finished := v.volume.Result(v.id); finished && requested() {
+		v.volume.Report(result)
+	} else if v.volume.Verifying() {
+		v.volume.Report(nodeapi.Sync{ID: v.id, Phase: nodeapi.Verifying, Detail: "waiting for the node to execute new blocks"})
 	}
 }
 
@@ -88,41 +95,44 @@ func blamesData(seen symptoms) bool {
 
 // verifyData passes a sample to the verification, and deletes the previous data after the proof.
 func (m *monitor) verifyData(s sample, seen symptoms) error {
-	y := m.verifying
-	if y == nil {
+	v := m.verifying
+	if v == nil {
 		return nil
 	}
-	confirmed := y.confirmed
-	if err := y.observe(s, seen); err != nil {
+	confirmed := v.confirmed
+	if err := v.observe(s, seen); err != nil {
 		return err
 	}
-	m.unverified.Store(y.volume.Revertible())
-	y.report(s.at, func() bool { return m.trial.c.readRequest(quiet).ID == y.id })
-	if y.confirmed && !confirmed {
-		if err := y.volume.Discard(); err != nil { // the next start tries again
+	m.unverified.Store(v.volume.Revertible())
+	v.report(s.at, func() bool { return m.trial.config.readRequest(quiet).ID == v.id })
+	if v.confirmed && !confirmed {
+		if err := v.volume.Discard(); err != nil { // the next start tries again
 			m.log.Warn("failed to delete the previous chain data", "error", err)
 		}
 	}
 	return nil
 }
 
-// revert returns to the previous data if the daemon has failed on the new data of a request. It
-// returns nil if it has not. The container then ends, so that the next log begins with the result.
-func (m *monitor) revert(ctx context.Context, e exit) error {
-	y, cause := m.verifying, m.failure
-	if y == nil || !y.volume.Revertible() || ctx.Err() != nil {
+// revert rolls back to the previous data if the chain binary has failed on the new data of a resync. It then
+// returns an error, which ends the container, so that the next container's log begins with the result. It returns
+// nil if there is nothing to roll back.
+func (m *monitor) revert(ctx context.Context, e exitStatus) error {
+	v, cause := m.verifying, m.failure
+	if v == nil || !v.volume.Revertible() || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed
 	}
-	if cause == nil && e.code != 0 && !e.signaled && m.stall == "" && blamesData(m.output.symptoms()) {
+	crashed := e.code != 0 && !e.signaled && m.stall == ""
+	if cause == nil && crashed && blamesData(m.output.symptoms()) {
 		cause = fault.New(fault.Refused, "the node failed on the new data: %s", e).Hint("use another snapshot")
 	}
 	if cause == nil {
 		return nil
 	}
-	if deleted, err := y.volume.MakeRoom(cause); deleted || err != nil {
-		return errors.Join(err, fault.New(fault.Transient, "the volume is full, so the previous data is deleted and the node starts again: %s", cause.Error()))
+	if deleted, err := v.volume.MakeRoom(cause); deleted || err != nil {
+		return errors.Join(err, fault.New(fault.Transient,
+			"the volume is full, so the previous data is deleted and the node starts again: %s", cause.Error()))
 	}
-	if err := y.volume.Refuse(y.id, cause); err != nil {
+	if err := v.volume.Refuse(v.id, cause); err != nil {
 		return fmt.Errorf("return to the previous chain data: %w", err)
 	}
 	// The cause is not wrapped: it describes data that the volume does not have any more.

@@ -77,12 +77,12 @@ func TestOnlyNewBlocksDeleteThePreviousData(t *testing.T) {
 	} {
 		home := t.TempDir()
 		v := resynced(t, home)
-		m := &monitor{trial: trial{c: Config{Home: home}}, log: quiet, verifying: &verification{volume: v, id: "x", patience: 2 * time.Minute}}
+		m := &monitor{trial: settingsTrial{config: Config{Home: home}}, log: quiet, verifying: &verification{volume: v, id: "x", patience: 2 * time.Minute}}
 		m.output.scan(scene.log)
 		for second := int64(0); second < 1800 && m.failure == nil; second++ {
 			m.failure = m.verifyData(sample{at: start.Add(time.Duration(second) * time.Second), own: scene.own(second), head: scene.head(second)}, m.output.symptoms())
 		}
-		require.Equal(t, scene.result == nodeapi.Refused, m.revert(t.Context(), exit{signaled: true}) != nil, name)
+		require.Equal(t, scene.result == nodeapi.Refused, m.revert(t.Context(), exitStatus{signaled: true}) != nil, name)
 		end, _ := v.Result("x")
 		require.Equal(t, scene.result, end.Phase, name)
 		for _, dir := range []string{".", "old-data/x"} {
@@ -90,7 +90,7 @@ func TestOnlyNewBlocksDeleteThePreviousData(t *testing.T) {
 			require.Equal(t, dir == scene.want, err == nil, "%s: %s", name, dir)
 		}
 		if scene.result != nodeapi.Refused {
-			require.Equal(t, scene.result == "", m.unready() != "", name)
+			require.Equal(t, scene.result == "", m.unreadyReason() != "", name)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestAHealthyNodeSparesPublicNodes(t *testing.T) {
 	t.Parallel()
 	for _, failing := range []string{"", "http://b"} {
 		synctest.Test(t, func(t *testing.T) {
-			m := &monitor{trial: trial{c: Config{Join: Join{ChainID: "live-1"}}}, peers: subject{hosts: []string{"http://a", "http://b", "http://c"}}, proven: true}
+			m := &monitor{trial: settingsTrial{config: Config{Join: Join{ChainID: "live-1"}}}, local: localNode{peerHosts: []string{"http://a", "http://b", "http://c"}}, proven: true}
 			m.progress.latest.own = &chains.Node{Height: 1000}
 			day, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 			defer cancel()

@@ -13,10 +13,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// identity is what a volume belongs to. It is kept beside the signing state, which is only
-// right for this key on this chain.
+// identity names the consensus key and the chain that a volume belongs to. It is stored next to the signing state,
+// which is valid only for that key on that chain.
 type identity struct {
-	ConsensusAddress string `json:"consensus_address"` // uppercase hex; empty while only a remote signer's key was used
+	ConsensusAddress string `json:"consensus_address"` // uppercase hex; empty if the node has only used a remote signer
 	GenesisSHA256    string `json:"genesis_sha256"`    // of genesis.json, in hex
 }
 
@@ -24,7 +24,7 @@ func identityFile(home string) string { return filepath.Join(home, "data", "iden
 
 func stateFile(home string) string { return filepath.Join(home, "data", "priv_validator_state.json") }
 
-// readIdentity returns what the volume belongs to, and false if it is new.
+// readIdentity returns the volume's identity. claimed is false for a new volume, which has none.
 func readIdentity(home string) (id identity, claimed bool, err error) {
 	raw, err := os.ReadFile(identityFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -39,9 +39,8 @@ func readIdentity(home string) (id identity, claimed bool, err error) {
 	return id, true, nil
 }
 
-// lastSigned is the height in the volume's signing state, 0 without any, and whether the state
-// holds a signature. A state that can't be read is an error, since guessing could lead to a
-// double signature.
+// lastSigned returns the height in the volume's signing state, or 0 if there is no state. It also reports whether
+// the state holds a signature. An unreadable state is an error, because a guess could lead to double signing.
 func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	raw, err := os.ReadFile(stateFile(home))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,8 +60,8 @@ func lastSigned(home string) (height int64, hasSignature bool, err error) {
 	return state.Height, state.Signature != "", nil
 }
 
-// volume is what a volume records about its consensus key.
-type volume struct {
+// volumeKeyState is what a volume records about its consensus key.
+type volumeKeyState struct {
 	owner        string // the key's address; empty if the volume never had a private key
 	lastSigned   int64
 	hasSignature bool
@@ -71,34 +70,38 @@ type volume struct {
 }
 
 // checkVolume refuses a volume that belongs to another chain or is damaged.
-func checkVolume(home, name, genesisSHA256 string) (v volume, err error) {
-	have, claimed, err := readIdentity(home)
+func checkVolume(home, name, genesisSHA256 string) (v volumeKeyState, err error) {
+	stored, claimed, err := readIdentity(home)
 	if err != nil {
 		return v, err
 	}
-	if claimed && have.GenesisSHA256 != genesisSHA256 {
-		return v, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)", name, have.GenesisSHA256, genesisSHA256).
+	if claimed && stored.GenesisSHA256 != genesisSHA256 {
+		return v, fault.New(fault.Refused, "the volume of %s belongs to another network (genesis %.12s, not %.12s)",
+			name, stored.GenesisSHA256, genesisSHA256).
 			Hint("delete the PersistentVolumeClaim to join the new network")
 	}
-	v.owner = have.ConsensusAddress
+	v.owner = stored.ConsensusAddress
 	v.lastSigned, v.hasSignature, err = lastSigned(home)
-	switch _, missing := os.Stat(stateFile(home)); {
-	case err != nil:
+	_, statErr := os.Stat(stateFile(home))
+	switch {
+	case err != nil: // the state is unreadable
 	case !claimed && v.lastSigned > 0:
 		err = fault.New(fault.Refused, "the volume of %s has signed with an unknown key before", name).Hint("run: %s", remedy.Resync(name))
-	case claimed && missing != nil:
-		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, missing).Hint("restore the volume, or run: %s", remedy.Resync(name))
+	case claimed && statErr != nil:
+		err = fault.New(fault.Refused, "the signing state of %s is lost: %w", name, statErr).
+			Hint("restore the volume, or run: %s", remedy.Resync(name))
 	}
 	v.stateLost = err != nil
 	return v, err
 }
 
-// claimVolume records the volume's owner and makes its signing state. The state goes first: a
-// claimed volume without one counts as damaged. A remote signer's key never claims one that
-// belongs to a key already.
+// claimVolume writes the volume's identity, and creates an empty signing state if there is none. The state is
+// written first, because a volume with an identity but no state counts as damaged. A start with a remote signer
+// never overwrites an existing identity.
 func claimVolume(home string, id identity) error {
-	have, claimed, err := readIdentity(home)
-	if err != nil || claimed && (have == id || id.ConsensusAddress == "") {
+	stored, claimed, err := readIdentity(home)
+	keepIdentity := claimed && (stored == id || id.ConsensusAddress == "")
+	if err != nil || keepIdentity {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Join(home, "data"), 0o700); err != nil {

@@ -9,30 +9,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// sustained is the number of busy intervals in a row that count as work. A daemon that hangs still collects
-// its garbage and saves its address book from time to time.
-const sustained = 3
+// minBusyStreak is the number of consecutive busy intervals that count as work. A chain binary that hangs is still
+// busy now and then, when it collects garbage or saves its address book.
+const minBusyStreak = 3
 
-// workMeter adds up the time for which a daemon has worked on its start.
+// workMeter adds up the time for which a starting chain binary has been busy.
 type workMeter struct {
-	before work
+	before resourceUsage
 	streak int
 	busy   time.Duration
 }
 
-// add takes the measurement of one interval. responds is true once the daemon serves requests and peers.
-func (w *workMeter) add(now work, responds bool) {
-	if responds && now.exceedsServing(w.before) || !responds && now.exceeds(w.before) {
+// add takes the measurement of one interval. responds is true once the chain binary serves requests and peers.
+func (w *workMeter) add(now resourceUsage, responds bool) {
+	busy := now.exceeds(w.before)
+	if responds {
+		busy = now.exceedsServing(w.before)
+	}
+	if busy {
 		w.streak++
 	} else {
 		w.streak = 0
 	}
-	if w.before = now; w.streak >= sustained {
+	w.before = now
+	if w.streak >= minBusyStreak {
 		w.busy += workEvery
 	}
 }
 
-// startPhase names the work of a daemon that has no block yet; empty if it only waits for its peers.
+// startPhase describes what a chain binary without a block is doing. It is empty if the binary only waits for its
+// peers.
 func startPhase(seen symptoms, responds bool) string {
 	switch {
 	case seen.sync.Restoring():
@@ -45,7 +51,8 @@ func startPhase(seen symptoms, responds bool) string {
 	return "loading the chain data"
 }
 
-// reportWork logs the work of a slow start until the node has a block. A run waits for as long as that work grows.
+// reportWork logs the progress of a slow start until the node has a block. A step that waits for the node extends
+// its timeout while the reported busy time grows.
 func (m *monitor) reportWork(ctx context.Context) {
 	var meter workMeter
 	reported := time.Now()
@@ -60,7 +67,8 @@ func (m *monitor) reportWork(ctx context.Context) {
 		if phase == "" {
 			continue
 		}
-		if meter.add(workOf(os.Getpid()), responds); time.Since(reported) >= resync.ReportEvery {
+		meter.add(usageOf(os.Getpid()), responds)
+		if time.Since(reported) >= resync.ReportEvery {
 			reported = time.Now()
 			m.log.Info(nodeapi.WorkMessage, "work", nodeapi.Work{Phase: phase, BusySeconds: int64(meter.busy / time.Second)})
 		}

@@ -17,7 +17,7 @@ func TestAStateSyncSearchesForTwiceTheWait(t *testing.T) {
 	provider := chains.Endpoint(fakeProvider(t, func(string, string) int { return 0 }, `"earliest_block_height":"1"`, `"earliest_block_height":"8"`))
 	v, err := resync.Open(t.TempDir(), quiet)
 	require.NoError(t, err)
-	d := supplier{c: Config{Wait: time.Minute, Join: Join{ChainID: "recorded-1", RPC: []chains.Endpoint{provider}}}, volume: v, log: quiet}
+	d := dataSupplier{config: Config{Wait: time.Minute, Join: Join{ChainID: "recorded-1", RPC: []chains.Endpoint{provider}}}, volume: v, log: quiet}
 	y, err := d.replace(t.Context(), nodeapi.Resync{}, "")
 	require.NoError(t, err)
 

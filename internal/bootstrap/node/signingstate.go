@@ -16,14 +16,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// stateEntry may be in a Secret beside a key that signed elsewhere before: nothing at or below
-// its height may be signed again.
+// stateEntry is an optional entry of a validator's Secret, for a key that has signed elsewhere before. It sets the
+// minimum signing state: the key must not sign again at or below that state.
 const stateEntry = "priv_validator_state.json"
 
-// stepPrecommit is the last step of a round, as CometBFT counts.
+// stepPrecommit is CometBFT's number for the last step of a consensus round.
 const stepPrecommit = 3
 
-// signingState is what CometBFT keeps of a key's last signature.
+// signingState is the content of priv_validator_state.json, in which CometBFT records a key's last signature.
 type signingState struct {
 	Height    int64  `json:"height,string"`
 	Round     int32  `json:"round"`
@@ -46,9 +46,12 @@ func parseState(raw []byte) (s signingState, converted bool, err error) {
 	if err := json.Unmarshal(raw, &file); err != nil {
 		return s, false, err
 	}
-	s, converted = file.signingState, strings.HasPrefix(string(file.Round), `"`)
+	s = file.signingState
+	converted = strings.HasPrefix(string(file.Round), `"`)
 	round, err := strconv.ParseInt(cmp.Or(strings.Trim(string(file.Round), `"`), "0"), 10, 32)
-	if err != nil || round < 0 || s.Height < 0 || s.Step < 0 || s.Step > stepPrecommit {
+	validStep := s.Step >= 0 && s.Step <= stepPrecommit
+	validPosition := s.Height >= 0 && round >= 0 && validStep
+	if err != nil || !validPosition {
 		return s, false, errors.New("height, round or step is out of range")
 	}
 	if _, err := hex.DecodeString(s.SignBytes); err != nil || s.SignBytes != "" && len(s.Signature) == 0 {
@@ -61,25 +64,25 @@ func parseState(raw []byte) (s signingState, converted bool, err error) {
 	return s, converted, nil
 }
 
-// readFloor returns the Secret's signing state; the zero value if it has none.
-func readFloor(secrets string) (floor signingState, err error) {
+// readMinState returns the signing state in the validator's Secret, or the zero value if the Secret has none.
+func readMinState(secrets string) (minState signingState, err error) {
 	raw, err := os.ReadFile(filepath.Join(secrets, stateEntry))
 	if errors.Is(err, fs.ErrNotExist) {
-		return floor, nil
+		return minState, nil
 	}
 	if err == nil {
-		floor, _, err = parseState(raw)
+		minState, _, err = parseState(raw)
 	}
-	if err != nil || floor.Height == 0 { // the error may quote the Secret
-		return floor, fault.New(fault.Config, "entry %s of the validator's Secret is not a valid signing state", stateEntry).
+	if err != nil || minState.Height == 0 { // err is not wrapped, because it may quote the Secret
+		return minState, fault.New(fault.Config, "entry %s of the validator's Secret is not a valid signing state", stateEntry).
 			Hint(`use the form {"height":"48231","round":0,"step":3}`)
 	}
-	return floor, nil
+	return minState, nil
 }
 
-// raiseState replaces the volume's signing state with floor if that is higher. It also repairs a
+// raiseState replaces the volume's signing state with minState if that is higher. It also repairs a
 // state that an earlier release copied from the Secret in a format that CometBFT cannot load.
-func raiseState(home string, floor signingState) error {
+func raiseState(home string, minState signingState) error {
 	raw, err := os.ReadFile(stateFile(home))
 	if err != nil {
 		return fmt.Errorf("read signing state: %w", err)
@@ -90,14 +93,14 @@ func raiseState(home string, floor signingState) error {
 		if err != nil {
 			return err
 		}
-		if floor.Height == 0 || floor.Height < last {
+		if minState.Height == 0 || minState.Height < last {
 			return fault.New(fault.Refused, "read signing state %s: %w", stateFile(home), invalid).
 				Hint(`add the entry %s to the validator's Secret: {"height":"%d","round":0,"step":3}`, stateEntry, last+1)
 		}
 	}
 	switch {
-	case invalid != nil || floor.after(state):
-		state = floor
+	case invalid != nil || minState.after(state):
+		state = minState
 	case !converted:
 		return nil
 	}

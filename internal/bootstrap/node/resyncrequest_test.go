@@ -84,9 +84,9 @@ func TestAPlannedHalt(t *testing.T) {
 	require.EqualValues(t, 120, settings(t, c.Home, "saw-app.toml")["halt-height"])
 	require.Equal(t, "120", string(read(t, haltFile(c.Home))))
 
-	m := &monitor{trial: trial{c: c}}
+	m := &monitor{trial: settingsTrial{config: c}}
 	m.output.scan(`ERR CONSENSUS FAILURE!!! err="halt per configuration height 120 time 0"`)
-	require.Empty(t, m.unready(), "Services must still reach the node")
+	require.Empty(t, m.unreadyReason(), "Services must still reach the node")
 }
 
 func TestNodesOfferSnapshotsUnlessTheyCannot(t *testing.T) {
@@ -100,14 +100,14 @@ func TestNodesOfferSnapshotsUnlessTheyCannot(t *testing.T) {
 
 func TestWhichDataAndSnapshotsAreUsable(t *testing.T) {
 	t.Parallel()
-	upgraded := history{head: 310, upgrade: 150}
-	require.NotNil(t, upgraded.outdates(148))
-	require.Nil(t, upgraded.outdates(149), "it has halted for the upgrade")
-	require.NotNil(t, history{earliest: 101}.outdates(99))
-	require.Nil(t, history{earliest: 101}.outdates(100))
+	upgraded := siblingReport{head: 310, upgrade: 150}
+	require.NotNil(t, upgraded.checkCatchUp(148))
+	require.Nil(t, upgraded.checkCatchUp(149), "it has halted for the upgrade")
+	require.NotNil(t, siblingReport{earliest: 101}.checkCatchUp(99))
+	require.Nil(t, siblingReport{earliest: 101}.checkCatchUp(100))
 
 	node := func(earliest, height int64, offers ...int64) sibling {
-		return sibling{peer{Node: chains.Node{Earliest: earliest, Height: height}}, &offer{Heights: offers}}
+		return sibling{peer{Node: chains.Node{Earliest: earliest, Height: height}}, &snapshotOffer{Heights: offers}}
 	}
 	for name, scene := range map[string]struct {
 		siblings []sibling
@@ -138,11 +138,11 @@ func TestAStateSyncThatGetsNowhereIsReported(t *testing.T) {
 	} {
 		v, err := resync.Open(t.TempDir(), slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
-		var out output
+		var out logScanner
 		for line := range strings.Lines(log) {
 			out.scan(line)
 		}
-		y := stateSync{volume: v, patience: 2 * time.Minute}
+		y := stateSync{volume: v, searchTimeout: 2 * time.Minute}
 		for minute := range int64(4) {
 			_, err = y.observe(sample{at: time.Unix(60*minute, 0)}, out.symptoms(), "validator-0")
 		}

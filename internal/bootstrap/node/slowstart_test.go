@@ -35,11 +35,11 @@ func TestATrialWaitsForAStartUntilJailingIsNear(t *testing.T) {
 	} {
 		began := time.Unix(0, 0)
 		m := &monitor{
-			trial: trial{c: Config{Home: t.TempDir()}, changed: true}, log: slog.New(slog.DiscardHandler),
+			trial: settingsTrial{config: Config{Home: t.TempDir()}, changed: true}, log: slog.New(slog.DiscardHandler),
 			progress: progress{started: began, usualStartup: 2 * time.Second},
 		}
 		if c.mayMiss > 0 {
-			m.progress.start.jailedAt = head + c.mayMiss
+			m.progress.start.jailDeadline = head + c.mayMiss
 		}
 		var stoppedAt int64
 		for second := int64(0); second < end && stoppedAt == 0; second++ {
@@ -93,7 +93,7 @@ func TestAStartIsMeasuredFromProcessesAndPeers(t *testing.T) {
 	require.NoError(t, err)
 	script.Stdin, script.Cancel = input, closer.Close
 	require.NoError(t, script.Start())
-	m := &monitor{trial: trial{changed: true}, peers: subject{address: signer, chainID: "recorded-1", hosts: []string{fakeSlashing(t)}}}
+	m := &monitor{trial: settingsTrial{changed: true}, local: localNode{address: signer, chainID: "recorded-1", peerHosts: []string{fakeSlashing(t)}}}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -107,6 +107,6 @@ func TestAStartIsMeasuredFromProcessesAndPeers(t *testing.T) {
 	require.Eventually(t, func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return m.progress.start.jailedAt == 9+50-7 && !m.progress.start.worked.IsZero()
+		return m.progress.start.jailDeadline == 9+50-7 && !m.progress.start.worked.IsZero()
 	}, 2*time.Minute, 100*time.Millisecond)
 }

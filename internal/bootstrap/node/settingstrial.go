@@ -24,7 +24,7 @@ const BadSettings fault.Code = 78
 // settingsFiles are the TOML entries of the ConfigMap chain-settings, by name.
 type settingsFiles map[string]string
 
-// savedSettings is the content of the two files below.
+// savedSettings is the content of workingFile and rejectedFile.
 type savedSettings struct {
 	Files settingsFiles `json:"files"`
 	// Startup is how long the node took to answer RPC with these settings.
@@ -32,16 +32,17 @@ type savedSettings struct {
 }
 
 // workingFile holds the last settings with which the node followed its chain. It is outside of
-// the data folder, which users replace with snapshots.
+// the data directory, which users replace with snapshots.
 func (c Config) workingFile() string { return filepath.Join(c.Home, "working_settings.json") }
 
-// rejectedFile holds settings that have failed in this pod. Memory outlives the container but
-// not the pod, so a new pod tries them again.
+// rejectedFile holds settings that have failed in this pod. The in-memory directory outlives the container but not
+// the pod, so a new pod tries those settings again.
 func (c Config) rejectedFile() string { return filepath.Join(c.Memory, "rejected_settings.json") }
 
-// trial is the choice of settings for one start of the node.
-type trial struct {
-	c Config
+// settingsTrial holds the settings for one start of the node. Changed settings are on trial until the node has kept
+// up with its chain. If they fail, the next start in the same pod falls back to the last settings that worked.
+type settingsTrial struct {
+	config Config
 	// mounted are the ConfigMap's settings, and working the last ones that worked.
 	mounted settingsFiles
 	working savedSettings
@@ -52,55 +53,57 @@ type trial struct {
 }
 
 // chooseSettings reads the ConfigMap once, because the kubelet updates it at any time.
-func (c Config) chooseSettings(log *slog.Logger) (t trial, err error) {
-	t = trial{c: c}
+func (c Config) chooseSettings(log *slog.Logger) (t settingsTrial, err error) {
+	t = settingsTrial{config: c}
 	if t.mounted, err = readSettingsFiles(c.Settings); err != nil {
 		return t, err
 	}
 	working, known := loadSettings(c.workingFile(), log)
 	rejected, failed := loadSettings(c.rejectedFile(), log)
-	t.working, t.changed = working, known && !maps.Equal(working.Files, t.mounted)
+	t.working = working
+	t.changed = known && !maps.Equal(working.Files, t.mounted)
 	t.fallback = t.changed && failed && maps.Equal(rejected.Files, t.mounted)
 	if t.fallback {
-		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; fix the ConfigMap and run "+remedy.Roll().String(), "validator", c.Name)
+		log.Warn("the settings in ConfigMap chain-settings have failed in this pod: using the last settings that worked; "+
+			"fix the ConfigMap and run "+remedy.Roll().String(), "validator", c.Name)
 	}
 	return t, nil
 }
 
 // files are the settings that the node runs with.
-func (t trial) files() settingsFiles {
+func (t settingsTrial) files() settingsFiles {
 	if t.fallback {
 		return t.working.Files
 	}
 	return t.mounted
 }
 
-// blocks is for how many blocks the node must follow its chain to prove the settings that it runs with.
-func (t trial) blocks() int64 {
+// requiredBlocks returns for how many blocks the node must stay in sync to prove that its settings work.
+func (t settingsTrial) requiredBlocks() int64 {
 	if t.changed && !t.fallback {
 		return trialBlocks
 	}
 	return provenBlocks
 }
 
-// succeed records that the node has followed its chain.
-func (t trial) succeed(startup time.Duration) error {
-	return saveSettings(t.c.workingFile(), savedSettings{Files: t.files(), Startup: startup})
+// succeed saves the current settings as the last settings that worked.
+func (t settingsTrial) succeed(startup time.Duration) error {
+	return saveSettings(t.config.workingFile(), savedSettings{Files: t.files(), Startup: startup})
 }
 
 // fail records a failure that changed settings may have caused, and returns the error that the
 // process exits with. It returns nil if the node did not run with changed settings.
-func (t trial) fail(cause string) error {
+func (t settingsTrial) fail(cause string) error {
 	switch {
-	case t.fallback: // both settings fail, so the next start tries the ConfigMap's again
-		if err := os.Remove(t.c.rejectedFile()); err != nil {
+	case t.fallback: // the previous settings have failed too, so the next start tries the ConfigMap again
+		if err := os.Remove(t.config.rejectedFile()); err != nil {
 			return fmt.Errorf("retry the ConfigMap's settings: %w", err)
 		}
 	case t.changed:
-		if err := saveSettings(t.c.rejectedFile(), savedSettings{Files: t.mounted}); err != nil {
+		if err := saveSettings(t.config.rejectedFile(), savedSettings{Files: t.mounted}); err != nil {
 			return err
 		}
-		return fault.New(BadSettings, "%s failed with changed settings: %s", t.c.Name, cause).
+		return fault.New(BadSettings, "%s failed with changed settings: %s", t.config.Name, cause).
 			Hint("the container restarts with the last settings that worked; fix ConfigMap chain-settings and run %s", remedy.Roll())
 	}
 	return nil

@@ -124,13 +124,13 @@ func TestAVolumeOfAPreviousHistoryIsRefused(t *testing.T) {
 
 func TestOnePublicNodeDoesNotRefuseAVolume(t *testing.T) {
 	t.Parallel()
-	c, s := site(t), subject{chainID: "test-1"}
+	c, s := site(t), localNode{chainID: "test-1"}
 	fakeBlocks{beforeReset, 1, 748}.store(t, c.Home)
 	for _, want := range []fault.Code{fault.OK, fault.Refused} {
 		host := addSibling(t, c)
 		recorded(t, host, fakeBlocks{afterReset, 1, 30}.answer)
-		s.hosts = append(s.hosts, string(rpcOf(host)))
-		require.Equal(t, want, fault.CodeOf(c.refusePreviousHistory(t.Context(), s)), "%d public nodes", len(s.hosts))
+		s.peerHosts = append(s.peerHosts, string(rpcOf(host)))
+		require.Equal(t, want, fault.CodeOf(c.refusePreviousHistory(t.Context(), s)), "%d public nodes", len(s.peerHosts))
 	}
 }
 

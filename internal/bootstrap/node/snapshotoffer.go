@@ -23,27 +23,31 @@ const snapshotInterval = 100
 
 const offerPath = "/snapshots"
 
-// offer is what a node reports to siblings that need its state. CometBFT's RPC reports none of it.
-type offer struct {
+// snapshotOffer lists a node's state sync snapshots. rollcall-node serves it to the siblings, which are the other
+// nodes of the same ValidatorNetwork, because CometBFT's RPC does not report snapshots.
+type snapshotOffer struct {
 	Interval int64   `json:"interval"`
 	Heights  []int64 `json:"heights"`
 	// Bytes is the size of the largest of these snapshots.
 	Bytes int64 `json:"bytes,omitempty"`
-	// HaltedAt is the last planned halt-height that this node has reached. The chain itself has no
-	// record of such an upgrade.
+	// HaltedAt is the last planned halt-height that this node has reached. The chain itself does not record an
+	// upgrade by halt-height.
 	HaltedAt int64 `json:"haltedAt,omitempty"`
 }
 
-// snapshotDefaults are the settings of app.toml with which a node offers snapshots to its siblings.
-// Users can override them. A node that has joined a live network keeps its binary's defaults.
+// snapshotDefaults returns the settings of app.toml that make a node take state sync snapshots. Users can override
+// them. A node that has joined an existing chain keeps its binary's defaults.
 func (c Config) snapshotDefaults(defaults, user map[string]any) map[string]any {
 	pruning, chosen := user["pruning"]
 	if !chosen {
 		pruning = defaults["pruning"]
 	}
-	// The Cosmos SDK refuses to start with snapshots and this pruning, which a flag or a variable may set, too.
-	elsewhere := strings.ToLower(strings.Join(slices.Concat(c.Start, os.Environ()), "="))
-	if _, supported := defaults["state-sync"]; !supported || c.Join.ChainID != "" || pruning == "everything" || strings.Contains(elsewhere, "pruning=everything") {
+	// The Cosmos SDK refuses to start with snapshots and pruning "everything". A flag or an environment variable
+	// can select that pruning too.
+	overrides := strings.ToLower(strings.Join(slices.Concat(c.Start, os.Environ()), "="))
+	prunesEverything := pruning == "everything" || strings.Contains(overrides, "pruning=everything")
+	_, supported := defaults["state-sync"]
+	if !supported || c.Join.ChainID != "" || prunesEverything {
 		return nil
 	}
 	return map[string]any{"state-sync": map[string]any{"snapshot-interval": int64(snapshotInterval)}}
@@ -65,7 +69,7 @@ func recordHalt(home string, height int64) error {
 
 func serveOffer(home string, interval int64) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		o := offer{Interval: interval}
+		o := snapshotOffer{Interval: interval}
 		raw, _ := os.ReadFile(haltFile(home))
 		o.HaltedAt, _ = strconv.ParseInt(string(raw), 10, 64)
 		// The Cosmos SDK keeps a snapshot's chunks in HEIGHT/FORMAT/INDEX.
@@ -84,7 +88,8 @@ func serveOffer(home string, interval int64) http.HandlerFunc {
 	}
 }
 
-// sizeOfFiles returns the bytes in a directory, which the chain binary may be deleting.
+// sizeOfFiles returns the total size of the files in a directory. It ignores errors, because the chain binary may
+// be deleting the directory.
 func sizeOfFiles(dir string) (bytes int64) {
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
@@ -96,12 +101,13 @@ func sizeOfFiles(dir string) (bytes int64) {
 }
 
 // siblingClient bypasses any proxy, as the peers' P2P connections do.
-var siblingClient = &http.Client{Timeout: askTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+var siblingClient = &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// askOffer returns nil if a sibling does not answer, and an empty offer if its rollcall-node is too
-// old to make one.
-func askOffer(ctx context.Context, host string) *offer {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, strconv.Itoa(ReadyPort))+offerPath, http.NoBody)
+// fetchOffer requests a sibling's snapshots. It returns nil if the sibling does not respond, and an empty offer if
+// the sibling's rollcall-node is too old to list snapshots.
+func fetchOffer(ctx context.Context, host string) *snapshotOffer {
+	url := "http://" + net.JoinHostPort(host, strconv.Itoa(ReadyPort)) + offerPath
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil
 	}
@@ -110,7 +116,7 @@ func askOffer(ctx context.Context, host string) *offer {
 		return nil
 	}
 	defer answer.Body.Close()
-	var o offer
+	var o snapshotOffer
 	if answer.StatusCode != http.StatusNotFound && json.NewDecoder(io.LimitReader(answer.Body, 1<<20)).Decode(&o) != nil {
 		return nil
 	}

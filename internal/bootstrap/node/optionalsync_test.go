@@ -53,7 +53,7 @@ func TestANodeReplaysUpToAnUpgradeOrAHaltHeight(t *testing.T) {
 		"a halt height ahead of the chain": {haltHeight: head + 1},
 	} {
 		pod := Config{HaltHeight: c.haltHeight}
-		require.Equal(t, c.replays, pod.skipsPlannedStop(history{head: head, upgrade: c.upgrade}, height), name)
+		require.Equal(t, c.replays, pod.skipsPlannedStop(siblingReport{head: head, upgrade: c.upgrade}, height), name)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestAPodTriesAnOptionalStateSyncOnceAndForALimitedTime(t *testing.T) {
 	t.Parallel()
 	c := Config{Settings: t.TempDir(), Memory: t.TempDir()}
 	write(t, filepath.Join(c.Settings, nodeapi.SyncModeEntry), nodeapi.SyncFastest)
-	d := supplier{c: c, log: quiet}
+	d := dataSupplier{config: c, log: quiet}
 	require.True(t, d.mayChooseStateSync())
 
 	volume, err := resync.Open(t.TempDir(), quiet)

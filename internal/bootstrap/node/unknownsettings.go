@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/spelling"
 )
 
-// Bounds of the warnings, which must fit into the part of the log that the steps read.
+// These limits keep the warnings within the first 256 KiB of the log, which is all that Rollcall's steps read.
 const (
 	maxUnknown    = 20
 	maxNameLength = 100
@@ -19,6 +19,10 @@ const (
 
 // setting is a key of a TOML file, with its sections joined by dots.
 type setting struct{ file, key string }
+
+func (s setting) matches(other setting) bool {
+	return s.file == other.file && normalizeKey(s.key) == normalizeKey(other.key)
+}
 
 // warnOfUnknown logs and returns a warning for each of the user's settings that the binary's default
 // files lack. Binaries also read keys that they do not write, so such a setting is not refused.
@@ -35,12 +39,14 @@ func (c Config) warnOfUnknown(user settingsFiles, log *slog.Logger) []string {
 	return warnings
 }
 
-// unknownSettings quotes no value, because a value may be a credential.
+// unknownSettings returns the warnings. They quote no value, because a value may be a credential.
 func unknownSettings(user, defaults settingsFiles) (warnings []string) {
 	known, more := defaults.settings(), 0
 	for _, s := range user.settings() {
+		if slices.ContainsFunc(known, s.matches) {
+			continue
+		}
 		switch {
-		case slices.ContainsFunc(known, func(k setting) bool { return k.file == s.file && plainName(k.key) == plainName(s.key) }):
 		case len(warnings) == maxUnknown:
 			more++
 		default:
@@ -58,7 +64,7 @@ func unknownSettings(user, defaults settingsFiles) (warnings []string) {
 	return warnings
 }
 
-// settings lists the keys of all files in order. Invalid TOML, which configure reports, has none.
+// settings lists the keys of all files in order. It skips a file with invalid TOML, which configure reports.
 func (f settingsFiles) settings() (all []setting) {
 	var walk func(file, prefix string, table map[string]any)
 	walk = func(file, prefix string, table map[string]any) {
@@ -81,19 +87,23 @@ func (f settingsFiles) settings() (all []setting) {
 // without its section counts most, so that a key in the wrong section or file is found.
 func (s setting) suggest(known []setting) (clause string) {
 	last := func(key string) string { return key[strings.LastIndex(key, ".")+1:] }
-	key := plainName(strings.ToLower(s.key))
-	var least []int
+	key := normalizeKey(strings.ToLower(s.key))
+	var nearest []int
 	for _, k := range known {
-		other := plainName(strings.ToLower(k.key))
-		distances := []int{spelling.Distance(last(key), last(other)), spelling.Distance(key, other), spelling.Distance(s.file, k.file)}
+		other := normalizeKey(strings.ToLower(k.key))
+		distances := []int{ // in order of importance
+			spelling.Distance(last(key), last(other)),
+			spelling.Distance(key, other),
+			spelling.Distance(s.file, k.file),
+		}
 		if distances[0] > len(last(key))/3 {
 			continue
 		}
 		if strings.TrimSuffix(key, last(key)) == strings.TrimSuffix(other, last(other)) {
 			distances[0] = 0 // api.enabled is nearer to api.enable than to telemetry.enabled
 		}
-		if least == nil || slices.Compare(distances, least) < 0 {
-			least, clause = distances, fmt.Sprintf("; the nearest known key is %q in %s", k.key, k.file)
+		if nearest == nil || slices.Compare(distances, nearest) < 0 {
+			nearest, clause = distances, fmt.Sprintf("; the nearest known key is %q in %s", k.key, k.file)
 		}
 	}
 	return clause

@@ -20,7 +20,8 @@ import (
 )
 
 // This file implements the sync mode "fastest": an optional state sync for a node that could also replay its
-// missing blocks. The node never waits for a snapshot, and replays the blocks if the state sync fails.
+// missing blocks. The snapshot comes from a sibling, which is another node of the same ValidatorNetwork. The node
+// never waits for a snapshot, and replays the blocks if the state sync fails.
 
 const (
 	// replayPerBlock is how long a small node takes to download and execute an empty block.
@@ -31,7 +32,8 @@ const (
 	restorePerMiB = time.Second
 	// minStateSyncTime lets a state sync search for snapshots several times before the node abandons it.
 	minStateSyncTime = 30 * time.Second
-	// minOutdatedAge spares an ordinary restart the requests to the siblings.
+	// minOutdatedAge is how old the last block must be before the node considers a state sync. An ordinary restart
+	// therefore sends no requests to the siblings.
 	minOutdatedAge = 10 * time.Second
 )
 
@@ -57,13 +59,14 @@ func (c Config) attemptFile() string { return filepath.Join(c.Memory, "state_syn
 
 // syncEstimate compares the two ways to reach the height of a snapshot.
 type syncEstimate struct {
-	replay  time.Duration // of the blocks that the snapshot skips
-	restore time.Duration // of the snapshot, without stateSyncOverhead
-	// fromGenesis is true if the replay must build the whole state, which takes longer than its import.
+	replay  time.Duration // time to execute the blocks that the snapshot skips
+	restore time.Duration // time to import the snapshot, without stateSyncOverhead
+	// fromGenesis is true if the replay must build the whole state. That takes longer than importing the state, so
+	// the comparison ignores restore.
 	fromGenesis bool
 }
 
-// estimateSync is for a node whose data ends at a height; 0 for an empty volume.
+// estimateSync estimates both durations for a node whose data ends at height, which is 0 for an empty volume.
 func estimateSync(height, initialHeight int64, s snapshot) syncEstimate {
 	skipped := s.height - max(height, initialHeight)
 	return syncEstimate{
@@ -86,71 +89,73 @@ func (e syncEstimate) limit() time.Duration {
 }
 
 // mayChooseStateSync reports whether this start may use a state sync that is not necessary.
-func (d supplier) mayChooseStateSync() bool {
-	if d.c.Join.ChainID != "" || !d.c.prefersFastestSync(d.log) {
+func (d dataSupplier) mayChooseStateSync() bool {
+	if d.config.Join.ChainID != "" || !d.config.prefersFastestSync(d.log) {
 		return false
 	}
-	_, err := os.Stat(d.c.attemptFile())
+	_, err := os.Stat(d.config.attemptFile())
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// skipOutdatedBlocks is stateSyncIfFaster for a volume with chain data.
-func (d supplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
+// skipOutdatedBlocks prepares an optional state sync for a volume that has chain data. It returns nil if the node
+// should replay the missing blocks.
+func (d dataSupplier) skipOutdatedBlocks(ctx context.Context) *stateSync {
 	if !d.mayChooseStateSync() {
 		return nil
 	}
-	head, err := resync.ReadHead(d.c.Home)
+	head, err := resync.ReadHead(d.config.Home)
 	if err != nil || time.Since(head.Time) < minOutdatedAge {
 		return nil
 	}
-	return d.stateSyncIfFaster(ctx, d.peers.history(ctx), head.Height)
+	return d.stateSyncIfFaster(ctx, d.local.querySiblings(ctx), head.Height)
 }
 
 // skipsPlannedStop reports whether a state sync would take a node past an upgrade or a halt height. The pod may
 // still have the binary from before that height, which cannot use a later snapshot.
-func (c Config) skipsPlannedStop(h history, height int64) bool {
+func (c Config) skipsPlannedStop(h siblingReport, height int64) bool {
 	passesHaltHeight := height < c.HaltHeight && c.HaltHeight <= h.head
 	return height < h.upgrade || passesHaltHeight
 }
 
 // stateSyncIfFaster prepares a state sync if the siblings have a snapshot that saves time. It returns nil if the
 // node should replay the blocks after the given height.
-func (d supplier) stateSyncIfFaster(ctx context.Context, h history, height int64) *stateSync {
+func (d dataSupplier) stateSyncIfFaster(ctx context.Context, h siblingReport, height int64) *stateSync {
 	newest := h.snapshot()
-	estimate := estimateSync(height, d.peers.initialHeight, newest)
-	if !estimate.stateSyncIsFaster() || d.c.skipsPlannedStop(h, height) {
+	estimate := estimateSync(height, d.local.initialHeight, newest)
+	if !estimate.stateSyncIsFaster() || d.config.skipsPlannedStop(h, height) {
 		return nil
 	}
-	// Data of a previous history must stay, so that the start refuses it, and a user decides which history is right.
-	if d.c.refusePreviousHistory(ctx, d.peers) != nil {
+	// Data from before a chain reset must stay in place. The start is then refused, and a user decides which chain
+	// is the right one.
+	if d.config.refusePreviousHistory(ctx, d.local) != nil {
 		return nil
 	}
-	from, found := trust(ctx, h)
+	from, found := trustNewestSnapshot(ctx, h)
 	if !found {
 		return nil
 	}
-	chunks, err := d.volume.BeginOptionalStateSync(height)
+	chunkDir, err := d.volume.BeginOptionalStateSync(height)
 	if err != nil {
 		d.log.Warn("cannot prepare a state sync: replaying the blocks", "error", err)
 		return nil
 	}
 	d.log.Info("a state sync is faster than a replay", "height", height, "snapshotHeight", newest.height,
 		"estimatedReplay", estimate.replay.Round(time.Second).String())
-	sync := d.stateSyncFrom(from, chunks, "")
-	sync.optional = &optionalSync{previousHeight: height, limit: estimate.limit(), attemptFile: d.c.attemptFile()}
+	sync := d.stateSyncFrom(from, chunkDir, "")
+	sync.optional = &optionalSync{previousHeight: height, limit: estimate.limit(), attemptFile: d.config.attemptFile()}
 	return sync
 }
 
-// optionalSync is the part of a stateSync that applies if a replay is possible too.
+// optionalSync holds the additional state of a stateSync that the node may abandon in favor of a replay.
 type optionalSync struct {
-	previousHeight int64 // of the data that is set aside; 0 if the volume was empty
+	previousHeight int64 // last block of the data that was moved aside; 0 if the volume was empty
 	limit          time.Duration
 	attemptFile    string
 	started        time.Time
 }
 
-// begin must precede the start of the chain binary. Earlier failures, such as a refusal by the double-sign guard,
-// do not use up the pod's attempt.
+// begin records the pod's only attempt. Call it right before the chain binary starts, so that an earlier failure,
+// such as a refusal by the double-sign guard, does not use up the attempt.
 func (o *optionalSync) begin() error {
 	o.started = time.Now()
 	return atomicfile.Write(o.attemptFile, nil)
@@ -169,9 +174,9 @@ type replayError struct{ cause string }
 
 func (e *replayError) Error() string { return e.cause }
 
-// abandonedSync returns why the chain binary has ended before it completed an optional state sync; nil if it has
-// not, or if the pod is stopping.
-func (m *monitor) abandonedSync(ctx context.Context, e exit) *replayError {
+// abandonedSync returns why the chain binary has exited during an optional state sync. It returns nil if no
+// optional state sync was in progress, or if the pod is stopping.
+func (m *monitor) abandonedSync(ctx context.Context, e exitStatus) *replayError {
 	if m.restoring == nil || m.restoring.optional == nil || ctx.Err() != nil {
 		return nil //nolint:nilerr // a node that was stopped has not failed
 	}
@@ -182,7 +187,7 @@ func (m *monitor) abandonedSync(ctx context.Context, e exit) *replayError {
 	}
 	var classified *fault.Error
 	switch {
-	case errors.As(m.failure, &classified): // its advice is for a state sync without an alternative
+	case errors.As(m.failure, &classified): // drop the hint, which assumes that a replay is impossible
 		return &replayError{classified.Err.Error()}
 	case m.failure != nil:
 		return &replayError{m.failure.Error()}

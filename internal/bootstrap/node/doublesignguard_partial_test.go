@@ -76,24 +76,24 @@ func TestAPartialAnswerIsNeitherSilenceNorNoPeer(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		s     subject
+		s     localNode
 		hosts []string
 		code  fault.Code
 		want  string
 	}{
-		"a found vote outlasts a rate limit": {subject{address: signer, lastSigned: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Refused, "signed block 8"},
-		"unread commits are not silence":     {subject{address: silent, lastSigned: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Transient, "HTTP status 429"},
-		"nor are they a first start":         {subject{address: signer, inGenesis: true}, []string{fakeProvider(t, noCommits)}, fault.Transient, "--double-sign-guard=false"},
-		"a limited status is repeated":       {subject{address: signer, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("status"))}, fault.Refused, "signed block 8"},
-		"a limit that passes lets it start":  {subject{address: silent, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("validators"))}, fault.OK, ""},
+		"a found vote outlasts a rate limit": {localNode{address: signer, lastSigned: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Refused, "signed block 8"},
+		"unread commits are not silence":     {localNode{address: silent, lastSigned: 3}, []string{fakeProvider(t, onlyBlock8)}, fault.Transient, "HTTP status 429"},
+		"nor are they a first start":         {localNode{address: signer, inGenesis: true}, []string{fakeProvider(t, noCommits)}, fault.Transient, "--double-sign-guard=false"},
+		"a limited status is repeated":       {localNode{address: signer, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("status"))}, fault.Refused, "signed block 8"},
+		"a limit that passes lets it start":  {localNode{address: silent, lastSigned: 7}, []string{fakeProvider(t, limitsOnce("validators"))}, fault.OK, ""},
 		"nodes that all start together do not wait for each other": {
-			subject{address: signer, lastSigned: 7}, []string{fakeProvider(t, noCommits, `"catching_up":false`, `"catching_up":true`)}, fault.OK, "",
+			localNode{address: signer, lastSigned: 7}, []string{fakeProvider(t, noCommits, `"catching_up":false`, `"catching_up":true`)}, fault.OK, "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c.s.chainID, c.s.hosts = "recorded-1", c.hosts
-			err := c.s.check(t.Context(), 0, slog.New(slog.DiscardHandler))
+			c.s.chainID, c.s.peerHosts = "recorded-1", c.hosts
+			err := c.s.checkDoubleSign(t.Context(), 0, slog.New(slog.DiscardHandler))
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			if c.want != "" {
 				require.ErrorContains(t, err, c.want)
@@ -113,7 +113,7 @@ func (f fakeInternet) RoundTrip(r *http.Request) (*http.Response, error) {
 		select {
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
-		case <-time.After(publicStraggle + time.Millisecond):
+		case <-time.After(publicSlowPeerGrace + time.Millisecond):
 		}
 	}
 	response := httptest.NewRecorder()
@@ -130,7 +130,7 @@ func TestASlowNodeCompletesTheAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := subject{address: signer, lastSigned: 7, chainID: "recorded-1", hosts: []string{"http://fast", "http://slow"}}
+				s := localNode{address: signer, lastSigned: 7, chainID: "recorded-1", peerHosts: []string{"http://fast", "http://slow"}}
 				client := s.client()
 				comet.Through(fakeInternet{fast: fast, slow: fakeProviderHandler(complete)})(client)
 				err := s.search(t.Context(), client)

@@ -76,25 +76,25 @@ func TestAKeyThatSignsElsewhere(t *testing.T) {
 	recorded(t, "127.77.9.2", atNine(`"catching_up":false`, `"catching_up":true`))
 	recorded(t, "127.77.9.5", atNine(`"latest_block_height":"5"`, `"latest_block_height":"0"`))
 	for name, scene := range map[string]struct {
-		s    subject
+		s    localNode
 		code fault.Code
 		want string
 	}{
 		"signed a moment ago": {
-			subject{name: "validator-4", address: signer, chainID: "recorded-1", hosts: []string{"127.77.9.9", "127.77.9.1"}}, fault.Refused,
+			localNode{name: "validator-4", address: signer, chainID: "recorded-1", peerHosts: []string{"127.77.9.9", "127.77.9.1"}}, fault.Refused,
 			"refusing to start validator-4: consensus key " + signer + " signed block 8 (current height 9), but this volume has never signed; " +
 				"if another process uses the key, stop that process; if the volume was lost, the node starts after 20 blocks without a signature from the key; for a halted chain, see",
 		},
-		"even one of the first":    {subject{address: signer, chainID: "recorded-1", inGenesis: true, hosts: []string{"127.77.9.1"}}, fault.Refused, "signed block 8"},
-		"told by a node of others": {subject{name: "validator-4", address: signer, chainID: "recorded-1", hosts: []string{"http://127.77.9.1:26657"}}, fault.Refused, "signed block 8"},
-		"silent":                   {subject{address: silent, chainID: "recorded-1", hosts: []string{"127.77.9.1"}}, fault.OK, ""},
-		"another chain":            {subject{address: silent, chainID: "other-1", hosts: []string{"127.77.9.1"}}, fault.Config, `127.77.9.1 is on chain "recorded-1", but the genesis is for "other-1"`},
-		"nobody can say":           {subject{name: "validator-4", address: silent, chainID: "recorded-1", hosts: []string{"127.77.9.2"}}, fault.Transient, "no peer can report whether the key of validator-4 signs elsewhere: 127.77.9.2 is still catching up, at height 9"},
-		"a chain without blocks":   {subject{address: signer, chainID: "recorded-1", hosts: []string{"127.77.9.5"}}, fault.OK, ""},
-		"nobody answers the first": {subject{address: silent, chainID: "recorded-1", inGenesis: true, hosts: []string{"127.77.9.9"}}, fault.OK, ""},
+		"even one of the first":    {localNode{address: signer, chainID: "recorded-1", inGenesis: true, peerHosts: []string{"127.77.9.1"}}, fault.Refused, "signed block 8"},
+		"told by a node of others": {localNode{name: "validator-4", address: signer, chainID: "recorded-1", peerHosts: []string{"http://127.77.9.1:26657"}}, fault.Refused, "signed block 8"},
+		"silent":                   {localNode{address: silent, chainID: "recorded-1", peerHosts: []string{"127.77.9.1"}}, fault.OK, ""},
+		"another chain":            {localNode{address: silent, chainID: "other-1", peerHosts: []string{"127.77.9.1"}}, fault.Config, `127.77.9.1 is on chain "recorded-1", but the genesis is for "other-1"`},
+		"nobody can say":           {localNode{name: "validator-4", address: silent, chainID: "recorded-1", peerHosts: []string{"127.77.9.2"}}, fault.Transient, "no peer can report whether the key of validator-4 signs elsewhere: 127.77.9.2 is still catching up, at height 9"},
+		"a chain without blocks":   {localNode{address: signer, chainID: "recorded-1", peerHosts: []string{"127.77.9.5"}}, fault.OK, ""},
+		"nobody answers the first": {localNode{address: silent, chainID: "recorded-1", inGenesis: true, peerHosts: []string{"127.77.9.9"}}, fault.OK, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := scene.s.check(t.Context(), 100*time.Millisecond, slog.New(slog.DiscardHandler))
+			err := scene.s.checkDoubleSign(t.Context(), 100*time.Millisecond, slog.New(slog.DiscardHandler))
 			require.Equal(t, scene.code, fault.CodeOf(err))
 			if scene.want != "" {
 				require.ErrorContains(t, err, scene.want)
@@ -106,7 +106,7 @@ func TestAKeyThatSignsElsewhere(t *testing.T) {
 func TestOnlyTheNewestCommitsCount(t *testing.T) {
 	t.Parallel()
 	for has, want := range map[[2]int64][2]int64{{1, 50}: {30, 49}, {1, 5}: {1, 4}, {45, 50}: {45, 49}} {
-		first, last := searched(has[0], has[1])
+		first, last := searchRange(has[0], has[1])
 		require.Equal(t, want, [2]int64{first, last}, "a node with blocks %d to %d", has[0], has[1])
 	}
 }
@@ -124,8 +124,8 @@ func TestAKeyThatTheChainHasPutInThePlaceOfAnother(t *testing.T) {
 		"the chain doesn't know the key":   {strings.Repeat("B", 40), retired, "127.77.9.6", false},
 		"nobody can say whether it is new": {silent, retired, "127.77.9.9", false},
 	} {
-		s := subject{address: scene.key, chainID: "recorded-1", hosts: []string{scene.host}}
-		require.Equal(t, scene.want, s.replaces(t.Context(), scene.old), name)
+		s := localNode{address: scene.key, chainID: "recorded-1", peerHosts: []string{scene.host}}
+		require.Equal(t, scene.want, s.replacesKey(t.Context(), scene.old), name)
 	}
 }
 
@@ -178,24 +178,24 @@ func TestAVoteAboveTheSigningStateProvesAnotherSigner(t *testing.T) {
 	recorded(t, latest, atNine(`"latest_block_height":"5"`, `"latest_block_height":"8"`))
 	recorded(t, twin, atNine("EFFE59D7C7F52B4061F3C11428D37B1D5B0ECB92", silent))
 	for name, scene := range map[string]struct {
-		s    subject
+		s    localNode
 		code fault.Code
 		want string
 	}{
-		"an ordinary restart finds only its own votes": {subject{address: signer, lastSigned: 8, hosts: []string{synced}}, fault.OK, ""},
-		"an older copy is refused":                     {subject{address: signer, lastSigned: 7, hosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (current height 9), but this volume last signed at height 7"},
-		"a vote for the latest block counts":           {subject{address: signer, lastSigned: 7, hosts: []string{latest}}, fault.Refused, "signed block 8 (current height 8)"},
-		"a vote for the undecided height counts":       {subject{address: signer, lastSigned: 9, hosts: []string{halted}}, fault.Refused, "signed block 10"},
-		"its own vote for that height does not":        {subject{address: signer, lastSigned: 10, hosts: []string{halted}}, fault.OK, ""},
-		"a peer that runs with the key is refused":     {subject{address: silent, lastSigned: 9, hosts: []string{twin}}, fault.Refused, "is loaded by the node at " + twin},
-		"it starts when no peer answers":               {subject{address: signer, lastSigned: 7, hosts: []string{nobody}}, fault.OK, ""},
-		"a returning key needs a peer":                 {subject{address: silent, lastSigned: 7, returning: true, inGenesis: true, hosts: []string{nobody}}, fault.Transient, "no peer can report"},
-		"a returning key starts once it is silent":     {subject{address: silent, lastSigned: 7, returning: true, hosts: []string{latest}}, fault.OK, ""},
-		"silence outside the set proves nothing":       {subject{address: strings.Repeat("B", 40), lastSigned: 7, returning: true, hosts: []string{latest}}, fault.Refused, "was handed over after height 7"},
+		"an ordinary restart finds only its own votes": {localNode{address: signer, lastSigned: 8, peerHosts: []string{synced}}, fault.OK, ""},
+		"an older copy is refused":                     {localNode{address: signer, lastSigned: 7, peerHosts: []string{nobody, synced}}, fault.Refused, "signed block 8 (current height 9), but this volume last signed at height 7"},
+		"a vote for the latest block counts":           {localNode{address: signer, lastSigned: 7, peerHosts: []string{latest}}, fault.Refused, "signed block 8 (current height 8)"},
+		"a vote for the undecided height counts":       {localNode{address: signer, lastSigned: 9, peerHosts: []string{halted}}, fault.Refused, "signed block 10"},
+		"its own vote for that height does not":        {localNode{address: signer, lastSigned: 10, peerHosts: []string{halted}}, fault.OK, ""},
+		"a peer that runs with the key is refused":     {localNode{address: silent, lastSigned: 9, peerHosts: []string{twin}}, fault.Refused, "is loaded by the node at " + twin},
+		"it starts when no peer answers":               {localNode{address: signer, lastSigned: 7, peerHosts: []string{nobody}}, fault.OK, ""},
+		"a returning key needs a peer":                 {localNode{address: silent, lastSigned: 7, returning: true, inGenesis: true, peerHosts: []string{nobody}}, fault.Transient, "no peer can report"},
+		"a returning key starts once it is silent":     {localNode{address: silent, lastSigned: 7, returning: true, peerHosts: []string{latest}}, fault.OK, ""},
+		"silence outside the set proves nothing":       {localNode{address: strings.Repeat("B", 40), lastSigned: 7, returning: true, peerHosts: []string{latest}}, fault.Refused, "was handed over after height 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scene.s.chainID = "recorded-1"
-			err := scene.s.check(t.Context(), 100*time.Millisecond, slog.New(slog.DiscardHandler))
+			err := scene.s.checkDoubleSign(t.Context(), 100*time.Millisecond, slog.New(slog.DiscardHandler))
 			require.Equal(t, scene.code, fault.CodeOf(err), "%v", err)
 			if scene.want != "" {
 				require.ErrorContains(t, err, scene.want)
@@ -221,8 +221,8 @@ func TestARotatedKeyIsAcceptedWhileItsValidatorIsJailed(t *testing.T) {
 		return atNine(`"latest_block_height":"5"`, `"latest_block_height":"8"`)(method, height, text)
 	})
 	staked, other := keys.Address(public), strings.Repeat("A", 40)
-	s := subject{address: staked, chainID: "recorded-1", hosts: []string{"127.77.9.14"}}
-	require.True(t, s.replaces(t.Context(), other))
+	s := localNode{address: staked, chainID: "recorded-1", peerHosts: []string{"127.77.9.14"}}
+	require.True(t, s.replacesKey(t.Context(), other))
 	s.address = other
-	require.False(t, s.replaces(t.Context(), staked), "the old key does not return")
+	require.False(t, s.replacesKey(t.Context(), staked), "the old key does not return")
 }

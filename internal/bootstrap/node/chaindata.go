@@ -1,0 +1,176 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
+	"github.com/rollcall-dev/rollcall/internal/bootstrap/resync"
+	"github.com/rollcall-dev/rollcall/internal/chain/comet"
+	"github.com/rollcall-dev/rollcall/internal/nodeapi"
+)
+
+// dataSupplier puts chain data on a volume before the chain binary starts, from an archive or by state sync.
+type dataSupplier struct {
+	config Config
+	binary string // the chain binary's path
+	volume *resync.Volume
+	local  localNode
+	log    *slog.Logger
+}
+
+// supply carries out a pending resync request. Without a request, it fills an empty volume or replaces data that is
+// too old to catch up. It returns the state sync that the chain binary must perform, or nil if none is needed.
+func (d dataSupplier) supply(ctx context.Context, request nodeapi.Resync, old *outdatedError) (*stateSync, error) {
+	if err := d.volume.Withdraw(request.ID); err != nil {
+		return nil, err
+	}
+	result, finished := d.volume.Result(request.ID)
+	switch {
+	case finished:
+		d.volume.Report(result)
+	case request.ID == "": // a step may still wait for the result of a request that it has removed
+		d.volume.ReportLast()
+	case d.volume.Verifying():
+		return nil, nil
+	default:
+		sync, err := d.replace(ctx, request, "")
+		if err == nil || ctx.Err() != nil {
+			return sync, err
+		}
+		if err := d.volume.Refuse(request.ID, err); err != nil {
+			return nil, err
+		}
+	}
+	sync, err := d.supplyWithoutRequest(ctx, request.ID != "", old)
+	if sync != nil || err != nil || d.volume.Verifying() {
+		return sync, err
+	}
+	return nil, d.volume.KeepData()
+}
+
+// supplyWithoutRequest fills an empty volume or replaces outdated data. requested is true if a step may be waiting for the
+// result of a request.
+func (d dataSupplier) supplyWithoutRequest(ctx context.Context, requested bool, old *outdatedError) (*stateSync, error) {
+	switch {
+	case old != nil: // without a request nothing may be deleted, so the data is moved aside
+		sync, err := d.replace(ctx, nodeapi.Resync{}, fmt.Sprint("height-", old.height))
+		if err != nil {
+			err = fmt.Errorf("%w, and state sync is impossible: %w", old, err)
+		}
+		return sync, err
+	case d.volume.Verifying():
+		return nil, nil
+	case d.volume.Empty():
+		return d.fill(ctx)
+	case requested:
+		return nil, nil
+	}
+	if sync := d.skipOutdatedBlocks(ctx); sync != nil {
+		return sync, nil
+	}
+	return nil, d.volume.Withdraw("") // a failed preparation may have moved the data aside
+}
+
+// fill gets chain data for an empty volume. Without an archive or a state sync, the node replays the chain from its
+// genesis.
+func (d dataSupplier) fill(ctx context.Context) (*stateSync, error) {
+	if d.config.Join.ChainID != "" {
+		return d.replace(ctx, nodeapi.Resync{Snapshot: d.config.Join.Snapshot, SHA256: d.config.Join.SnapshotSHA256}, "")
+	}
+	h := d.local.querySiblings(ctx)
+	if h.checkCatchUp(0) != nil {
+		sync, err := d.replace(ctx, nodeapi.Resync{}, "")
+		if err == nil || ctx.Err() != nil {
+			return sync, err
+		}
+		// A replay may still work, because some binaries can execute the blocks of all their earlier versions.
+		d.log.Warn("state sync is impossible: replaying the chain from its genesis", "error", err)
+		return nil, nil
+	}
+	if !d.mayChooseStateSync() {
+		return nil, nil
+	}
+	return d.stateSyncIfFaster(ctx, h, 0), nil
+}
+
+// replace installs the request's archive, or prepares a state sync. keepAs names the directory that keeps the
+// previous data if there is no request: see resync.Volume.BeginStateSync.
+func (d dataSupplier) replace(ctx context.Context, request nodeapi.Resync, keepAs string) (*stateSync, error) {
+	if request.Snapshot != "" {
+		d.log.Info("downloading the snapshot")
+		backends, err := d.backends(ctx)
+		if err != nil {
+			return nil, err
+		}
+		expected := resync.Chain{ID: d.local.chainID, OnlyPeers: d.config.Join.ChainID == "", Backends: backends}
+		for _, host := range d.local.peerHosts {
+			expected.Nodes = append(expected.Nodes, rpcOf(host))
+		}
+		return nil, d.volume.FromArchive(ctx, request, expected)
+	}
+	from, err := d.findSource(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	chunkDir, err := d.volume.BeginStateSync(request, keepAs) // the chunks may be too large for the in-memory directory
+	if err != nil {
+		return nil, err
+	}
+	return d.stateSyncFrom(from, chunkDir, request.ID), nil
+}
+
+// stateSyncFrom returns a state sync that stores snapshot chunks in chunkDir. requestID is empty without a request.
+func (d dataSupplier) stateSyncFrom(from trustSource, chunkDir, requestID string) *stateSync {
+	d.log.Info("joining by state sync", "trustedHeight", from.trusted.Height, "trustedHash", from.trusted.Hash)
+	settings := map[string]any{
+		"enable":       true,
+		"rpc_servers":  strings.Join(from.rpc, ","),
+		"trust_height": from.trusted.Height,
+		"trust_hash":   from.trusted.Hash,
+		"temp_dir":     chunkDir,
+	}
+	config := map[string]any{"statesync": settings}
+	if d.config.Join.ChainID == "" {
+		settings["discovery_time"] = "5s" // CometBFT's minimum; nodes in the same cluster respond immediately
+		// The blocks that are committed during the discovery arrive by consensus gossip, which takes several
+		// round trips for each block. A short flush timeout makes those round trips faster.
+		config["p2p"] = map[string]any{"flush_throttle_timeout": "10ms"}
+	}
+	return &stateSync{volume: d.volume, id: requestID, settings: config, searchTimeout: 2 * d.config.Wait}
+}
+
+// backends returns the database backends that the node's settings specify. It returns none if a flag or an
+// environment variable may override the settings.
+func (d dataSupplier) backends(ctx context.Context) (join.Backends, error) {
+	overrides := strings.ToLower(strings.Join(slices.Concat(d.config.Start, os.Environ()), " "))
+	if strings.Contains(overrides, "db_backend") || strings.Contains(overrides, "db-backend") {
+		return join.Backends{}, nil
+	}
+	if err := d.config.makeDefaults(ctx, d.binary, d.local.chainID, nil); err != nil {
+		return join.Backends{}, err
+	}
+	return resync.ConfiguredBackends(filepath.Join(d.config.defaultsDir(), "config"), d.config.Settings), nil
+}
+
+// trustSource holds the trusted block and the RPC servers with which CometBFT's light client verifies a snapshot.
+type trustSource struct {
+	trusted join.Block
+	rpc     []string
+}
+
+func (d dataSupplier) findSource(ctx context.Context, request nodeapi.Resync) (trustSource, error) {
+	if d.config.Join.ChainID == "" {
+		return d.awaitSnapshot(ctx, request)
+	}
+	trusted, err := join.Nodes{ChainID: d.config.Join.ChainID, Endpoints: d.config.Join.RPC, Client: comet.New()}.Trust(ctx)
+	if err != nil {
+		return trustSource{}, fmt.Errorf("find a trusted block: %w", err)
+	}
+	return trustSource{trusted: trusted, rpc: d.local.peerHosts}, nil
+}

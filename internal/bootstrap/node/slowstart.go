@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/rollcall-dev/rollcall/internal/chain/cosmos"
+	"github.com/rollcall-dev/rollcall/internal/keys"
+)
+
+const (
+	// workEvery is the interval at which the CPU and disk usage of a starting chain binary is measured.
+	workEvery = 2 * time.Second
+	// deadlineEvery limits the requests for the jail deadline until a peer has reported it.
+	deadlineEvery = 30 * time.Second
+	// idleTimeout is how long a starting chain binary may be idle while the validator is in no danger of being
+	// jailed. The pod cannot read spec.safety.restartSeconds, so this equals the timeout of an upgrade.
+	idleTimeout = time.Hour
+	// fallbackTime is how long it takes to restart with the previous settings: the stop of the chain binary, and
+	// the kubelet's first back-off.
+	fallbackTime = stopTimeout + 10*time.Second
+)
+
+// startActivity describes a chain binary whose RPC has not answered yet. A binary that loads or migrates a large
+// database commits no block, and often logs nothing.
+type startActivity struct {
+	// worked is when the chain binary last used the CPU or the disk.
+	worked time.Time
+	// jailDeadline is the last height that the validator may miss before it is jailed, or 0 if that is unknown.
+	jailDeadline int64
+}
+
+// stillStarting reports whether a chain binary whose RPC has not answered may take longer than limit, which derives
+// from its previous start. The binary may continue while it uses the CPU or the disk. It must stop early enough
+// that a restart with the previous settings finishes before the validator is jailed.
+func (p *progress) stillStarting(limit time.Duration) bool {
+	if p.start.jailDeadline > 0 {
+		perBlock := p.latest.at.Sub(p.advanced.at) / time.Duration(p.latest.head-p.advanced.head)
+		reserve := max(stallBlocks, int64((fallbackTime+2*p.usualStartup)/max(perBlock, time.Millisecond)))
+		if p.latest.head+reserve >= p.start.jailDeadline {
+			return false
+		}
+		limit += idleTimeout
+	}
+	idleSince := p.started
+	if p.start.worked.After(idleSince) {
+		idleSince = p.start.worked
+	}
+	return p.latest.at.Sub(idleSince) < limit
+}
+
+// watchStart updates progress.start until the chain binary's RPC answers. It does nothing unless the settings have
+// changed, because a slow start is stopped only to roll back changed settings.
+func (m *monitor) watchStart(ctx context.Context) {
+	if !m.trial.changed {
+		return
+	}
+	var s startActivity
+	var asked time.Time
+	before := usageOf(os.Getpid())
+	for range ticks(ctx, workEvery) {
+		now := usageOf(os.Getpid())
+		if now.exceeds(before) {
+			s.worked = time.Now()
+		}
+		before = now
+		if s.jailDeadline == 0 && time.Since(asked) >= deadlineEvery {
+			asked = time.Now()
+			s.jailDeadline = m.local.jailDeadline(ctx, m.signingAddress())
+		}
+		m.mu.Lock()
+		m.progress.start = s
+		answered := m.progress.startup > 0
+		m.mu.Unlock()
+		if answered {
+			return
+		}
+	}
+}
+
+// signingAddress returns the node's consensus address; empty if it is unknown.
+func (m *monitor) signingAddress() string {
+	if !m.remote {
+		return m.local.address
+	}
+	raw, _ := os.ReadFile(filepath.Join(m.trial.config.Secrets, publicEntry)) // the parser rejects an empty file
+	public, err := keys.ParsePublic(raw)
+	if err != nil {
+		return ""
+	}
+	return keys.Address(public)
+}
+
+// jailDeadline returns the last height that a validator may miss before it is jailed, if it signs no further block.
+// It returns 0 if no synced peer reports the validator's missed blocks.
+func (n localNode) jailDeadline(ctx context.Context, address string) int64 {
+	client := n.client()
+	peers, _ := n.queryPeers(ctx, client) // without an answer the deadline is unknown
+	for _, p := range peers {
+		if p.CatchingUp {
+			continue
+		}
+		if d, err := cosmos.DowntimeAt(ctx, client, p.rpc, address); err == nil {
+			return p.Height + d.Left()
+		}
+	}
+	return 0
+}
