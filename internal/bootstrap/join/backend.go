@@ -9,7 +9,7 @@ import (
 // Backend is a database backend, as db_backend in config.toml names it; empty if it is unknown.
 type Backend string
 
-// The backends that their files identify.
+// The backends that can be recognized by their files.
 const (
 	GoLevelDB Backend = "goleveldb"
 	PebbleDB  Backend = "pebbledb"
@@ -18,16 +18,18 @@ const (
 	BoltDB    Backend = "boltdb"
 )
 
-// bySpecificity orders the backends so that each may also have the files of those before it.
+// bySpecificity orders the backends for detection. A database may also contain files that are typical of earlier
+// backends in this list, so the latest match wins.
 var bySpecificity = []Backend{"", GoLevelDB, PebbleDB, RocksDB, BadgerDB, BoltDB}
 
-// Backends are those of CometBFT's databases and of the application's.
+// Backends holds the backend of CometBFT's databases and the backend of the application's database.
 type Backends struct{ Comet, App Backend }
 
-// Note adds the evidence of one file, whose path is relative to a node's home.
+// Note updates b with the backend that a file's name indicates. The path is relative to a node's home.
 func (b *Backends) Note(file string) {
 	for database, known := range map[string]*Backend{StateDB: &b.Comet, AppDB: &b.App} {
-		if shown := backendOf(database, file); slices.Index(bySpecificity, shown) > slices.Index(bySpecificity, *known) {
+		shown := backendOf(database, file)
+		if slices.Index(bySpecificity, shown) > slices.Index(bySpecificity, *known) {
 			*known = shown
 		}
 	}
@@ -37,7 +39,7 @@ func backendOf(database, file string) Backend {
 	switch name := path.Base(file); {
 	case file == database:
 		return BoltDB
-	case path.Dir(file) != database:
+	case path.Dir(file) != database: // not a file of this database
 	case name == "KEYREGISTRY":
 		return BadgerDB
 	case name == "IDENTITY":

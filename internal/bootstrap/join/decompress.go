@@ -18,7 +18,7 @@ const (
 	readBuffer = 1 << 20
 	// maxDecoders bounds the blocks that are decoded concurrently, and with them the memory.
 	maxDecoders = 3
-	// maxWindow is the default limit of the zstd command, too.
+	// maxWindow is the largest zstd window that is accepted. It equals the default limit of the zstd command.
 	maxWindow = 128 << 20
 )
 
@@ -57,7 +57,7 @@ func decompress(raw *bufio.Reader) (plain io.Reader, stop func(), err error) {
 func readToEnd(plain io.Reader) error {
 	// Without the wrapper, io.Copy would use the decoder's WriteTo in the middle of the stream.
 	_, err := io.Copy(io.Discard, struct{ io.Reader }{plain})
-	if errors.Is(err, gzip.ErrHeader) { // padding after a member whose checksum has matched
+	if errors.Is(err, gzip.ErrHeader) { // trailing padding after a gzip stream whose checksum has matched
 		return nil
 	}
 	return err

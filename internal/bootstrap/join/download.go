@@ -16,23 +16,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
-// patience bounds the waits of a download.
-type patience struct {
-	answer time.Duration // for the response headers
-	stall  time.Duration // for the next byte
-	pause  time.Duration // before the first attempt to resume; it doubles with each further one
+// timeouts limits the waits of a download.
+type timeouts struct {
+	response time.Duration // for the response headers
+	stall    time.Duration // for the next byte
+	pause    time.Duration // before the first attempt to resume; doubles with each attempt
 }
 
-var usualPatience = patience{answer: 20 * time.Second, stall: time.Minute, pause: time.Second}
+var defaultTimeouts = timeouts{response: 20 * time.Second, stall: time.Minute, pause: time.Second}
 
 // resumeAttempts is how often a download may fail in a row without receiving a new byte.
 const resumeAttempts = 6
 
-// download reads a published file, and resumes where a connection breaks or stalls.
+// download reads a published file, and resumes if the connection breaks or stalls.
 type download struct {
-	what, url string
-	at        string // the URL without its credentials
-	patience  patience
+	what, url string // what names the file in errors, such as "genesis"
+	safeURL   string // the URL without its credentials
+	timeouts  timeouts
 	client    *http.Client
 	ctx       context.Context
 	cancel    context.CancelFunc
@@ -44,16 +44,18 @@ type download struct {
 	offset, size int64  // size is negative if the server does not report it
 	version      string // the ETag or modification time of the first response
 	failures     int
-	// err is why the download has failed. Decoders report such a failure as damaged data.
+	// err is why the download has failed. It is kept here because a decoder would report the failure as damaged
+	// data.
 	err error
 }
 
 // open starts a download. what names the file in errors.
-func open(ctx context.Context, what, from string, p patience) (*download, error) {
+func open(ctx context.Context, what, from string, limits timeouts) (*download, error) {
 	transport := proxy.Transport()
 	// Offsets and digests refer to the file as it is published.
-	transport.ResponseHeaderTimeout, transport.DisableCompression = p.answer, true
-	d := &download{what: what, url: from, at: chain.Endpoint(from).String(), patience: p, client: &http.Client{Transport: transport}}
+	transport.DisableCompression = true
+	transport.ResponseHeaderTimeout = limits.response
+	d := &download{what: what, url: from, safeURL: chain.Endpoint(from).String(), timeouts: limits, client: &http.Client{Transport: transport}}
 	d.ctx, d.cancel = context.WithCancel(ctx)
 	if err := d.request(); err != nil { //nolint:contextcheck // Read resumes requests, so the download holds the context
 		d.close()
@@ -62,13 +64,13 @@ func open(ctx context.Context, what, from string, p patience) (*download, error)
 	return d, nil
 }
 
-// request asks for the file from offset on.
+// request sends a request for the rest of the file, starting at d.offset.
 func (d *download) request() error {
 	d.disconnect()
 	ctx, abort := context.WithCancelCause(d.ctx)
 	d.abort = abort
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, d.url, http.NoBody)
-	if err != nil || request.URL.Scheme != "http" && request.URL.Scheme != "https" || request.URL.Host == "" {
+	if err != nil || !isHTTP(request.URL) {
 		return fault.New(fault.Config, "the %s URL is not an HTTP or HTTPS URL", d.what).Hint("use the form https://example.com/%s", d.what)
 	}
 	if d.offset > 0 {
@@ -76,20 +78,26 @@ func (d *download) request() error {
 	}
 	answer, err := d.client.Do(request) //nolint:bodyclose // disconnect closes it
 	if err != nil {
-		var wrapped *url.Error // it repeats the URL
+		var wrapped *url.Error // its message repeats the URL, which may contain credentials
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return proxy.Explain(fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.at, err), request.URL)
+		return proxy.Explain(fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.safeURL, err), request.URL)
 	}
 	d.body = answer.Body
 	return d.accept(answer)
 }
 
+func isHTTP(u *url.URL) bool {
+	return (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+}
+
 // accept checks that a response continues the same file.
 func (d *download) accept(answer *http.Response) error {
-	version, size, first := cmp.Or(answer.Header.Get("ETag"), answer.Header.Get("Last-Modified")), answer.ContentLength, int64(0)
+	version := cmp.Or(answer.Header.Get("ETag"), answer.Header.Get("Last-Modified"))
 	version = strings.TrimPrefix(version, "W/")
+	size := answer.ContentLength
+	var first int64 // offset of the response's first byte
 	switch status := answer.StatusCode; {
 	case status == http.StatusOK:
 	case status == http.StatusPartialContent && d.offset > 0:
@@ -97,15 +105,17 @@ func (d *download) accept(answer *http.Response) error {
 		size = -1 // a server may send "*"
 		_, _ = fmt.Sscanf(answer.Header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size)
 	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
-		return fault.New(fault.Transient, "download the %s from %s: HTTP status %s", d.what, d.at, answer.Status).Hint("check the URL")
+		return fault.New(fault.Transient, "download the %s from %s: HTTP status %s", d.what, d.safeURL, answer.Status).Hint("check the URL")
 	default:
-		return fault.New(fault.Config, "download the %s from %s: HTTP status %s", d.what, d.at, answer.Status).Hint("check the URL")
+		return fault.New(fault.Config, "download the %s from %s: HTTP status %s", d.what, d.safeURL, answer.Status).Hint("check the URL")
 	}
 	if d.offset == 0 {
 		d.version, d.size = version, size
 	}
-	if version != d.version || size >= 0 && d.size >= 0 && size != d.size || first > d.offset {
-		return fault.New(fault.Config, "the %s at %s was replaced during the download", d.what, d.at).Hint("use the URL of one fixed version")
+	sizeChanged := size >= 0 && d.size >= 0 && size != d.size
+	if version != d.version || sizeChanged || first > d.offset {
+		return fault.New(fault.Config, "the %s at %s was replaced during the download", d.what, d.safeURL).
+			Hint("use the URL of one fixed version")
 	}
 	d.skip = d.offset - first
 	return nil
@@ -115,8 +125,9 @@ func (d *download) Read(p []byte) (int, error) {
 	for d.err == nil && len(p) > 0 {
 		n, err := d.receive(p)
 		if n > 0 {
-			d.offset, d.failures = d.offset+int64(n), 0
-			return n, nil // the next read meets an error again
+			d.offset += int64(n)
+			d.failures = 0
+			return n, nil // if the read also failed, the next read gets that error again
 		}
 		switch {
 		case err == nil:
@@ -132,13 +143,13 @@ func (d *download) Read(p []byte) (int, error) {
 // receive reads from the current connection, for at most the stall limit.
 func (d *download) receive(p []byte) (int, error) {
 	abort := d.abort
-	watchdog := time.AfterFunc(d.patience.stall, func() { abort(nil) })
+	watchdog := time.AfterFunc(d.timeouts.stall, func() { abort(nil) })
 	if d.skip > 0 {
 		p = p[:min(int64(len(p)), d.skip)]
 	}
 	n, err := d.body.Read(p)
 	if !watchdog.Stop() {
-		err = fmt.Errorf("no data for %s", d.patience.stall)
+		err = fmt.Errorf("no data for %s", d.timeouts.stall)
 	}
 	if d.skip > 0 {
 		d.skip -= int64(n)
@@ -149,16 +160,17 @@ func (d *download) receive(p []byte) (int, error) {
 
 // resume connects again after a failed read.
 func (d *download) resume(cause error) error {
-	err := error(fault.New(fault.Transient, "the download of the %s from %s stopped after %s: %w", d.what, d.at, Size(d.offset), cause).
+	err := error(fault.New(fault.Transient, "the download of the %s from %s stopped after %s: %w", d.what, d.safeURL, Size(d.offset), cause).
 		Hint("check the server, or use a mirror"))
 	for d.failures < resumeAttempts && fault.Is(err, fault.Transient) {
 		select {
 		case <-d.ctx.Done():
-			return fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.at, context.Cause(d.ctx))
-		case <-time.After(d.patience.pause << d.failures):
+			return fault.New(fault.Transient, "download the %s from %s: %w", d.what, d.safeURL, context.Cause(d.ctx))
+		case <-time.After(d.timeouts.pause << d.failures):
 		}
 		d.failures++
-		if err = d.request(); err == nil {
+		err = d.request()
+		if err == nil {
 			return nil
 		}
 	}

@@ -25,42 +25,44 @@ const (
 	AppDB = "data/application.db"
 )
 
-// earlyDir holds the files that an archive has before the first entry that shows its layout.
+// earlyDir temporarily holds the files that precede the first database in an archive. Their destination is unknown
+// until that database shows where the archive has its data directory.
 const earlyDir = ".early"
 
-// mostSkipped bounds Extracted.Skipped.
-const mostSkipped = 20
+// maxSkipped limits the length of Extracted.Skipped.
+const maxSkipped = 20
 
-// blockSize is what a file occupies at least on most file systems.
+// blockSize is the allocation unit of most file systems.
 const blockSize = 4 << 10
 
-// ErrTooLarge is in the error for an archive that exceeds Room.Most.
+// ErrTooLarge is wrapped in the error for an archive that exceeds Room.Most.
 var ErrTooLarge = errors.New("does not fit on the volume")
 
 // Room is the space for an archive's files, in bytes.
 type Room struct {
-	// Free is available now, and Most after the volume's previous data has been deleted.
+	// Free is the space that is available now. Most is the space after the volume's previous data is deleted.
 	Free, Most int64
 }
 
 // Extracted describes an intact archive.
 type Extracted struct {
-	// Size is the space that its files need, in bytes.
+	// Size is the space that the archive's files need, in bytes.
 	Size int64
-	// Complete is false if they exceeded Room.Free. The directory then holds at most StateDB.
+	// Complete is false if the files exceeded Room.Free. The directory then holds at most StateDB.
 	Complete bool
-	// HasState is false if not even StateDB had room.
+	// HasState is false if even StateDB did not fit.
 	HasState bool
-	// Backends are those of its databases.
+	// Backends are the database backends of the archive.
 	Backends Backends
-	// Beside names one of its chain directories beside the data directory, such as wasm; empty if it has none.
+	// Beside names a directory with chain data that the archive has next to the data directory, such as wasm. It is
+	// empty if there is none.
 	Beside string
 	// Skipped names the first files and directories that are not chain data.
 	Skipped []string
 }
 
 // Extract reads the whole archive, verifies its checksums, and writes its chain data into dir. An
-// archive that exceeds room.Free is still read to its end, so that no data is deleted for a bad one.
+// archive that exceeds room.Free is still read to its end, so that a damaged archive never causes a deletion.
 // After an error, dir holds partial data.
 func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted, error) {
 	s, err := a.open(ctx)
@@ -69,12 +71,19 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 	}
 	defer s.close()
 	tooLarge := func(size int64) error {
-		return fault.New(fault.Config, "the snapshot from %s %w: it needs at least %s, and %s is available", s.source.at, ErrTooLarge, Size(size), Size(room.Most))
+		return fault.New(fault.Config, "the snapshot from %s %w: it needs at least %s, and %s is available",
+			s.source.safeURL, ErrTooLarge, Size(size), Size(room.Most))
 	}
 	if s.source.size > room.Most {
 		return Extracted{}, tooLarge(s.source.size)
 	}
-	x := extraction{dir: dir, free: room.Free, buffer: make([]byte, readBuffer), early: map[string]int64{}, Extracted: Extracted{Complete: true, HasState: true}}
+	x := extraction{
+		Extracted: Extracted{Complete: true, HasState: true},
+		dir:       dir,
+		free:      room.Free,
+		buffer:    make([]byte, readBuffer),
+		early:     map[string]int64{},
+	}
 	for {
 		h, err := s.next()
 		if err != nil {
@@ -85,7 +94,7 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 		}
 		to, err := x.destination(h)
 		if err != nil {
-			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.at, err)
+			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.safeURL, err)
 		}
 		if to == "" {
 			continue
@@ -93,11 +102,13 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 		if h.Size > room.Most-x.Size {
 			return Extracted{}, tooLarge(max(h.Size, x.Size+h.Size))
 		}
-		var ofVolume *fs.PathError
-		var ofLink *os.LinkError
-		if err := x.add(h, to, s.files); errors.As(err, &ofVolume) || errors.As(err, &ofLink) {
-			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.at, err)
-		} else if err != nil {
+		err = x.add(h, to, s.files)
+		var pathErr *fs.PathError
+		var linkErr *os.LinkError
+		if errors.As(err, &pathErr) || errors.As(err, &linkErr) { // the volume has failed, not the archive
+			return Extracted{}, fmt.Errorf("extract the snapshot from %s: %w", s.source.safeURL, err)
+		}
+		if err != nil {
 			return Extracted{}, s.fail(err)
 		}
 	}
@@ -110,20 +121,20 @@ func (a Archive) Extract(ctx context.Context, dir string, room Room) (Extracted,
 	return x.Extracted, nil
 }
 
-// extraction writes files while there is room.
+// extraction is the state of one call of Extract.
 type extraction struct {
 	Extracted
 	dir         string
 	free        int64
 	stateSize   int64
 	buffer      []byte
-	lastCreated string // directory
-	// layout is decided once, by the first database. early has the sizes of the files before it.
-	layout *layout
-	early  map[string]int64
+	lastCreated string           // the directory that write has created last
+	layout      *layout          // nil until the first database has been read
+	early       map[string]int64 // sizes of the files in earlyDir, by name
 }
 
-func occupies(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
+// sizeOnDisk rounds a file's size up to whole blocks.
+func sizeOnDisk(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
 
 // destination returns where an entry is written, relative to dir; empty if it is skipped.
 func (x *extraction) destination(h *tar.Header) (to string, err error) {
@@ -136,15 +147,17 @@ func (x *extraction) destination(h *tar.Header) (to string, err error) {
 		return "", nil
 	}
 	if x.layout == nil {
-		if x.layout = layoutOf(name); x.layout != nil {
+		x.layout = layoutOf(name)
+		if x.layout != nil {
 			err = x.placeEarly()
 		}
 	}
-	switch to = x.place(name); {
+	to = x.place(name)
+	switch {
 	case to == "":
 		x.skip(name)
 	case x.layout == nil:
-		x.early[name] = occupies(h.Size)
+		x.early[name] = sizeOnDisk(h.Size)
 	}
 	x.Backends.Note(to)
 	x.noteBeside(to)
@@ -161,7 +174,7 @@ func (x *extraction) place(name string) string {
 	switch {
 	case x.layout != nil:
 		return x.layout.place(name)
-	case eligible(name):
+	case mayBeChainData(name):
 		return path.Join(earlyDir, name)
 	}
 	return ""
@@ -169,14 +182,15 @@ func (x *extraction) place(name string) string {
 
 func (x *extraction) skip(name string) {
 	if x.layout != nil {
-		name = x.layout.brief(name)
+		name = x.layout.topLevelEntry(name)
 	}
-	if name = fault.Clip(name, 100); len(x.Skipped) < mostSkipped && !slices.Contains(x.Skipped, name) {
+	name = fault.Clip(name, 100)
+	if len(x.Skipped) < maxSkipped && !slices.Contains(x.Skipped, name) {
 		x.Skipped = append(x.Skipped, name)
 	}
 }
 
-// placeEarly moves the files that came before the layout was known.
+// placeEarly moves the files in earlyDir to their destinations, once the layout is known.
 func (x *extraction) placeEarly() error {
 	before := x.Skipped
 	x.Skipped, x.lastCreated = nil, ""
@@ -201,9 +215,11 @@ func (x *extraction) placeEarly() error {
 	return os.RemoveAll(filepath.Join(x.dir, earlyDir))
 }
 
+// add counts an entry's size, and writes the entry if there is room for it.
 func (x *extraction) add(h *tar.Header, to string, content io.Reader) error {
-	size, isState := occupies(h.Size), strings.HasPrefix(to, StateDB+"/")
-	if x.Size += size; isState {
+	size, isState := sizeOnDisk(h.Size), strings.HasPrefix(to, StateDB+"/")
+	x.Size += size
+	if isState {
 		x.stateSize += size
 	}
 	if x.Complete && x.Size > x.free {
@@ -223,7 +239,7 @@ func (x *extraction) add(h *tar.Header, to string, content io.Reader) error {
 	return err
 }
 
-// keepOnlyState makes room for the database that identifies the archive's chain.
+// keepOnlyState deletes all extracted files except StateDB, which is needed to verify the archive's chain.
 func (x *extraction) keepOnlyState() error {
 	x.Complete, x.lastCreated = false, ""
 	for _, parent := range []string{".", "data"} {

@@ -19,52 +19,53 @@ import (
 )
 
 const (
-	// maxGenesis is far above what live chains have, which is up to some hundred megabytes.
+	// maxGenesis is the size limit in bytes. The genesis of a public chain has up to a few hundred megabytes.
 	maxGenesis  = 512 << 20
 	loadTimeout = 10 * time.Minute
 )
 
 // Genesis downloads a chain's genesis.json, and unpacks it if it is compressed or in a tar archive.
-// Errors are a fault.Config, or a fault.Transient where another try may help.
+// Errors are a fault.Config, or a fault.Transient if a retry may help.
 func Genesis(ctx context.Context, from, chainID string) (text []byte, err error) {
 	return load(ctx, from, chainID, maxGenesis)
 }
 
-func load(ctx context.Context, from, chainID string, most int64) ([]byte, error) {
+func load(ctx context.Context, from, chainID string, limit int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	d, err := open(ctx, "genesis", from, usualPatience)
+	d, err := open(ctx, "genesis", from, defaultTimeouts)
 	if err != nil {
 		return nil, err
 	}
-	text, err := unpackGenesis(d, most)
+	text, err := unpackGenesis(d, limit)
 	d.close()
 	switch {
-	case int64(len(text)) > most:
-		return nil, fault.New(fault.Config, "the file at %s is larger than %d MiB, the limit for a genesis", d.at, most>>20).Hint("check the URL")
+	case int64(len(text)) > limit:
+		return nil, fault.New(fault.Config, "the file at %s is larger than %d MiB, the limit for a genesis", d.safeURL, limit>>20).
+			Hint("check the URL")
 	case d.err != nil && errors.Is(err, d.err):
 		return nil, d.err
 	case err != nil:
-		return nil, fault.New(fault.Config, "unpack the genesis from %s: %w", d.at, err).
+		return nil, fault.New(fault.Config, "unpack the genesis from %s: %w", d.safeURL, err).
 			Hint("use an intact JSON file or a tar archive with one, plain or compressed with gzip, zstd or lz4")
 	}
-	if err := check(text, chainID); err != nil {
-		return nil, fault.New(fault.Config, "the file at %s is not the genesis of %s: %w", d.at, chainID, err)
+	if err := validateGenesis(text, chainID); err != nil {
+		return nil, fault.New(fault.Config, "the file at %s is not the genesis of %s: %w", d.safeURL, chainID, err)
 	}
 	return text, nil
 }
 
-// unpackGenesis returns at most one byte more than most.
-func unpackGenesis(d *download, most int64) ([]byte, error) {
+// unpackGenesis decompresses a download, and extracts the JSON file if it is a tar archive. It reads at most
+// limit+1 bytes, so that the caller can detect a file that is too large.
+func unpackGenesis(d *download, limit int64) ([]byte, error) {
 	plain, stop, err := decompress(bufio.NewReader(d))
 	defer stop()
 	defer d.cancel() // the decoder may be waiting for the network
 	if err != nil {
 		return nil, err
 	}
-	text, err := io.ReadAll(io.LimitReader(plain, most+1))
-	const magicAt = 257
-	if err != nil || int64(len(text)) > most || len(text) < magicAt || text[0] == '{' || !bytes.HasPrefix(text[magicAt:], []byte("ustar")) {
+	text, err := io.ReadAll(io.LimitReader(plain, limit+1))
+	if err != nil || int64(len(text)) > limit || !isTar(text) {
 		return text, err
 	}
 	var found []byte
@@ -76,11 +77,14 @@ func unpackGenesis(d *download, most int64) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		// macOS adds a hidden file with the extended attributes.
-		if name := path.Base(h.Name); h.Typeflag != tar.TypeReg || path.Ext(name) != ".json" || name[0] == '.' || found != nil && !strings.Contains(name, "genesis") {
+		name := path.Base(h.Name)
+		// Hidden files are skipped, because macOS adds one with each file's extended attributes.
+		isJSON := h.Typeflag == tar.TypeReg && path.Ext(name) == ".json" && name[0] != '.'
+		preferred := found == nil || strings.Contains(name, "genesis")
+		if !isJSON || !preferred {
 			continue
 		}
-		if found, err = io.ReadAll(io.LimitReader(files, most+1)); err != nil {
+		if found, err = io.ReadAll(io.LimitReader(files, limit+1)); err != nil {
 			return nil, err
 		}
 	}
@@ -90,19 +94,25 @@ func unpackGenesis(d *download, most int64) ([]byte, error) {
 	return found, nil
 }
 
-// forms are what is often found in place of a genesis, by how it begins.
-var forms = []struct{ begins, is, do string }{
+// isTar reports whether content has the magic bytes of a tar header, and is not a JSON object.
+func isTar(content []byte) bool {
+	const magicAt = 257
+	return len(content) >= magicAt && content[0] != '{' && bytes.HasPrefix(content[magicAt:], []byte("ustar"))
+}
+
+// commonMistakes describes files that users often specify instead of a valid genesis, by their first bytes.
+var commonMistakes = []struct{ prefix, problem, hint string }{
 	{"<", "a web page", "specify the URL of the raw file; on GitHub, use the Raw button"},
 	{"\ufeff", "saved with a byte order mark, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
 	{"\xff\xfe", "saved as UTF-16, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
 	{"\xfe\xff", "saved as UTF-16, which chain nodes cannot read", "use the unmodified file that the chain's maintainers published"},
 }
 
-// check says why a text isn't a chain's genesis.
-func check(text []byte, chainID string) error {
-	for _, f := range forms {
-		if bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte(f.begins)) {
-			return fault.New(fault.Config, "the file is %s", f.is).Hint("%s", f.do)
+// validateGenesis returns an error unless text is a genesis with the given chain ID.
+func validateGenesis(text []byte, chainID string) error {
+	for _, mistake := range commonMistakes {
+		if bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte(mistake.prefix)) {
+			return fault.New(fault.Config, "the file is %s", mistake.problem).Hint("%s", mistake.hint)
 		}
 	}
 	var doc struct {
@@ -129,11 +139,11 @@ func Digest(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Same returns an error unless a genesis has the digest that was written down for it.
+// Same returns an error unless the genesis has the expected SHA-256 digest.
 func Same(text []byte, digest string) error {
-	if is := Digest(text); is != digest {
+	if actual := Digest(text); actual != digest {
 		return fault.New(fault.Config, "the genesis has SHA-256 %.12s..., expected %.12s...: "+
-			"the genesis has changed since this network's manifest was generated", is, digest).
+			"the genesis has changed since this network's manifest was generated", actual, digest).
 			Hint("verify which genesis is correct, then regenerate the manifest with %s", remedy.NewNode())
 	}
 	return nil

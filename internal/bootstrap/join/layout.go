@@ -7,20 +7,25 @@ import (
 	"strings"
 )
 
-// anchors are the entries of a data directory that show where that directory is in an archive.
-var anchors = []string{"application.db", "blockstore.db", "state.db", "tx_index.db", "evidence.db", "cs.wal"}
+// dataDirEntries are typical entries of a data directory. They show where that directory is in an archive.
+var dataDirEntries = []string{"application.db", "blockstore.db", "state.db", "tx_index.db", "evidence.db", "cs.wal"}
 
-// WorkDir is the entry of a data directory in which a resync keeps its files, if that directory is a mount.
+// WorkDir is the subdirectory of the data directory that holds a resync's working files, if the data directory is a
+// separate mount.
 const WorkDir = "rollcall-resync"
 
 // IsChainData reports whether an entry of a node's data directory belongs to the chain. The other
 // entries belong to the node: its signing state, its keys, and the records of rollcall-node.
 func IsChainData(name string) bool {
-	own := strings.Contains(name, ".json") || strings.HasPrefix(name, "priv_validator") || strings.HasPrefix(name, "keyring") || name == "lost+found" || name == WorkDir
-	return !own || name == "upgrade-info.json"
+	belongsToNode := strings.Contains(name, ".json") ||
+		strings.HasPrefix(name, "priv_validator") ||
+		strings.HasPrefix(name, "keyring") ||
+		name == "lost+found" ||
+		name == WorkDir
+	return !belongsToNode || name == "upgrade-info.json"
 }
 
-// IsChainDirectory reports whether a directory beside the data directory is known to hold chain
+// IsChainDirectory reports whether a directory next to the data directory is known to hold chain
 // data: the code of CosmWasm and of IBC light clients, or BandChain's oracle scripts.
 func IsChainDirectory(name string) bool {
 	return strings.Contains(name, "wasm") && !strings.HasPrefix(name, ".") || name == "files"
@@ -32,58 +37,64 @@ func IsKeyFile(name string) bool {
 	return strings.HasPrefix(base, "priv_validator") || base == "node_key.json"
 }
 
-// isAside reports whether a directory in a node's home holds binaries, keys, or copies of earlier data.
-func isAside(name string) bool {
+// isExcludedDir reports whether a directory in a node's home holds binaries, keys, or copies of earlier data.
+func isExcludedDir(name string) bool {
 	return slices.Contains([]string{"cosmovisor", "old-data", "snapshot.part", "statesync", "lost+found"}, name) ||
 		strings.HasPrefix(name, "data-backup") || strings.HasPrefix(name, "keyring")
 }
 
-// eligible reports whether a clean path of an archive can be chain data in any layout.
-func eligible(name string) bool {
-	return filepath.IsLocal(name) && !IsKeyFile(name) && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), isAside)
+// mayBeChainData reports whether a cleaned path in an archive can be chain data, whatever the archive's layout.
+func mayBeChainData(name string) bool {
+	return filepath.IsLocal(name) && !IsKeyFile(name) && !slices.ContainsFunc(strings.Split(path.Dir(name), "/"), isExcludedDir)
 }
 
-// layout is where an archive has the node's data directory.
+// layout describes where the node's data directory is in an archive.
 type layout struct {
-	// data is the prefix of that directory's entries: empty, or a path that ends with a slash.
-	data string
+	// dataPrefix is the prefix of that directory's entries: empty, or a path that ends with a slash.
+	dataPrefix string
 }
 
-// layoutOf returns the layout that a clean path of an archive shows; nil if it shows none.
+// layoutOf derives the layout from a cleaned path in an archive. It returns nil unless the path includes one of
+// dataDirEntries.
 func layoutOf(name string) *layout {
 	parts := strings.Split(name, "/")
-	i := slices.IndexFunc(parts, func(part string) bool { return slices.Contains(anchors, part) })
-	if i < 0 || !eligible(name) {
+	i := slices.IndexFunc(parts, func(part string) bool { return slices.Contains(dataDirEntries, part) })
+	if i < 0 || !mayBeChainData(name) {
 		return nil
 	}
-	return &layout{data: strings.Join(append(parts[:i:i], ""), "/")}
+	return &layout{dataPrefix: strings.Join(append(parts[:i:i], ""), "/")}
 }
 
-// place returns where a clean path of an archive belongs below a node's home; empty if it must not
-// get onto the volume, as another node's keys and signing state must not.
+// place returns the destination of a cleaned path in an archive, relative to the node's home. It returns an empty
+// string for a file that must not be extracted, such as another node's keys or signing state.
 func (l layout) place(name string) string {
-	if !eligible(name) {
+	if !mayBeChainData(name) {
 		return ""
 	}
-	if inData, found := strings.CutPrefix(name, l.data); found {
+	if inData, found := strings.CutPrefix(name, l.dataPrefix); found {
 		if top, _, _ := strings.Cut(inData, "/"); !IsChainData(top) {
 			return ""
 		}
 		return "data/" + inData
 	}
 	// Only an archive of a node's home has directories beside the data directory.
-	home, ofHome := strings.CutSuffix("/"+l.data, "/data/")
+	home, isHomeArchive := strings.CutSuffix("/"+l.dataPrefix, "/data/")
 	inHome, found := strings.CutPrefix("/"+name, home+"/")
 	top, _, isDir := strings.Cut(inHome, "/")
-	if !ofHome || !found || !isDir || top == "config" || strings.HasPrefix(top, ".") || strings.HasSuffix(top, ".db") || !IsChainData(top) {
+	if !isHomeArchive || !found || !isDir {
+		return ""
+	}
+	excluded := top == "config" || strings.HasPrefix(top, ".") || strings.HasSuffix(top, ".db")
+	if excluded || !IsChainData(top) {
 		return ""
 	}
 	return inHome
 }
 
-// brief shortens a skipped path to the entry of the data directory, or of its parent, that holds it.
-func (l layout) brief(name string) string {
-	for _, prefix := range []string{l.data, strings.TrimSuffix(l.data, "data/"), ""} {
+// topLevelEntry shortens a path to its first element below the data directory, or below that directory's parent.
+// This keeps the list of skipped files short.
+func (l layout) topLevelEntry(name string) string {
+	for _, prefix := range []string{l.dataPrefix, strings.TrimSuffix(l.dataPrefix, "data/"), ""} {
 		if rest, found := strings.CutPrefix(name, prefix); found {
 			top, _, _ := strings.Cut(rest, "/")
 			return prefix + top

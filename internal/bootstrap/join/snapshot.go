@@ -25,19 +25,19 @@ type Archive struct {
 	// Progress, if set, is called after each read. size is negative if it is unknown.
 	Progress func(read, size int64)
 
-	patience *patience // for tests
+	timeouts *timeouts // for tests
 }
 
-const form = "a snapshot must be a tar archive of a node's data directory, plain or compressed with lz4, zstd or gzip"
+const formatHint = "a snapshot must be a tar archive of a node's data directory, plain or compressed with lz4, zstd or gzip"
 
 // stream is an archive that is being read.
 type stream struct {
 	Archive
 	source *download
 	digest hash.Hash
-	raw    *bufio.Reader
-	plain  io.Reader
-	stop   func()
+	raw    *bufio.Reader // the file as it is published
+	plain  io.Reader     // the decompressed tar stream
+	stop   func()        // stops the decoder
 	files  *tar.Reader
 	// entries counts the headers so far, and exhausted is true once plain has reached its end.
 	entries   int
@@ -49,11 +49,12 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func (a Archive) open(ctx context.Context) (s *stream, err error) {
-	s, p := &stream{Archive: a, digest: sha256.New()}, usualPatience
-	if a.patience != nil {
-		p = *a.patience
+	s = &stream{Archive: a, digest: sha256.New()}
+	limits := defaultTimeouts
+	if a.timeouts != nil {
+		limits = *a.timeouts
 	}
-	if s.source, err = open(ctx, "snapshot", a.URL, p); err != nil {
+	if s.source, err = open(ctx, "snapshot", a.URL, limits); err != nil {
 		return nil, err
 	}
 	s.raw = bufio.NewReaderSize(readerFunc(s.readRaw), readBuffer)
@@ -105,8 +106,8 @@ func (s *stream) verify() error {
 	if _, err := io.Copy(io.Discard, s.raw); err != nil {
 		return s.fail(err)
 	}
-	if is := hex.EncodeToString(s.digest.Sum(nil)); s.SHA256 != "" && is != s.SHA256 {
-		return fault.New(fault.Config, "the snapshot from %s has SHA-256 %s, expected %s", s.source.at, is, s.SHA256).
+	if actual := hex.EncodeToString(s.digest.Sum(nil)); s.SHA256 != "" && actual != s.SHA256 {
+		return fault.New(fault.Config, "the snapshot from %s has SHA-256 %s, expected %s", s.source.safeURL, actual, s.SHA256).
 			Hint("check that the digest belongs to this version of the file")
 	}
 	return nil
@@ -126,34 +127,37 @@ func (s *stream) close() {
 // fail closes the stream, and explains an error of its decoders.
 func (s *stream) fail(err error) error {
 	s.close()
-	at := s.source.at
+	at := s.source.safeURL
 	switch failed := s.source.err; {
 	case failed != nil && (errors.Is(err, failed) || !errors.Is(failed, context.Canceled)):
 		return failed
 	case errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return fault.New(fault.Config, "the snapshot from %s needs a zstd window above %s", at, Size(maxWindow)).Hint("compress the archive without --long")
+		return fault.New(fault.Config, "the snapshot from %s needs a zstd window above %s", at, Size(maxWindow)).
+			Hint("compress the archive without --long")
 	case errors.Is(err, errFormat), s.entries == 0 && (errors.Is(err, tar.ErrHeader) || s.plain == io.Reader(s.raw)):
-		return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(form)
+		return fault.New(fault.Config, "the file at %s is not a snapshot: %w", at, err).Hint(formatHint)
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return fault.New(fault.Config, "the snapshot from %s is truncated after %s", at, Size(s.source.offset)).Hint("wait until its upload is complete, or use another snapshot")
+		return fault.New(fault.Config, "the snapshot from %s is truncated after %s", at, Size(s.source.offset)).
+			Hint("wait until its upload is complete, or use another snapshot")
 	}
 	return fault.New(fault.Config, "the snapshot from %s is damaged: %w", at, err).Hint("use another snapshot")
 }
 
 func (s *stream) noData() error {
-	return fault.New(fault.Config, "the snapshot from %s has no application.db or state.db in any directory", s.source.at).
+	return fault.New(fault.Config, "the snapshot from %s has no application.db or state.db in any directory", s.source.safeURL).
 		Hint("use the URL of an archive of a node's data directory")
 }
 
-// IsSnapshot returns an error unless the file at a URL begins as a snapshot does.
+// IsSnapshot reads the start of the file at a URL, and returns an error if the file is not a snapshot archive.
 func IsSnapshot(ctx context.Context, from string) error {
 	s, err := Archive{URL: from}.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	const some = 100 // contracts may precede the databases, so only the end of a small archive proves that it has none
-	for range some {
+	// Contract files may precede the databases, so an archive is rejected only if it ends within these entries.
+	const maxEntries = 100
+	for range maxEntries {
 		h, err := s.next()
 		if err != nil {
 			return s.fail(err)

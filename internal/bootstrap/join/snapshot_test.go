@@ -182,7 +182,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 		"cut within a file":     {body: whole[:size], want: "is truncated"},
 		"another digest":        {body: flip(whole, size), sha256: Digest(whole), want: "expected " + Digest(whole)},
 		"no data":               {body: pack(t, "osmosisd/data/x", "x"), want: "has no application.db or state.db in any directory"},
-		"a web page":            {body: bytes.Repeat([]byte("<html>"), 1000), want: "is not a snapshot: archive/tar: invalid tar header; " + form},
+		"a web page":            {body: bytes.Repeat([]byte("<html>"), 1000), want: "is not a snapshot: archive/tar: invalid tar header; " + formatHint},
 		"an empty file":         {want: "is not a snapshot"},
 		"xz":                    {body: []byte("\xfd7zXZ\x00rest"), want: "unsupported format xz"},
 	}

@@ -12,45 +12,46 @@ import (
 )
 
 const (
-	// minDepth is how far below the head the search for the trusted block begins, at least.
+	// minDepth is the minimum number of blocks between the chain's head and the first candidate for the trusted
+	// block.
 	minDepth = 2000
-	// oldest is how old that block may be. CometBFT trusts it for a week by default.
-	oldest = 3 * 24 * time.Hour
-	// peers are enough to find the others.
-	peers = 10
+	// maxTrustedAge is the maximum age of the trusted block. CometBFT's default trust period is a week.
+	maxTrustedAge = 3 * 24 * time.Hour
+	// maxPeers is how many initial peers a node gets. It finds more by peer exchange.
+	maxPeers = 10
 )
 
-// Block is one that a node may begin its trust with.
+// Block is the trusted block from which a state sync's light client starts.
 type Block struct {
 	Height int64
 	Hash   string // uppercase hex
 }
 
-// Nodes are RPC nodes of a chain that others run.
+// Nodes are public RPC nodes of a chain.
 type Nodes struct {
 	ChainID   string
 	Endpoints []chain.Endpoint
 	Client    *comet.Client
 }
 
-// Trust returns a block that all nodes have with the same hash. One that doesn't answer, or
-// disagrees, is an error.
+// Trust returns a block for which all nodes report the same hash. It fails if any node does not respond, or
+// disagrees.
 func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 	first, last := int64(1), int64(0)
 	seen := map[string]chain.Endpoint{}
 	for _, e := range n.Endpoints {
-		is, err := n.status(ctx, e)
+		status, err := n.status(ctx, e)
 		if err != nil {
 			return b, err
 		}
-		if other, twice := seen[is.NodeID]; twice {
+		if other, twice := seen[status.NodeID]; twice {
 			return b, fault.New(fault.Config, "%s and %s are the same node, so they cannot confirm each other", other, e).
 				Hint("specify two nodes run by different operators")
 		}
-		seen[is.NodeID] = e
-		first = max(first, is.Earliest)
-		if last == 0 || is.Height-1 < last { // the newest block has no final commit yet
-			last = is.Height - 1
+		seen[status.NodeID] = e
+		first = max(first, status.Earliest)
+		if last == 0 || status.Height-1 < last { // the newest block has no final commit yet
+			last = status.Height - 1
 		}
 	}
 	if last < first {
@@ -58,15 +59,16 @@ func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 			"one node's blocks start at %d, and another node's end at %d", first, last).
 			Hint("specify other RPC nodes")
 	}
-	// The light client skips forwards, but verifies a snapshot below the trusted block one header at a time, and gives up
-	// after 30 seconds. So the block is as old as possible, except for the tenth that the nodes would prune next.
-	for back := max(minDepth, (last-first)/10*9); ; back /= 2 {
-		b.Height = max(first, last-back)
+	// The light client can skip forward, but it verifies a snapshot below the trusted block one header at a time,
+	// and gives up after 30 seconds. The trusted block is therefore as old as possible. The oldest tenth of the
+	// blocks is avoided, because the nodes may prune it soon.
+	for depth := max(minDepth, (last-first)/10*9); ; depth /= 2 {
+		b.Height = max(first, last-depth)
 		var at time.Time
 		if b.Hash, at, err = n.Client.BlockHash(ctx, n.Endpoints[0], b.Height); err != nil {
 			return b, err
 		}
-		if time.Since(at) < oldest || back == 0 {
+		if time.Since(at) < maxTrustedAge || depth == 0 {
 			break
 		}
 	}
@@ -84,29 +86,29 @@ func (n Nodes) Trust(ctx context.Context) (b Block, err error) {
 	return b, nil
 }
 
-// status asks a node that should be of the chain, and up to date.
+// status returns a node's status. It fails if the node is on another chain, or is catching up.
 func (n Nodes) status(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
-	is, err := n.Client.Status(ctx, e)
+	status, err := n.Client.Status(ctx, e)
 	switch {
 	case err != nil:
-		return is, err
-	case is.ChainID != n.ChainID:
-		return is, fault.New(fault.Config, "%s is a node of chain %s, not of %s", e, is.ChainID, n.ChainID).
+		return status, err
+	case status.ChainID != n.ChainID:
+		return status, fault.New(fault.Config, "%s is a node of chain %s, not of %s", e, status.ChainID, n.ChainID).
 			Hint("check the node's address and the chain ID")
-	case is.CatchingUp:
-		return is, fault.New(fault.Transient, "%s is still catching up, at height %d", e, is.Height).
+	case status.CatchingUp:
+		return status, fault.New(fault.Transient, "%s is still catching up, at height %d", e, status.Height).
 			Hint("specify another RPC node, or wait until the node is synced")
 	}
-	return is, nil
+	return status, nil
 }
 
-// Peers returns some of the chain's nodes, as id@host:port: those asked and who they are
-// connected with. What a node doesn't tell is left out.
+// Peers returns initial peers as id@host:port: the RPC nodes themselves, and nodes that they are connected to. It
+// skips an RPC node that does not report its peers.
 func (n Nodes) Peers(ctx context.Context) (all []string) {
 	known := map[string]bool{}
 	for _, e := range n.Endpoints {
-		some, _ := n.Client.Peers(ctx, e, peers/len(n.Endpoints))
-		for _, p := range some {
+		peers, _ := n.Client.Peers(ctx, e, maxPeers/len(n.Endpoints))
+		for _, p := range peers {
 			if id, _, _ := strings.Cut(p, "@"); !known[id] {
 				known[id] = true
 				all = append(all, p)
@@ -116,19 +118,20 @@ func (n Nodes) Peers(ctx context.Context) (all []string) {
 	return all
 }
 
-// Endpoints reads a list of RPC addresses that are apart by commas: at least two different
-// ones, since state sync takes a block from no single node.
+// Endpoints parses a comma-separated list of RPC URLs. It requires two distinct URLs, because state sync does not
+// trust a single node.
 func Endpoints(list string) (all []chain.Endpoint, err error) {
 	known := map[string]bool{}
 	for text := range strings.SplitSeq(list, ",") {
-		if text = strings.TrimRight(strings.TrimSpace(text), "/"); text == "" {
+		text = strings.TrimRight(strings.TrimSpace(text), "/")
+		if text == "" {
 			continue
 		}
 		u, err := comet.URL(chain.Endpoint(text))
 		if err != nil {
 			return nil, err
 		}
-		if u.Port() == "" { // older nodes don't know the usual ones
+		if u.Port() == "" { // older CometBFT versions do not infer the port from the scheme
 			u.Host = fmt.Sprintf("%s:%d", u.Host, map[string]int{"http": 80, "https": 443}[u.Scheme])
 		}
 		if !known[u.String()] {

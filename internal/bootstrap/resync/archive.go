@@ -18,30 +18,31 @@ import (
 const (
 	// ReportEvery is the interval between two reports of progress.
 	ReportEvery = 5 * time.Second
-	// reserve stays free for the journal, the settings and the signing state.
+	// reserve is how many bytes must stay free for the journal, the settings and the signing state.
 	reserve = 1 << 20
 )
 
-// noRoom is the refusal of new data that fits only in place of the previous data.
+// noRoom returns the error for new data that would fit only if the previous data were deleted.
 func noRoom(r nodeapi.Resync, cause error) error {
 	if r.KeepOld {
 		return fault.New(fault.Config, "%w", cause).Hint("enlarge the volume, or omit --keep-old")
 	}
-	return fault.New(fault.Config, "%w", cause).Hint("enlarge the volume, or add --delete-first to delete the previous data before the new data is proven to work")
+	return fault.New(fault.Config, "%w", cause).
+		Hint("enlarge the volume, or add --delete-first to delete the previous data before the new data is proven to work")
 }
 
-// FromArchive replaces the chain data with the request's snapshot. The archive is extracted beside
-// the previous data. If both do not fit and the request allows it, the archive is downloaded twice:
-// to verify it, and after the deletion.
-func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) error {
+// FromArchive replaces the chain data with the request's snapshot. The archive is extracted next to the previous
+// data. If both do not fit, and the request allows a deletion, the archive is downloaded twice: once to verify it,
+// and again after the previous data is deleted.
+func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, expected Chain) error {
 	if err := os.MkdirAll(v.home, 0o700); err != nil {
 		return fmt.Errorf("create the node's home: %w", err)
 	}
 	if err := v.checkMounts(replacement{Staged: true}); err != nil {
 		return err
 	}
-	own := readUpgradeInfo(v.path(upgradeInfoFile)) // the download may delete the previous data
-	err := v.download(ctx, r, of)
+	own := readUpgradeInfo(v.path(upgradeInfoFile)) // read first, because the download may delete the previous data
+	err := v.download(ctx, r, expected)
 	switch {
 	case errors.Is(err, join.ErrTooLarge):
 		err = fault.New(fault.Config, "%w", err).Hint("enlarge the volume, or use a pruned snapshot or state sync")
@@ -52,7 +53,7 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 		return errors.Join(err, os.RemoveAll(v.path(stagingDir)))
 	}
 	next := setAside(r)
-	if current := v.journal.Current; current.lost() && current.ID == r.ID {
+	if current := v.journal.Current; current.lost() && current.ID == r.ID { // no previous data is left to keep
 		next = replacement{ID: r.ID}
 	}
 	next.Staged = true
@@ -60,7 +61,7 @@ func (v *Volume) FromArchive(ctx context.Context, r nodeapi.Resync, of Chain) er
 }
 
 // download leaves a complete and verified archive in stagingDir.
-func (v *Volume) download(ctx context.Context, r nodeapi.Resync, of Chain) error {
+func (v *Volume) download(ctx context.Context, r nodeapi.Resync, expected Chain) error {
 	free, err := v.free(v.root())
 	var reclaimable int64
 	if err == nil && r.ID != "" {
@@ -69,26 +70,28 @@ func (v *Volume) download(ctx context.Context, r nodeapi.Resync, of Chain) error
 	if err != nil {
 		return err
 	}
-	of.existing = backendsIn(v.home)
-	x, err := v.stage(ctx, r, of, reclaimable)
-	if err == nil && !x.Complete && reclaimable > 0 {
+	expected.existing = backendsIn(v.home)
+	extracted, err := v.stage(ctx, r, expected, reclaimable)
+	if err == nil && !extracted.Complete && reclaimable > 0 {
 		if r.KeepOld || !r.DeleteFirst {
-			return noRoom(r, fmt.Errorf("the snapshot needs %s, and only %s is free beside the previous data of %s", join.Size(x.Size), join.Size(free), join.Size(reclaimable)))
+			return noRoom(r, fmt.Errorf("the snapshot needs %s, and only %s is free beside the previous data of %s",
+				join.Size(extracted.Size), join.Size(free), join.Size(reclaimable)))
 		}
-		v.log.Warn("the snapshot is intact, but does not fit beside the previous data: deleting the data and downloading the snapshot again", "size", join.Size(x.Size), "free", join.Size(free))
+		v.log.Warn("the snapshot is intact, but does not fit beside the previous data: "+
+			"deleting the data and downloading the snapshot again", "size", join.Size(extracted.Size), "free", join.Size(free))
 		if err := v.deleteForArchive(r.ID); err != nil {
 			return err
 		}
-		x, err = v.stage(ctx, r, of, 0)
+		extracted, err = v.stage(ctx, r, expected, 0)
 	}
 	if err != nil {
 		return err
 	}
-	if !x.Complete {
-		return fault.New(fault.Config, "the snapshot %w: it needs %s", join.ErrTooLarge, join.Size(x.Size))
+	if !extracted.Complete {
+		return fault.New(fault.Config, "the snapshot %w: it needs %s", join.ErrTooLarge, join.Size(extracted.Size))
 	}
 	unknown, err := v.skipUnknown()
-	if skipped := slices.Concat(x.Skipped, unknown); len(skipped) > 0 {
+	if skipped := slices.Concat(extracted.Skipped, unknown); len(skipped) > 0 {
 		v.log.Info("skipping entries of the snapshot", "entries", skipped)
 	}
 	return err
@@ -104,7 +107,7 @@ func (v *Volume) deleteForArchive(id string) error {
 }
 
 // stage extracts and verifies the archive.
-func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaimable int64) (join.Extracted, error) {
+func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, expected Chain, reclaimable int64) (join.Extracted, error) {
 	free, err := v.free(v.root())
 	if err != nil {
 		return join.Extracted{}, err
@@ -125,17 +128,18 @@ func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, of Chain, reclaima
 		}
 		v.Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: detail, Bytes: read})
 	}}
-	x, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reserve), Most: max(0, free+reclaimable-reserve)})
+	extracted, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reserve), Most: max(0, free+reclaimable-reserve)})
 	if err == nil {
-		err = cmp.Or(of.refuseBackends(x.Backends), v.refuseBeside(x))
+		err = cmp.Or(expected.refuseBackends(extracted.Backends), v.refuseBeside(extracted))
 	}
-	if err != nil || !x.HasState {
-		return x, err
+	if err != nil || !extracted.HasState {
+		return extracted, err
 	}
-	of.UpgradeHeight = max(of.UpgradeHeight, r.UpgradeHeight)
-	if err = of.verify(ctx, v.path(stagingDir), v.log); errors.Is(err, ErrBackend) {
+	expected.UpgradeHeight = max(expected.UpgradeHeight, r.UpgradeHeight)
+	err = expected.verify(ctx, v.path(stagingDir), v.log)
+	if errors.Is(err, ErrBackend) {
 		v.log.Warn("the snapshot's chain is not verified", "error", err)
-		return x, ctx.Err()
+		return extracted, ctx.Err()
 	}
-	return x, errors.Join(err, ctx.Err()) // nodes that were not asked have confirmed nothing
+	return extracted, errors.Join(err, ctx.Err()) // after a cancellation, verify has skipped its requests to the nodes
 }

@@ -42,8 +42,9 @@ func backendsIn(home string) (b join.Backends) {
 	return b
 }
 
-// refuseBackends refuses an archive that the node cannot open. A flag or the binary itself may
-// override the files, so the backend of the previous data is accepted, too.
+// refuseBackends returns an error if the node cannot open the archive's databases. It accepts the configured
+// backend. It also accepts the backend of the previous data, because a flag or the binary itself may override the
+// configuration files.
 func (c Chain) refuseBackends(archive join.Backends) error {
 	for _, db := range []struct {
 		name, setting                 string
@@ -52,10 +53,12 @@ func (c Chain) refuseBackends(archive join.Backends) error {
 		{"state.db", "db_backend in config.toml", archive.Comet, c.Backends.Comet, c.existing.Comet},
 		{"application.db", "app-db-backend in app.toml", archive.App, c.Backends.App, c.existing.App},
 	} {
-		if db.configured == "cleveldb" { // it has the files of goleveldb
+		if db.configured == "cleveldb" { // uses the same file format as goleveldb
 			db.configured = join.GoLevelDB
 		}
-		if own := cmp.Or(db.configured, db.existing); own != "" && db.archive != "" && db.archive != db.configured && db.archive != db.existing {
+		own := cmp.Or(db.configured, db.existing)
+		supported := db.archive == db.configured || db.archive == db.existing
+		if own != "" && db.archive != "" && !supported {
 			return fault.New(fault.Config, "the snapshot's %s has the database backend %s, but the node uses %s", db.name, db.archive, own).
 				Hint("use a snapshot for %s, or change %s", own, db.setting)
 		}

@@ -18,15 +18,15 @@ import (
 
 const defaultState = "data/priv_validator_state.json"
 
-// ownFiles are the paths in config.toml of the files that belong to the node.
-type ownFiles struct {
+// nodeFiles holds the paths that config.toml specifies for the node's keys and signing state.
+type nodeFiles struct {
 	State   string `toml:"priv_validator_state_file"`
 	Key     string `toml:"priv_validator_key_file"`
 	NodeKey string `toml:"node_key_file"`
 }
 
-// readOwnFiles returns the paths relative to home. A path outside of home is empty.
-func readOwnFiles(home string) (own ownFiles) {
+// readNodeFiles returns the paths relative to home. A path outside of home is empty.
+func readNodeFiles(home string) (own nodeFiles) {
 	// Without a readable file the defaults apply. rollcall-node writes a new one at each start.
 	if raw, err := os.ReadFile(filepath.Join(home, "config", "config.toml")); err == nil {
 		_ = toml.Unmarshal(raw, &own)
@@ -36,16 +36,18 @@ func readOwnFiles(home string) (own ownFiles) {
 		if filepath.IsAbs(*path) {
 			*path, _ = filepath.Rel(home, *path)
 		}
-		if *path = filepath.Clean(*path); !filepath.IsLocal(*path) || *path == "." {
+		*path = filepath.Clean(*path)
+		if !filepath.IsLocal(*path) || *path == "." {
 			*path = ""
 		}
 	}
 	return own
 }
 
-// protected returns the entries of the data directory that hold the node's own files.
+// protected returns the entries of the data directory that hold keys or a signing state. A resync must not touch
+// them.
 func (v *Volume) protected() (names []string, err error) {
-	own := readOwnFiles(v.home)
+	own := readNodeFiles(v.home)
 	for _, path := range []string{own.State, own.Key, own.NodeKey} {
 		inData, found := strings.CutPrefix(filepath.ToSlash(path), "data/")
 		if !found {
@@ -53,7 +55,8 @@ func (v *Volume) protected() (names []string, err error) {
 		}
 		name, _, _ := strings.Cut(inData, "/")
 		if strings.HasSuffix(name, ".db") {
-			return nil, fault.New(fault.Refused, "config.toml places %s inside a database", path).Hint("move the file before you replace the data")
+			return nil, fault.New(fault.Refused, "config.toml places %s inside a database", path).
+				Hint("move the file before you replace the data")
 		}
 		names = append(names, name)
 	}
@@ -78,7 +81,7 @@ func (v *Volume) chainData(root string) (paths []string, err error) {
 	return paths, nil
 }
 
-// stagedBesideData lists the extracted archive's other directories, such as wasm.
+// stagedBesideData lists the directories that the extracted archive has next to its data directory, such as wasm.
 func (v *Volume) stagedBesideData() (names []string, err error) {
 	entries, err := os.ReadDir(v.path(stagingDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -92,19 +95,24 @@ func (v *Volume) stagedBesideData() (names []string, err error) {
 	return names, nil
 }
 
-// skipUnknown removes the extracted directories that would replace one which may be the user's, or that
-// would leave the mount of the data directory.
+// skipUnknown deletes those extracted directories next to the data directory that must not be installed. An unknown
+// directory must not replace an existing one, which may belong to the user. If the data directory is a separate
+// mount, no directory can be moved out of it.
 func (v *Volume) skipUnknown() (skipped []string, err error) {
 	names, err := v.stagedBesideData()
 	for _, name := range names {
-		if _, absent := os.Lstat(v.path(name)); v.work != "" || absent == nil && !join.IsChainDirectory(name) {
-			skipped, err = append(skipped, name), errors.Join(err, os.RemoveAll(v.path(stagingDir, name)))
+		_, statErr := os.Lstat(v.path(name))
+		mayBelongToUser := statErr == nil && !join.IsChainDirectory(name)
+		if v.workDir != "" || mayBelongToUser {
+			skipped = append(skipped, name)
+			err = errors.Join(err, os.RemoveAll(v.path(stagingDir, name)))
 		}
 	}
 	return skipped, err
 }
 
-// removePrevious makes way for a replacement. Only a request deletes data that was set aside.
+// removePrevious deletes the current chain data, or moves it to oldDataDir. Data that is already in oldDataDir is
+// deleted only for a user's request.
 func (v *Volume) removePrevious(r replacement) (err error) {
 	var more []string
 	if r.Staged {
@@ -118,13 +126,13 @@ func (v *Volume) removePrevious(r replacement) (err error) {
 	return v.removeData(r.KeepAs, more...)
 }
 
-// removeData deletes the chain data and more paths, or moves them to a directory in oldDataDir.
-func (v *Volume) removeData(keepAs string, more ...string) error {
+// removeData moves the chain data and the extra paths to oldDataDir/keepAs. If keepAs is empty, it deletes them.
+func (v *Volume) removeData(keepAs string, extra ...string) error {
 	paths, err := v.chainData(v.home)
 	if err != nil {
 		return err
 	}
-	for _, path := range append(paths, more...) {
+	for _, path := range append(paths, extra...) {
 		if keepAs == "" {
 			err = os.RemoveAll(v.path(path))
 		} else {
@@ -186,7 +194,7 @@ func (v *Volume) size(paths ...string) (size int64) {
 				size += occupied(info)
 			}
 			return err
-		}) // what cannot be read is not counted
+		}) // unreadable files are not counted
 	}
 	return size
 }

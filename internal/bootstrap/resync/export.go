@@ -15,12 +15,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
 )
 
-// version identifies the content of a file.
-type version struct{ size, modified int64 }
+// fileVersion is compared to detect that a file has changed.
+type fileVersion struct{ size, modified int64 }
 
-// Export writes a tar archive of the chain data of a node that runs, but executes no blocks. It has
-// no key and no signing state. If a database changes meanwhile, the archive lacks its end, so that
-// its reader refuses it.
+// Export writes a tar archive of the chain data of a node that is running but executes no blocks. The archive has
+// no key and no signing state. If a database changes during the export, the end-of-archive marker is omitted, so
+// that the reader rejects the archive.
 func Export(w io.Writer, home string) error {
 	before, err := listExport(home)
 	if err != nil {
@@ -36,9 +36,9 @@ func Export(w io.Writer, home string) error {
 	if err != nil {
 		return err
 	}
-	// Consensus writes its log in every round, and CometBFT repairs a log with a partial last entry.
-	// The text log of a database is not part of its content.
-	volatile := func(name string, _ version) bool {
+	// Two kinds of file may change. Consensus writes its WAL in every round, and CometBFT repairs a partial last
+	// entry. A database's text log is not part of its content.
+	volatile := func(name string, _ fileVersion) bool {
 		return strings.HasPrefix(name, "data/cs.wal/") || filepath.Base(name) == "LOG"
 	}
 	maps.DeleteFunc(before, volatile)
@@ -49,7 +49,7 @@ func Export(w io.Writer, home string) error {
 	return archive.Close()
 }
 
-func listExport(home string) (map[string]version, error) {
+func listExport(home string) (map[string]fileVersion, error) {
 	v := &Volume{home: home}
 	roots, err := v.chainData(home)
 	if err != nil {
@@ -57,17 +57,20 @@ func listExport(home string) (map[string]version, error) {
 	}
 	beside, err := v.chainDirectories()
 	roots = append(roots, beside...)
-	files := map[string]version{}
+	files := map[string]fileVersion{}
 	for _, root := range roots {
 		err = errors.Join(err, fs.WalkDir(os.DirFS(home), root, func(name string, e fs.DirEntry, err error) error {
-			// Users may keep anything in the data directory, but the chain keeps few files at its top.
-			loose := name == root && !strings.HasSuffix(name, ".db") && name != upgradeInfoFile
-			if err != nil || !e.Type().IsRegular() || loose || join.IsKeyFile(name) {
+			if err != nil || !e.Type().IsRegular() {
 				return err
+			}
+			// A file directly in the data directory may belong to the user, so only known files are exported.
+			unknown := name == root && !strings.HasSuffix(name, ".db") && name != upgradeInfoFile
+			if unknown || join.IsKeyFile(name) {
+				return nil
 			}
 			info, err := e.Info()
 			if err == nil {
-				files[name] = version{info.Size(), info.ModTime().UnixNano()}
+				files[name] = fileVersion{info.Size(), info.ModTime().UnixNano()}
 			}
 			return err
 		}))

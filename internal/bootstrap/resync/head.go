@@ -46,12 +46,12 @@ func ReadHead(home string) (h Head, err error) {
 	if err != nil {
 		return h, fmt.Errorf("read %s: %w", join.StateDB, err)
 	}
-	// The message is tendermint.state.State, and field 1 of a BlockID is the hash.
-	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5
+	const chainID, lastBlockHeight, lastBlockID, lastBlockTime = 2, 3, 4, 5 // fields of tendermint.state.State
+	const hash = 1                                                          // field of tendermint.types.BlockID
 	return Head{
 		ChainID: string(lastField(state, chainID)),
 		Height:  lastNumber(state, lastBlockHeight),
-		Hash:    fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), 1)),
+		Hash:    fmt.Sprintf("%X", lastField(lastField(state, lastBlockID), hash)),
 		Time:    parseTimestamp(lastField(state, lastBlockTime)),
 	}, nil
 }
@@ -65,7 +65,7 @@ func parseTimestamp(message []byte) time.Time {
 	return time.Unix(lastNumber(message, seconds), lastNumber(message, nanos))
 }
 
-// lastNumber is lastField for an integer; 0 if it is absent.
+// lastNumber is like lastField, for a varint. It returns 0 if the field is absent.
 func lastNumber(message []byte, number protowire.Number) int64 {
 	value, _ := protowire.ConsumeVarint(lastField(message, number))
 	return int64(value)
@@ -81,7 +81,8 @@ func lastField(message []byte, number protowire.Number) (value []byte) {
 		}
 		if n == number {
 			_, _, tag := protowire.ConsumeTag(message)
-			if value = message[tag:length]; kind == protowire.BytesType {
+			value = message[tag:length]
+			if kind == protowire.BytesType {
 				value, _ = protowire.ConsumeBytes(value)
 			}
 		}

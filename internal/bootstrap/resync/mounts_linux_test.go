@@ -92,11 +92,11 @@ func TestAJournalInTheHomeIsFinishedBeforeOneInTheMount(t *testing.T) {
 func TestAnotherUserIsRefusedUnlessTheRequestHasBegun(t *testing.T) {
 	t.Parallel()
 	home, other := fakeHome(t, "a-1", 60, "old"), os.Geteuid()+1
-	require.NoError(t, refuseUser(home, "x", os.Geteuid()))
-	require.NoError(t, refuseUser(t.TempDir(), "x", other), "an empty volume has no owner")
-	require.ErrorContains(t, refuseUser(home, "x", other), fmt.Sprint("--run-as ", os.Geteuid()))
+	require.NoError(t, checkOwner(home, "x", os.Geteuid()))
+	require.NoError(t, checkOwner(t.TempDir(), "x", other), "an empty volume has no owner")
+	require.ErrorContains(t, checkOwner(home, "x", other), fmt.Sprint("--run-as ", os.Geteuid()))
 	write(t, home, journalFile, `{"current":{"id":"x","stage":"installing"}}`)
-	require.NoError(t, refuseUser(home, "x", other))
+	require.NoError(t, checkOwner(home, "x", other))
 }
 
 func TestAFailureToSetTheDataAsideEndsTheRequest(t *testing.T) {

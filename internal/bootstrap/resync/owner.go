@@ -12,16 +12,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// refuseUser refuses a request of another user than the node's, who could not read the new files. It writes
-// nothing. A request that has changed the volume must continue, so it is not checked again.
-func refuseUser(home, id string, user int) error {
+// checkOwner returns an error unless the chain data belongs to the given user ID. Otherwise the node could not read
+// the files that this process writes. It does not check a request that has already changed the volume, because that
+// request must continue. It writes nothing.
+func checkOwner(home, id string, user int) error {
 	for _, dir := range []string{"", innerDir} {
 		j, _ := readJournal(filepath.Join(home, dir, journalFile)) // Open reports an error
-		if j.Current != nil && j.Current.ID == id || slices.ContainsFunc(j.Finished, func(s nodeapi.Sync) bool { return s.ID == id }) {
+		inProgress := j.Current != nil && j.Current.ID == id
+		finished := slices.ContainsFunc(j.Finished, func(s nodeapi.Sync) bool { return s.ID == id })
+		if inProgress || finished {
 			return nil
 		}
 	}
-	// The node replaces these files, so they are its own even if an init container has created the directories.
+	// The node replaces these files, so its user owns them even if an init container has created the directories.
 	for _, name := range []string{join.StateDB + "/CURRENT", join.AppDB + "/CURRENT", defaultState} {
 		path := filepath.Join(home, name)
 		info, err := os.Stat(path)
@@ -35,7 +38,8 @@ func refuseUser(home, id string, user int) error {
 		if owner(info) == user {
 			break
 		}
-		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, owner(info), user).Hint("specify the node's user with --run-as %d", owner(info))
+		return fault.New(fault.Refused, "%s belongs to user %d, not to user %d", path, owner(info), user).
+			Hint("specify the node's user with --run-as %d", owner(info))
 	}
 	return nil
 }

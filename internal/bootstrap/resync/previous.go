@@ -14,45 +14,52 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// This file decides between the new data and the previous data that a request has set aside.
+// A resync moves the previous chain data to oldDataDir. This file deletes that data once the new data works, or
+// rolls back to it if the new data fails.
 
 var (
 	errWithdrawn = errors.New("the request was withdrawn before the new data worked")
 	errAbandoned = errors.New("the state sync did not complete, so the node continues from its previous data")
 )
 
-// setAside is the replacement that keeps a request's previous data.
+// setAside returns the replacement for a request that keeps the previous data in oldDataDir.
 func setAside(r nodeapi.Resync) replacement {
-	return replacement{ID: r.ID, KeepAs: r.ID, Temporary: r.ID != "" && !r.KeepOld, Expendable: r.DeleteFirst && !r.KeepOld}
+	return replacement{
+		ID:         r.ID,
+		KeepAs:     r.ID,
+		Temporary:  r.ID != "" && !r.KeepOld,
+		Expendable: r.DeleteFirst && !r.KeepOld,
+	}
 }
 
 // complete records that the new data is in place.
 func (v *Volume) complete() error {
 	if r := v.journal.Current; !r.revertible() {
-		return v.finish(r.replaced(v.work))
+		return v.finish(r.successReport(v.workDir))
 	}
 	return v.advance(verifying)
 }
 
-func (r *replacement) replaced(work string) nodeapi.Sync {
-	end := nodeapi.Sync{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored by state sync", DataLost: r.lost()}
+// successReport returns the final report of a successful replacement.
+func (r *replacement) successReport(workDir string) nodeapi.Sync {
+	result := nodeapi.Sync{ID: r.ID, Phase: nodeapi.Replaced, Detail: "restored by state sync", DataLost: r.lost()}
 	if r.Staged {
-		end.Detail = "restored from the archive"
+		result.Detail = "restored from the archive"
 	}
 	if r.KeepAs != "" && !r.Temporary {
-		end.Detail += "; the previous data is in " + filepath.Join(work, oldDataDir, r.KeepAs) + " on the volume"
+		result.Detail += "; the previous data is in " + filepath.Join(workDir, oldDataDir, r.KeepAs) + " on the volume"
 	}
-	return end
+	return result
 }
 
 // Verifying reports whether the volume has new data that must be accepted or refused.
 func (v *Volume) Verifying() bool { return v.at(verifying) }
 
-// Revertible reports whether a replacement is in progress whose refusal restores the previous data.
+// Revertible reports whether a replacement is in progress that Refuse can roll back.
 func (v *Volume) Revertible() bool { return v.journal.Current.revertible() }
 
-// Withdraw refuses the request that is in progress, unless it has this ID. It also restores the data from before an
-// optional state sync that is incomplete, or that a request supersedes.
+// Withdraw cancels the request in progress, unless its ID is except. It also rolls back an optional state sync (see
+// BeginOptionalStateSync) that is incomplete, or that the request except supersedes.
 func (v *Volume) Withdraw(except string) error {
 	switch r := v.journal.Current; {
 	case r.optional() && (except != "" || !v.at(verifying)):
@@ -71,7 +78,7 @@ func (v *Volume) Accept() error {
 	}
 	v.journal.Accepted = r
 	switch {
-	case r.optional(): // a user may have asked to keep the other directories
+	case r.optional(): // delete only this directory, because a user may have asked to keep the others
 		v.journal.Obsolete = append(v.journal.Obsolete, r.KeepAs)
 	case r.Temporary:
 		entries, err := os.ReadDir(v.path(oldDataDir))
@@ -83,7 +90,7 @@ func (v *Volume) Accept() error {
 			v.journal.Obsolete = append(v.journal.Obsolete, e.Name())
 		}
 	}
-	return v.finish(r.replaced(v.work))
+	return v.finish(r.successReport(v.workDir))
 }
 
 // Discard deletes the previous data of the accepted requests. The caller must have seen the node
@@ -92,7 +99,7 @@ func (v *Volume) Discard() error {
 	if v.journal.Current != nil || len(v.journal.Obsolete) == 0 {
 		return nil
 	}
-	v.journal.Accepted = nil // partial data must never come back
+	v.journal.Accepted = nil // partly deleted data must never be restored
 	if err := v.save(); err != nil {
 		return err
 	}
@@ -107,11 +114,13 @@ func (v *Volume) Discard() error {
 	return v.save()
 }
 
-// undo returns to the previous data of a request, even if the request was accepted. A request that
-// cannot be undone keeps its result.
+// undo rolls back to the previous data of a request, even if the request was accepted. A request that cannot be
+// undone keeps its result.
 func (v *Volume) undo(id string) error {
 	if r := v.journal.Accepted; r != nil && r.ID == id {
-		v.journal.Current, v.journal.Accepted, v.journal.Obsolete = r, nil, nil
+		v.journal.Current = r
+		v.journal.Accepted = nil
+		v.journal.Obsolete = nil
 		v.journal.Finished = slices.DeleteFunc(v.journal.Finished, func(s nodeapi.Sync) bool { return s.ID == id })
 	}
 	if _, finished := v.Result(id); finished {
@@ -120,9 +129,9 @@ func (v *Volume) undo(id string) error {
 	return v.Refuse(id, errWithdrawn)
 }
 
-// filled reports whether a failure is due to a full volume. A failed state sync has deleted its
-// chunks, so only its message may show that.
-func (v *Volume) filled(failure error) bool {
+// ranOutOfSpace reports whether a failure is due to a full volume. It also checks the error's message, because a
+// failed state sync deletes its chunks, which frees space again.
+func (v *Volume) ranOutOfSpace(failure error) bool {
 	free, err := v.free(v.root())
 	return err == nil && free < reserve || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
 }
@@ -131,7 +140,7 @@ func (v *Volume) filled(failure error) bool {
 // allows that. The next start continues with the new data.
 func (v *Volume) MakeRoom(failure error) (deleted bool, err error) {
 	r := v.journal.Current
-	if !r.revertible() || !r.Expendable || !v.filled(failure) {
+	if !r.revertible() || !r.Expendable || !v.ranOutOfSpace(failure) {
 		return false, nil
 	}
 	r.KeepAs = ""
@@ -147,20 +156,21 @@ func (v *Volume) MakeRoom(failure error) (deleted bool, err error) {
 // revert deletes the new data, and moves the previous data back. The signing state is part of neither.
 func (v *Volume) revert(cause error) error {
 	r := v.journal.Current
-	if !r.Expendable && v.filled(cause) {
-		cause = noRoom(nodeapi.Resync{KeepOld: !r.Temporary}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w", join.Size(v.size(oldDataDir)), cause))
+	if !r.Expendable && v.ranOutOfSpace(cause) {
+		cause = noRoom(nodeapi.Resync{KeepOld: !r.Temporary}, fmt.Errorf("the volume is full, and the previous data occupies %s: %w",
+			join.Size(v.size(oldDataDir)), cause))
 	}
 	r.Stage, r.Failure = discarding, cause.Error()
-	// A full volume has room for the journal only after the deletion. If that is interrupted, the
-	// new data fails again.
+	// On a full volume, the journal can be written only after the new data is deleted. If the process is killed
+	// before then, the next start fails on the new data again, and repeats the rollback.
 	if err := v.save(); err != nil && !isFull(err) {
 		return err
 	}
 	return v.moveBack()
 }
 
-// undoClearing refuses a request whose previous data could not be set aside. Unlike revert, it deletes
-// nothing in the data directory, which still holds a part of that data.
+// undoClearing rolls back a request that failed while it moved the previous data to oldDataDir. Unlike revert, it
+// deletes nothing in the data directory, which still holds a part of that data.
 func (v *Volume) undoClearing(cause error) error {
 	v.journal.Current.Failure = cause.Error()
 	if err := v.advance(reverting); err != nil {
@@ -169,7 +179,8 @@ func (v *Volume) undoClearing(cause error) error {
 	return errors.Join(os.RemoveAll(v.path(stagingDir)), v.moveBack())
 }
 
-// moveBack carries out the stages of revert.
+// moveBack carries out the stages discarding and reverting: it deletes the new data, and restores the previous
+// data.
 func (v *Volume) moveBack() error {
 	r := v.journal.Current
 	if v.at(discarding) {

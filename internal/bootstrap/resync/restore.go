@@ -17,16 +17,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// Restore carries out a request on the volume of a stopped node that does not run rollcall-node. The
-// previous data stays set aside until the same request is repeated with a conclusion. Restore returns
-// nil if the volume has the new data, and a fault.Refused if the request has failed for good. After
-// any other error it can be repeated.
+// Restore carries out a resync request on the volume of a stopped node that does not run rollcall-node. It runs in
+// a Job. The previous data is kept until a later Job repeats the request with Conclude set.
+//
+// Restore returns nil if the volume has the new data, and a fault.Refused if the request has failed permanently.
+// After any other error it can be retried.
 func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logger) error {
 	if r.Snapshot == "" || r.ChainID == "" {
 		return fault.New(fault.Config, "the resync request needs a snapshot and a chain ID")
 	}
 	if r.CheckOwner && r.Conclude == "" {
-		if err := refuseUser(home, r.ID, os.Geteuid()); err != nil {
+		if err := checkOwner(home, r.ID, os.Geteuid()); err != nil {
 			(&Volume{log: log}).Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Refused, Detail: err.Error()})
 			return err
 		}
@@ -35,27 +36,27 @@ func Restore(ctx context.Context, home string, r nodeapi.Resync, log *slog.Logge
 	if err != nil {
 		return err
 	}
-	var state string // empty if it is on another volume
-	if own := readOwnFiles(home); own.State != "" && (!r.DataOnly || strings.HasPrefix(own.State, "data/")) {
-		state = filepath.Join(home, own.State)
+	var statePath string // path of the signing state; empty if it is on another volume
+	if own := readNodeFiles(home); own.State != "" && (!r.DataOnly || strings.HasPrefix(own.State, "data/")) {
+		statePath = filepath.Join(home, own.State)
 	}
-	if err := v.carryOut(ctx, r, state); err != nil {
+	if err := v.carryOut(ctx, r, statePath); err != nil {
 		return fault.New(fault.Transient, "restore the snapshot: %w", err)
 	}
-	end, _ := v.Result(r.ID)
-	v.Report(end)
-	if end.Phase == nodeapi.Refused {
-		return fault.New(fault.Refused, "%s", end.Detail)
+	result, _ := v.Result(r.ID)
+	v.Report(result)
+	if result.Phase == nodeapi.Refused {
+		return fault.New(fault.Refused, "%s", result.Detail)
 	}
-	if state == "" {
+	if statePath == "" {
 		return nil
 	}
-	return RaiseState(state, r.MinSigningHeight)
+	return RaiseState(statePath, r.MinSigningHeight)
 }
 
-// carryOut brings a request to its result.
-func (v *Volume) carryOut(ctx context.Context, r nodeapi.Resync, state string) error {
-	// No process follows the node, so the new data counts until a later Job reverts it.
+// carryOut runs or concludes a request, and records its result in the journal. statePath may be empty.
+func (v *Volume) carryOut(ctx context.Context, r nodeapi.Resync, statePath string) error {
+	// No process monitors the node, so complete new data is accepted. A later Job can still roll it back.
 	if err := v.Accept(); err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (v *Volume) carryOut(ctx context.Context, r nodeapi.Resync, state string) e
 	case finished:
 		return nil
 	}
-	switch err := v.restore(ctx, r, state); {
+	switch err := v.restore(ctx, r, statePath); {
 	case err == nil:
 		return v.Accept()
 	case ctx.Err() != nil:
@@ -77,19 +78,19 @@ func (v *Volume) carryOut(ctx context.Context, r nodeapi.Resync, state string) e
 	}
 }
 
-func (v *Volume) restore(ctx context.Context, r nodeapi.Resync, state string) error {
-	if _, err := signedHeight(state); err != nil && state != "" && r.MinSigningHeight == 0 {
+func (v *Volume) restore(ctx context.Context, r nodeapi.Resync, statePath string) error {
+	if _, err := signedHeight(statePath); err != nil && statePath != "" && r.MinSigningHeight == 0 {
 		return NeedsMinimum(err)
 	}
-	of := Chain{ID: r.ChainID, Backends: ConfiguredBackends(v.path("config"))}
+	expected := Chain{ID: r.ChainID, Backends: ConfiguredBackends(v.path("config"))}
 	for _, e := range r.RPC {
-		of.Nodes = append(of.Nodes, chain.Endpoint(e))
+		expected.Nodes = append(expected.Nodes, chain.Endpoint(e))
 	}
-	return v.FromArchive(ctx, r, of)
+	return v.FromArchive(ctx, r, expected)
 }
 
-// NeedsMinimum is the refusal of a request without a minimum signing height for a volume whose
-// signing state is lost.
+// NeedsMinimum returns the error for a request that has no minimum signing height, on a volume whose signing state
+// is lost.
 func NeedsMinimum(cause error) error {
 	return fault.New(fault.Refused, "the signing state is unknown, and the request has no minimum signing height: %w", cause)
 }
@@ -110,8 +111,8 @@ func signedHeight(path string) (int64, error) {
 
 var errDamagedState = errors.New("damaged signing state")
 
-// RaiseState makes the key of a signing state sign only above a height. It leaves a state at or
-// above the height unchanged, and keeps a copy of a damaged one.
+// RaiseState raises the signing state at path, so that the key signs only above height. It leaves a state at or
+// above that height unchanged, and keeps a copy of a damaged state.
 func RaiseState(path string, height int64) error {
 	if height == 0 {
 		return nil
@@ -122,7 +123,8 @@ func RaiseState(path string, height int64) error {
 		return nil
 	case errors.Is(err, errDamagedState):
 		var raw []byte
-		if raw, err = os.ReadFile(path); err == nil {
+		raw, err = os.ReadFile(path)
+		if err == nil {
 			err = atomicfile.Write(path+".damaged", raw)
 		}
 	case errors.Is(err, fs.ErrNotExist):

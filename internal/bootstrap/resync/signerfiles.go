@@ -9,21 +9,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/join"
 )
 
-// Bounds of the search for a signer's files.
+// These limit the file size and the directory depth of the search for keys and signing states.
 const (
 	signerFileSize  = 16 << 10
 	signerFileDepth = 3
 )
 
-// signerEntries returns the entries of a data directory that are or contain a signing state or a key, whatever
-// their names. A Job may not see the settings that name these files.
+// signerEntries returns the entries of a data directory that are or contain a signing state or a key. It recognizes
+// such files by their content too, because a restore Job may not have the config.toml that names them.
 func signerEntries(data string) (names []string) {
 	dir := os.DirFS(data)
 	_ = fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
 		top, _, _ := strings.Cut(name, "/")
+		mayHoldKeys := !strings.HasSuffix(top, ".db") && join.IsChainData(top) && strings.Count(name, "/") < signerFileDepth
 		switch {
 		case err != nil: // chainData reports an unreadable data directory
-		case e.IsDir() && (strings.HasSuffix(top, ".db") || !join.IsChainData(top) || strings.Count(name, "/") >= signerFileDepth):
+		case e.IsDir() && !mayHoldKeys:
 			return fs.SkipDir
 		case join.IsKeyFile(name) || isSignerFile(dir, name):
 			names = append(names, top)
@@ -42,5 +43,7 @@ func isSignerFile(dir fs.FS, name string) bool {
 	if err != nil || json.Unmarshal(raw, &fields) != nil {
 		return false
 	}
-	return fields["priv_key"] != nil || fields["height"] != nil && fields["round"] != nil && fields["step"] != nil
+	isKey := fields["priv_key"] != nil
+	isSigningState := fields["height"] != nil && fields["round"] != nil && fields["step"] != nil
+	return isKey || isSigningState
 }

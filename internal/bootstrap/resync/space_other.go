@@ -7,7 +7,7 @@ import (
 	"io/fs"
 )
 
-// Volumes are replaced only in pods. These definitions let the plugin compile for other systems.
+// Chain data is replaced only in Linux pods. These stubs let the kubectl plugin compile for other systems.
 
 var errNotLinux = errors.New("replacing chain data requires Linux")
 

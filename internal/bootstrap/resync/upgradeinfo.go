@@ -25,15 +25,18 @@ type upgradeInfo struct {
 // readUpgradeInfo returns the zero value for a file that is absent or damaged.
 func readUpgradeInfo(path string) (info upgradeInfo) {
 	raw, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(raw, &info) != nil || info.Name == "" || info.Height <= 0 {
+	if err != nil || json.Unmarshal(raw, &info) != nil {
+		return upgradeInfo{}
+	}
+	if info.Name == "" || info.Height <= 0 {
 		return upgradeInfo{}
 	}
 	info.raw = raw
 	return info
 }
 
-// stageUpgradeInfo replaces the extracted archive's file with the node's own, unless the node has yet
-// to apply the archive's upgrade.
+// stageUpgradeInfo decides which upgrade-info.json is installed with an extracted archive. The node keeps its own
+// file, unless it still has to apply the upgrade that the archive's file names.
 func (v *Volume) stageUpgradeInfo(own upgradeInfo) error {
 	path := v.path(stagingDir, upgradeInfoFile)
 	head, _ := ReadHead(v.path(stagingDir)) // the height is 0 for another database backend
@@ -49,14 +52,15 @@ func (v *Volume) stageUpgradeInfo(own upgradeInfo) error {
 	return atomicfile.Write(path, own.raw)
 }
 
-// mustApply reports whether a node needs an upgrade's file to continue from data at a height, which
-// is 0 if it is unknown.
+// mustApply reports whether a node needs the upgrade-info.json of an upgrade to continue from data that ends at
+// height. height is 0 if it is unknown.
 func (v *Volume) mustApply(u upgradeInfo, height int64) bool {
 	if height > 0 && height < u.Height {
 		return !Predates(height, u.Height)
 	}
 	if _, err := os.Lstat(v.path("cosmovisor")); err != nil {
-		return height == 0 // the data may end at the upgrade, and a binary ignores the file otherwise
+		// Data of unknown height may end right at the upgrade. At any other height the binary ignores the file.
+		return height == 0
 	}
 	// A node that has missed the upgrade needs the file to switch to the binary that it has prepared.
 	prepared := slices.ContainsFunc([]string{u.Name, strings.ToLower(u.Name)}, func(name string) bool {

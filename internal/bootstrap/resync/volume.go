@@ -3,13 +3,15 @@
 // Guarantees:
 //   - The signing state is never moved, deleted or lowered, and none is taken from an archive.
 //   - A request is carried out once, however often the process is killed.
-//   - The previous data is set aside until the caller has seen the new data work. It is deleted
-//     earlier only if the request allows that, and the volume cannot hold both.
+//   - The previous data is moved aside, and kept until the caller has seen the new data work. It is
+//     deleted earlier only if the request allows that, and the volume cannot hold both.
 //   - Every report on a request states whether the previous data is deleted.
 //   - The chain binary never starts on a mix of old and new data, or on a partial state sync.
 //
-// The archive's chain is verified only for goleveldb, and before the previous data is deleted only
-// if the volume has room for the archive's state database. The package does not check that the
+// A journal on the volume records each stage, so that the next process can continue an interrupted resync.
+//
+// The package verifies that an archive belongs to the chain only if its backend is goleveldb. That check precedes
+// any deletion only if the volume has room for the archive's state database. The package does not check that the
 // chain binary has stopped.
 package resync
 
@@ -29,10 +31,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// innerDir has the files of a resync if the data directory is a mount, because a rename cannot leave a mount.
+// innerDir holds the working files of a resync if the data directory is a separate mount, because a file cannot be
+// renamed across mounts.
 const innerDir = "data/" + join.WorkDir
 
-// The files of a resync, in the node's home or in innerDir.
+// The working files of a resync. They are in the node's home or in innerDir.
 const (
 	journalFile = "resync.json"
 	stagingDir  = "snapshot.part"
@@ -40,10 +43,10 @@ const (
 	oldDataDir  = "old-data"
 )
 
-// remembered is how many finished requests a volume knows.
-const remembered = 32
+// maxFinished is how many finished requests the journal keeps.
+const maxFinished = 32
 
-// stage is how far a replacement has come once it has touched the previous data.
+// stage is the progress of a replacement, from the first change to the previous data.
 type stage string
 
 const (
@@ -56,7 +59,8 @@ const (
 	reverting  stage = "reverting"  // the previous data is being moved back
 )
 
-// replacement is written before each stage, so that the next process can continue it.
+// replacement describes a resync in progress. It is saved before each stage, so that the next process can continue
+// it. ID is empty if the node has started the resync without a request.
 type replacement struct {
 	ID    string `json:"id,omitempty"`
 	Stage stage  `json:"stage"`
@@ -64,33 +68,38 @@ type replacement struct {
 	KeepAs string `json:"keepAs,omitempty"`
 	// Staged is true when stagingDir holds a verified archive.
 	Staged bool `json:"staged,omitempty"`
-	// Temporary is true if the previous data is deleted once the new data works. A request then deletes all data
-	// in oldDataDir.
+	// Temporary is true if the previous data is deleted once the new data works. If the replacement has an ID, all
+	// other data in oldDataDir is deleted then too.
 	Temporary bool `json:"temporary,omitempty"`
-	// Expendable is true if that data may be deleted earlier, when the volume is full.
+	// Expendable is true if the previous data may be deleted earlier, when the volume is full.
 	Expendable bool `json:"expendable,omitempty"`
 	// Beside are the archive's directories outside of the data directory.
 	Beside []string `json:"beside,omitempty"`
-	// Failure is why the volume returns to the previous data.
+	// Failure is why the replacement is being rolled back.
 	Failure string `json:"failure,omitempty"`
 }
 
-// revertible reports whether the previous data is set aside, and may work. Any other data that a node
-// sets aside by itself has failed already.
+// revertible reports whether the previous data is kept, and is worth a rollback. That is true for a request and for
+// an optional state sync. In any other case the node has moved the data aside because it had already failed.
 func (r *replacement) revertible() bool {
-	return r != nil && r.KeepAs != "" && (r.ID != "" || r.optional())
+	if r == nil || r.KeepAs == "" {
+		return false
+	}
+	return r.ID != "" || r.optional()
 }
 
-// optional reports whether a node has set working data aside by itself, to save the time of a replay.
+// optional reports whether the node has moved working data aside without a request, because a state sync is faster
+// than a replay of the missing blocks.
 func (r *replacement) optional() bool { return r != nil && r.ID == "" && r.Temporary }
 
 // lost reports whether a request has deleted the previous data.
 func (r *replacement) lost() bool { return r != nil && r.ID != "" && r.KeepAs == "" }
 
+// journal is the content of journalFile.
 type journal struct {
 	Current  *replacement   `json:"current,omitempty"`
 	Finished []nodeapi.Sync `json:"finished,omitempty"`
-	// Accepted is the last replacement, for as long as Revert can undo it.
+	// Accepted is the last accepted replacement, for as long as undo can roll it back.
 	Accepted *replacement `json:"accepted,omitempty"`
 	// Obsolete are the directories in oldDataDir that Discard deletes.
 	Obsolete []string `json:"obsolete,omitempty"`
@@ -101,13 +110,14 @@ type Volume struct {
 	home    string
 	log     *slog.Logger
 	journal journal
-	// work is the directory with the files of a resync, relative to home: empty or innerDir.
-	work string
+	// workDir is the directory with the working files, relative to home: empty or innerDir.
+	workDir string
 	// free returns the available bytes.
 	free func(dir string) (int64, error)
 }
 
-// Open finishes what an interrupted process has left on a volume. It writes nothing to any other.
+// Open reads the volume's journal, and continues a replacement that was interrupted. It writes nothing to a volume
+// without such a replacement.
 func Open(home string, log *slog.Logger) (*Volume, error) {
 	v := &Volume{home: home, log: log, free: freeSpace}
 	if !v.isMount("data") {
@@ -119,7 +129,7 @@ func Open(home string, log *slog.Logger) (*Volume, error) {
 			return v, err
 		}
 	}
-	v.work, v.journal = innerDir, journal{Finished: v.journal.Finished}
+	v.workDir, v.journal = innerDir, journal{Finished: v.journal.Finished}
 	return v, v.resume()
 }
 
@@ -139,7 +149,7 @@ func (v *Volume) resume() error {
 		return fmt.Errorf("read %s: %w", v.path(journalFile), err)
 	}
 	if v.at(syncing) {
-		if v.followed() {
+		if v.hasConsensusWAL() {
 			return v.Synced()
 		}
 		v.log.Warn("a state sync was interrupted: deleting its partial data")
@@ -158,23 +168,23 @@ func (v *Volume) resume() error {
 	return os.RemoveAll(v.path(stagingDir))
 }
 
-// path locates a path of the node's home, or one that begins with a file of a resync.
+// path returns the full path of a file in the node's home. The working files of a resync are resolved in workDir.
 func (v *Volume) path(name ...string) string {
 	if slices.Contains([]string{journalFile, stagingDir, chunksDir, oldDataDir}, name[0]) {
-		return filepath.Join(v.home, v.work, filepath.Join(name...))
+		return filepath.Join(v.home, v.workDir, filepath.Join(name...))
 	}
 	return filepath.Join(v.home, filepath.Join(name...))
 }
 
 // root returns a directory on the file system that has the chain data.
-func (v *Volume) root() string { return v.path(filepath.Dir(v.work)) }
+func (v *Volume) root() string { return v.path(filepath.Dir(v.workDir)) }
 
 func (v *Volume) at(s stage) bool { return v.journal.Current != nil && v.journal.Current.Stage == s }
 
 func (v *Volume) save() error {
 	raw, err := json.Marshal(v.journal)
 	if err == nil {
-		err = os.MkdirAll(v.path(v.work), 0o700)
+		err = os.MkdirAll(v.path(v.workDir), 0o700)
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", v.path(journalFile), err)
@@ -206,17 +216,20 @@ func (v *Volume) begin(r replacement) error {
 	if err := v.checkMounts(r); err != nil {
 		return err
 	}
-	r.Stage, v.journal.Current, v.journal.Accepted = clearing, &r, nil
-	// A full volume has room for the journal only after the deletion. Until then the request itself
-	// makes the next process continue.
-	if err := v.save(); err != nil && !(isFull(err) && r.KeepAs == "" && !r.Staged) {
+	r.Stage = clearing
+	v.journal.Current = &r
+	v.journal.Accepted = nil
+	// On a full volume, the journal can be written only after the deletion. If the process is killed before then,
+	// the request is still pending, so the next process continues it.
+	freesSpace := r.KeepAs == "" && !r.Staged
+	if err := v.save(); err != nil && !(isFull(err) && freesSpace) {
 		v.journal.Current = nil
 		return err
 	}
 	return v.proceed()
 }
 
-// proceed carries out the stages that need nothing but the volume.
+// proceed carries out the stages that only move or delete files, and need no download and no running node.
 func (v *Volume) proceed() error {
 	r := v.journal.Current
 	if v.at(discarding) || v.at(reverting) {
@@ -247,20 +260,20 @@ func (v *Volume) proceed() error {
 }
 
 // finish records and reports the end of a replacement.
-func (v *Volume) finish(end nodeapi.Sync) error {
+func (v *Volume) finish(result nodeapi.Sync) error {
 	v.journal.Current = nil
-	if end.ID != "" {
+	if result.ID != "" {
 		all := v.journal.Finished
-		v.journal.Finished = slices.Concat(all[max(0, len(all)-remembered+1):], []nodeapi.Sync{end})
+		v.journal.Finished = slices.Concat(all[max(0, len(all)-maxFinished+1):], []nodeapi.Sync{result})
 	}
-	if err := v.save(); err != nil && !(end.Phase == nodeapi.Refused && isFull(err)) {
+	if err := v.save(); err != nil && !(result.Phase == nodeapi.Refused && isFull(err)) {
 		return err
 	}
-	v.Report(end)
+	v.Report(result)
 	return nil
 }
 
-// Report logs a report for the steps.
+// Report writes a resync's status to the log, where Rollcall's steps read it.
 func (v *Volume) Report(s nodeapi.Sync) {
 	if r := v.journal.Current; r != nil && r.ID == s.ID {
 		s.DataLost, s.Revertible = r.lost(), r.revertible()
@@ -284,20 +297,22 @@ func (v *Volume) Result(id string) (nodeapi.Sync, bool) {
 	return v.journal.Finished[i], true
 }
 
-// Refuse ends a request that has failed, and returns to the previous data if that is set aside. It
-// returns an error if the volume holds partial data.
+// Refuse records that a request has failed, and rolls back to the previous data if that was kept. It returns an
+// error if the volume holds partial data.
 func (v *Volume) Refuse(id string, cause error) error {
 	if v.at(clearing) && v.Revertible() {
 		return v.undoClearing(cause)
 	}
-	if v.at(clearing) || v.at(installing) || v.at(discarding) || v.at(reverting) {
+	replacing := v.at(clearing) || v.at(installing)
+	rollingBack := v.at(discarding) || v.at(reverting)
+	if replacing || rollingBack {
 		return cause
 	}
 	if err := os.RemoveAll(v.path(stagingDir)); err != nil {
 		return errors.Join(cause, err)
 	}
 	r := v.journal.Current
-	if r.revertible() { // even that of another request, which nothing could undo later
+	if r.revertible() { // also if it belongs to another request, because no rollback is possible afterwards
 		if err := v.revert(cause); err != nil || r.ID == id {
 			return err
 		}
@@ -306,15 +321,15 @@ func (v *Volume) Refuse(id string, cause error) error {
 	return v.finish(nodeapi.Sync{ID: id, Phase: nodeapi.Refused, Detail: cause.Error(), DataLost: lost})
 }
 
-// followed reports whether consensus has ever run on the chain data: only then does it begin its log.
-func (v *Volume) followed() bool {
+// hasConsensusWAL reports whether consensus has ever run on the chain data. CometBFT creates its WAL only then.
+func (v *Volume) hasConsensusWAL() bool {
 	_, err := os.Stat(v.path("data", "cs.wal"))
 	return err == nil
 }
 
 // Empty reports whether the volume has no committed block.
 func (v *Volume) Empty() bool {
-	if v.followed() {
+	if v.hasConsensusWAL() {
 		return false
 	}
 	if databases, _ := fs.Glob(os.DirFS(v.home), "data/*.db"); len(databases) == 0 {
@@ -324,9 +339,9 @@ func (v *Volume) Empty() bool {
 	return err == nil && head.Height == 0
 }
 
-// BeginStateSync sets the previous data aside for a request, and marks what follows as partial until
-// Synced. Without a request, keepAs names the directory for the previous data; empty deletes it. It
-// returns a directory for the snapshot's chunks.
+// BeginStateSync moves the previous data aside, and marks the new data as partial until Synced is called. If r is
+// empty, keepAs names the directory for the previous data, and an empty keepAs deletes that data. It returns a
+// directory for the snapshot's chunks.
 func (v *Volume) BeginStateSync(r nodeapi.Resync, keepAs string) (chunks string, err error) {
 	if err := v.clear(r, keepAs); err != nil {
 		return "", err
@@ -334,8 +349,9 @@ func (v *Volume) BeginStateSync(r nodeapi.Resync, keepAs string) (chunks string,
 	return v.startSyncing()
 }
 
-// BeginOptionalStateSync is BeginStateSync for a node that could also continue from its data, which ends at a
-// height; 0 if there is none. That data is deleted once the new data works. Until then, Refuse returns to it.
+// BeginOptionalStateSync is like BeginStateSync, for a node that could also catch up from its current data. height
+// is that data's last block, or 0 if there is no data. The data is deleted once the new data works. Until then,
+// Refuse rolls back to it.
 func (v *Volume) BeginOptionalStateSync(height int64) (chunks string, err error) {
 	free, err := v.free(v.root())
 	if err != nil {
@@ -378,7 +394,8 @@ func (v *Volume) clear(r nodeapi.Resync, keepAs string) error {
 	// A snapshot's size is unknown in advance. The application's database is an upper estimate.
 	switch estimate := v.size(join.AppDB); {
 	case r.DeleteFirst && !r.KeepOld && free < estimate+reserve:
-		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data", "free", join.Size(free), "estimate", join.Size(estimate))
+		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data",
+			"free", join.Size(free), "estimate", join.Size(estimate))
 		return v.begin(replacement{ID: r.ID})
 	case free < reserve:
 		return noRoom(r, spaceError(estimate, free))
