@@ -12,7 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// credential is an address that the manifest only refers to.
+// credential is a URL that may contain a secret. The manifest omits the URL, and refers to an environment variable
+// that is set from a Secret.
 type credential struct {
 	variable string
 	address  chain.Endpoint
@@ -21,12 +22,17 @@ type credential struct {
 // mayHoldCredential reports whether an RPC address has a part in which providers put API keys.
 func mayHoldCredential(e chain.Endpoint) bool {
 	u, err := url.Parse(string(e))
-	return err != nil || u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != ""
+	if err != nil {
+		return true
+	}
+	return u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != ""
 }
 
-// credentials returns the RPC addresses that may contain a credential, and the downloads that have
-// a user name or come from the host of such an address. A snapshot's query may be a signature, and its
-// fragment, which no request includes, is how a user marks a token in the path.
+// credentials returns the URLs that the manifest must omit:
+//   - RPC URLs that may contain an API key;
+//   - download URLs that have a user name, or the same host as such an RPC URL;
+//   - a snapshot URL with a query, which may be a signature, or with a fragment. A user appends a fragment, which
+//     is never sent to the server, to mark a path that contains a token.
 func (j *Join) credentials() (all []credential) {
 	if j == nil {
 		return nil
@@ -40,16 +46,25 @@ func (j *Join) credentials() (all []credential) {
 			}
 		}
 	}
-	for _, download := range []credential{{chain.CredentialPrefix + "GENESIS", chain.Endpoint(j.Genesis)}, {chain.CredentialPrefix + "SNAPSHOT", chain.Endpoint(j.Snapshot)}} {
-		if u, err := url.Parse(string(download.address)); err == nil && (u.User != nil || slices.Contains(hosts, u.Hostname()) || u.RawQuery+u.Fragment != "" && string(download.address) == j.Snapshot) {
+	downloads := []credential{
+		{chain.CredentialPrefix + "GENESIS", chain.Endpoint(j.Genesis)},
+		{chain.CredentialPrefix + "SNAPSHOT", chain.Endpoint(j.Snapshot)},
+	}
+	for _, download := range downloads {
+		u, err := url.Parse(string(download.address))
+		if err != nil {
+			continue
+		}
+		privateSnapshot := u.RawQuery+u.Fragment != "" && string(download.address) == j.Snapshot
+		if u.User != nil || slices.Contains(hosts, u.Hostname()) || privateSnapshot {
 			all = append(all, download)
 		}
 	}
 	return all
 }
 
-// public returns an address as the manifest may contain it.
-func (j *Join) public(address string) string {
+// manifestURL returns a URL, or a reference to its environment variable if the URL may contain a credential.
+func (j *Join) manifestURL(address string) string {
 	for _, c := range j.credentials() {
 		if string(c.address) == address {
 			return "{" + c.variable + "}"
@@ -58,10 +73,10 @@ func (j *Join) public(address string) string {
 	return address
 }
 
-// publicRPC returns the RPC addresses as the manifest may contain them.
-func (j *Join) publicRPC() (all []string) {
+// manifestRPC returns the manifestURL of each RPC node.
+func (j *Join) manifestRPC() (all []string) {
 	for _, e := range j.RPC {
-		all = append(all, j.public(string(e)))
+		all = append(all, j.manifestURL(string(e)))
 	}
 	return all
 }
@@ -70,7 +85,8 @@ func (j *Join) publicRPC() (all []string) {
 func (j *Join) addCredentials(set *yaml.Node) error {
 	env := field(field(field(field(field(set.Content[0], "spec"), "template"), "spec"), "containers").Content[0], "env")
 	for _, c := range j.credentials() {
-		entry, err := documents(fmt.Appendf(nil, "{name: %s, valueFrom: {secretKeyRef: {name: %s, key: %[1]s}}}", c.variable, chain.CredentialSecret))
+		const format = "{name: %s, valueFrom: {secretKeyRef: {name: %s, key: %[1]s}}}"
+		entry, err := documents(fmt.Appendf(nil, format, c.variable, chain.CredentialSecret))
 		if err != nil {
 			return err
 		}
@@ -93,10 +109,11 @@ func (o *Options) credentialAdvice() []string {
 	return []string{text}
 }
 
-// snapshotAdvice reports a snapshot's URL in the manifest. To omit every URL with a path would keep the
-// nodes with a public snapshot from starting until the user has created a Secret.
+// snapshotAdvice warns that the manifest contains the snapshot's URL, whose path may have a token. Such a URL is
+// not omitted by default, because nodes with a public snapshot would then not start until the user had created a
+// Secret.
 func (j *Join) snapshotAdvice() []string {
-	if !chain.MayHoldCredentials(j.public(j.Snapshot)) {
+	if !chain.MayHoldCredentials(j.manifestURL(j.Snapshot)) {
 		return nil
 	}
 	return []string{"The manifest contains the snapshot's URL. If its path has a token, append #private to the URL, and the nodes read it from a Secret."}

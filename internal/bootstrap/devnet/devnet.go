@@ -7,7 +7,7 @@
 package devnet
 
 import (
-	_ "embed" // the network's part
+	_ "embed" // for network.yaml
 	"fmt"
 	"maps"
 	"math/big"
@@ -25,53 +25,58 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Options of a new network.
+// Options describes the network to generate.
 type Options struct {
 	Profile profile.Profile
-	// Image has the chain's own program.
+	// Image is the container image with the chain binary.
 	Image string
-	// Name of network and namespace; the chain's when empty.
+	// Name is the name of the ValidatorNetwork and of its namespace. It defaults to the profile's name.
 	Name string
-	// ChainID is a new one, made of the chain's name when empty; or that of the chain to join.
+	// ChainID is the ID of the chain to create or to join. For a new chain, the default derives from the profile.
 	ChainID string
-	// Join is how to come to a chain that exists; nil for a new one.
+	// Join specifies how to join an existing chain. It is nil for a new chain.
 	Join *Join
 	// Operators describes the validators on the chain that is joined.
 	Operators Operators
-	// Validators that the network begins with, and Accounts that there can ever be.
-	Validators, Accounts int
-	BlockTime            time.Duration
+	// Validators is the initial number of validators.
+	Validators int
+	// Accounts is the number of validators that get keys and funds, which limits a later scale-up.
+	Accounts  int
+	BlockTime time.Duration
 	// Fund lists accounts that a new chain's genesis funds, as ADDRESS=COINS.
 	Fund []string
 	// Each gives each validator a StatefulSet of its own.
 	Each bool
 	// WithoutReconcile omits the watcher and the reconcile CronJob.
 	WithoutReconcile bool
-	// RollcallImage has the steps, NodeImage rollcall-node; empty where the chain's image has it.
+	// RollcallImage is the image with Rollcall's steps. NodeImage is the image with rollcall-node; it is empty if
+	// the chain's image includes rollcall-node.
 	RollcallImage, NodeImage string
 }
 
 const (
 	maxAccounts = 200
 	maxFunded   = 500 // Linux limits an environment variable to 128 KiB
-	maxChainID  = 50  // CometBFT's
-	// pair is the most validators that equal newcomers can't join, by the rule for new power.
-	pair = 2
-	// sturdy is the fewest validators that go on with one missing.
-	sturdy = 4
-	// A vote is short, but leaves time to retry a run that was interrupted after its proposal.
+	maxChainID  = 50  // CometBFT's limit
+	// smallSet is the largest validator set to which Rollcall's limit on new voting power refuses to add a
+	// validator with an equal stake.
+	smallSet = 2
+	// minFaultTolerant is the smallest validator set that keeps producing blocks while one validator is down.
+	minFaultTolerant = 4
+	// A devnet's governance vote is short, but leaves time to retry a run that was interrupted after it submitted
+	// its proposal.
 	minVotingPeriod = 30 * time.Second
 	votingBlocks    = 20
 )
 
 var (
-	label   = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	noLabel = regexp.MustCompile(`[^a-z0-9]+`)
-	idForm  = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
-	image   = regexp.MustCompile(`^[a-zA-Z0-9][-a-zA-Z0-9._/:@]*$`)
+	dnsLabelPattern = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	notInDNSLabel   = regexp.MustCompile(`[^a-z0-9]+`)
+	chainIDPattern  = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
+	imagePattern    = regexp.MustCompile(`^[a-zA-Z0-9][-a-zA-Z0-9._/:@]*$`)
 )
 
-// Complete fills what is left out, and refuses what can't work.
+// Complete sets the defaults and validates the options.
 func (o *Options) Complete() error {
 	p := o.Profile
 	if o.Name == "" {
@@ -84,41 +89,45 @@ func (o *Options) Complete() error {
 		o.ChainID = p.Name + "-devnet-1"
 	}
 	switch {
-	case !label.MatchString(o.Name):
+	case !dnsLabelPattern.MatchString(o.Name):
 		return badName(o.Name)
-	case !label.MatchString(p.Name): // of a profile of one's own; it is in labels
+	case !dnsLabelPattern.MatchString(p.Name): // a custom profile's name, which becomes a label value
 		return badName(p.Name)
 	case o.Join == nil && (profile.LiveID(o.ChainID) != "" || o.ChainID == p.ChainID):
 		return fault.New(fault.Config, "chain ID %s belongs to a live network; a devnet needs its own ID", o.ChainID).
 			Hint("omit --chain-id, or use --chain-id %s-devnet-1", p.Name)
-	case !idForm.MatchString(o.ChainID) || len(o.ChainID) > maxChainID:
+	case !chainIDPattern.MatchString(o.ChainID) || len(o.ChainID) > maxChainID:
 		return fault.New(fault.Config, "invalid chain ID %q: must consist of letters, digits, "+
 			"\"-\", \"_\" and \".\", with at most %d characters", o.ChainID, maxChainID).
 			Hint("use --chain-id %s-devnet-1", p.Name)
 	case o.Accounts < 1 || o.Accounts > maxAccounts:
 		return fault.New(fault.Config, "invalid number of accounts %d: must be from 1 to %d", o.Accounts, maxAccounts)
 	case o.Validators < 1 || o.Validators > o.Accounts:
-		return fault.New(fault.Config, "invalid number of validators %d: must be from 1 to %d, the number of accounts", o.Validators, o.Accounts).
+		return fault.New(fault.Config, "invalid number of validators %d: must be from 1 to %d, the number of accounts",
+			o.Validators, o.Accounts).
 			Hint("use --accounts to raise the limit")
 	case o.Join == nil && (o.BlockTime < 100*time.Millisecond || o.BlockTime > time.Hour):
 		return fault.New(fault.Config, "invalid block time %s: must be from 100ms to 1h", o.BlockTime)
 	case o.Image == "":
 		return noImage(p)
 	}
-	for _, i := range []struct{ flag, is string }{{"--image", o.Image}, {"--rollcall-image", o.RollcallImage}, {"--node-image", o.NodeImage}} {
-		if !image.MatchString(i.is) {
-			return fault.New(fault.Config, "%s %q is not a valid image name", i.flag, i.is).Hint("use the form registry.example.com/chain:v1")
+	images := []struct{ flag, name string }{{"--image", o.Image}, {"--rollcall-image", o.RollcallImage}, {"--node-image", o.NodeImage}}
+	for _, i := range images {
+		if !imagePattern.MatchString(i.name) {
+			return fault.New(fault.Config, "%s %q is not a valid image name", i.flag, i.name).
+				Hint("use the form registry.example.com/chain:v1")
 		}
 	}
 	if o.Join == nil && o.Validators == 1 {
-		// It makes a block as soon as it has signed it, before a second one could. So no newcomer
-		// could ever be proven to sign.
+		// A single validator commits each block as soon as it has signed it, before a second validator can.
+		// Rollcall could therefore never verify that a new validator signs.
 		o.Accounts = 1
 	}
 	if err := o.Operators.check(o.Validators, o.Accounts); err != nil {
 		return err
 	}
-	adapter, err := cosmos.New(p.Options, o.ChainID, []chain.Endpoint{"http://validator-0"}) // says what is wrong with a profile of one's own
+	// Creating the adapter validates the chain options of a custom profile.
+	adapter, err := cosmos.New(p.Options, o.ChainID, []chain.Endpoint{"http://validator-0"})
 	if err != nil {
 		return err
 	}
@@ -144,9 +153,10 @@ func (o *Options) normalizeFund(prefix string) error {
 
 func badName(name string) error {
 	err := fault.New(fault.Config, "invalid name %q: must consist of lowercase letters, digits and \"-\", with at most 63 characters", name)
-	try := strings.Trim(noLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
-	if try = strings.TrimRight(try[:min(len(try), 63)], "-"); try != "" {
-		return err.Hint("try %s", try)
+	suggestion := strings.Trim(notInDNSLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
+	suggestion = strings.TrimRight(suggestion[:min(len(suggestion), 63)], "-")
+	if suggestion != "" {
+		return err.Hint("try %s", suggestion)
 	}
 	return err
 }
@@ -159,18 +169,18 @@ func noImage(p profile.Profile) error {
 	return err
 }
 
-// Advice is what the person should know of a network that can be had.
+// Advice returns warnings and instructions for the user about valid options.
 func (o *Options) Advice() (all []string) {
 	if o.Join != nil {
 		return append(o.credentialAdvice(), o.Join.snapshotAdvice()...)
 	}
-	if o.Validators < sturdy {
-		are := "validators: the chain halts if one validator is down"
+	if o.Validators < minFaultTolerant {
+		risk := "validators: the chain halts if one validator is down"
 		if o.Validators == 1 {
-			are = "validator: the chain halts if the validator is down, and no validator can be added later, " +
+			risk = "validator: the chain halts if the validator is down, and no validator can be added later, " +
 				"because a single validator commits blocks without waiting for other signatures"
 		}
-		all = append(all, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, are, sturdy))
+		all = append(all, fmt.Sprintf("%d %s; tolerating a failure requires at least %d validators.", o.Validators, risk, minFaultTolerant))
 	}
 	if p := o.Profile; p.Devnet == "open" {
 		all = append(all, fmt.Sprintf("%s: the devnet may not start, because the chain's own scripts configure more than this profile does; %s.",
@@ -182,7 +192,8 @@ func (o *Options) Advice() (all []string) {
 //go:embed network.yaml
 var networkPart []byte
 
-// Network returns the network's part of the file.
+// Network returns the part of the manifest that describes the network and its nodes. Rollcall returns the other
+// part.
 func (o *Options) Network() ([]byte, error) {
 	all, err := o.network()
 	if err != nil {
@@ -200,19 +211,19 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := template{is: []string{newChain, sharedSet}, values: values, count: o.Accounts}
+	t := template{enabled: []string{newChain, sharedSet}, values: values, count: o.Accounts}
 	if o.Join != nil {
-		t.is[0] = existingChain
+		t.enabled[0] = existingChain
 	}
 	if o.Each {
-		t.is[1] = ownSets
+		t.enabled[1] = ownSets
 		all = o.repeatWorkload(all)
 	}
 	if o.NodeImage != "" {
-		t.is = append(t.is, install)
+		t.enabled = append(t.enabled, installsNode)
 	}
 	if len(o.Fund) > 0 {
-		t.is = append(t.is, funded)
+		t.enabled = append(t.enabled, funded)
 	}
 	all = t.documents(all)
 	workloads := 0
@@ -243,6 +254,10 @@ consensus.timeout_prevote = "1s"
 consensus.timeout_precommit = "1s"
 `
 
+// openAPIs makes a devnet's REST and gRPC APIs reachable from other pods.
+const openAPIs = "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n"
+
+// values returns the values for the placeholders in network.yaml.
 func (o *Options) values() (map[string]any, error) {
 	p := o.Profile
 	unit, ok := new(big.Int).SetString(p.Options["powerReduction"], 10)
@@ -250,35 +265,50 @@ func (o *Options) values() (map[string]any, error) {
 		return nil, fault.New(fault.Config, "profile %s: powerReduction %q is not a number", p.Name, p.Options["powerReduction"])
 	}
 	denom := p.Options["denom"]
-	power := func(units int64) string { return new(big.Int).Mul(unit, big.NewInt(units)).String() }
-	const first, funds = 100, 100_000
-	newcomer := int64(first)
-	if o.Validators <= pair {
-		newcomer = 40 // equal ones could never join
+	tokens := func(units int64) string { return new(big.Int).Mul(unit, big.NewInt(units)).String() }
+	// These amounts are in units of voting power.
+	const genesisPower, fundsPower = 100, 100_000
+	laterPower := int64(genesisPower)
+	if o.Validators <= smallSet {
+		laterPower = 40 // a validator with an equal stake could never join
 	}
 	faults := 1
-	if o.Validators < sturdy {
+	if o.Validators < minFaultTolerant {
 		faults = 0
 	}
-	var all []string
+	var balances []string
 	for _, d := range append([]string{denom}, p.Fund...) {
-		all = append(all, power(funds)+d)
+		balances = append(balances, tokens(fundsPower)+d)
 	}
 	settings, err := o.genesisYAML()
 	if err != nil {
 		return nil, err
 	}
 	values := map[string]any{
-		"name": o.Name, "chain": p.Name, "chainID": o.ChainID, "options": p.Options,
-		"validators": o.Validators, "accounts": o.Accounts, "minValidators": min(o.Validators, sturdy), "faultBudget": faults,
-		"stake": power(newcomer) + denom, "genesisStake": power(first) + denom, "funds": strings.Join(all, ","), "genesisFee": p.GenesisFee,
-		"image": o.Image, "rollcallImage": o.RollcallImage, "nodeImage": o.NodeImage,
-		"run": o.run(), "init": append([]string{o.starter(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
+		"name":           o.Name,
+		"chain":          p.Name,
+		"chainID":        o.ChainID,
+		"options":        p.Options,
+		"validators":     o.Validators,
+		"accounts":       o.Accounts,
+		"minValidators":  min(o.Validators, minFaultTolerant),
+		"faultBudget":    faults,
+		"stake":          tokens(laterPower) + denom,
+		"genesisStake":   tokens(genesisPower) + denom,
+		"funds":          strings.Join(balances, ","),
+		"genesisFee":     p.GenesisFee,
+		"image":          o.Image,
+		"rollcallImage":  o.RollcallImage,
+		"nodeImage":      o.NodeImage,
+		"run":            o.nodeCommand(),
+		"init":           append([]string{o.rollcallNodePath(), "init", "--chain-id=" + o.ChainID, "--", p.Binary}, p.Init...),
 		"fundedAccounts": strings.Join(o.Fund, " "),
-		"validate":       []string{o.starter(), "validate", "--", p.Binary},
+		"validate":       []string{o.rollcallNodePath(), "validate", "--", p.Binary},
 		"configTOML":     fmt.Sprintf("consensus.timeout_commit = %q\n", o.BlockTime) + roundTimeouts,
-		"appTOML":        gasPriceSetting("0"+denom) + "api.enable = true\napi.address = \"tcp://0.0.0.0:1317\"\ngrpc.address = \"0.0.0.0:9090\"\n",
-		"genesisYAML":    settings, "storage": "2Gi", "votingPeriod": seconds(max(minVotingPeriod, votingBlocks*o.BlockTime)),
+		"appTOML":        gasPriceSetting("0"+denom) + openAPIs,
+		"genesisYAML":    settings,
+		"storage":        "2Gi",
+		"votingPeriod":   seconds(max(minVotingPeriod, votingBlocks*o.BlockTime)),
 	}
 	if o.Join != nil {
 		maps.Copy(values, o.Join.values(p))
@@ -288,18 +318,18 @@ func (o *Options) values() (map[string]any, error) {
 	return values, nil
 }
 
-// starter is where a container of the chain's image has rollcall-node.
-func (o *Options) starter() string {
+// rollcallNodePath returns the path of rollcall-node in a container with the chain's image.
+func (o *Options) rollcallNodePath() string {
 	if o.NodeImage == "" {
 		return "/usr/bin/rollcall-node"
 	}
 	return "/rollcall/rollcall-node"
 }
 
-// run is the command of a node.
-func (o *Options) run() []string {
+// nodeCommand returns the command of the node's container.
+func (o *Options) nodeCommand() []string {
 	p := o.Profile
-	run := []string{o.starter(), "run"}
+	run := []string{o.rollcallNodePath(), "run"}
 	if words := strings.Join(p.Init, " "); words != "init" {
 		run = append(run, "--init="+words)
 	}
@@ -313,10 +343,10 @@ func (o *Options) run() []string {
 	return run
 }
 
-// genesisYAML is what a devnet wants otherwise in the application's state: a stake that is
-// free soon, a jail that opens soon, and what the chain needs.
+// genesisYAML returns a devnet's overrides for the genesis app_state: a short unbonding time, a short jail
+// duration, and the profile's own overrides.
 func (o *Options) genesisYAML() (string, error) {
-	const blocks = 20 // a withdrawal has to take longer than some blocks
+	const blocks = 20 // unbonding must last at least this many blocks
 	all := map[string]any{
 		"staking":  map[string]any{"params": map[string]any{"unbonding_time": seconds(max(time.Minute, blocks*o.BlockTime))}},
 		"slashing": map[string]any{"params": map[string]any{"downtime_jail_duration": "60s"}},
@@ -329,18 +359,18 @@ func (o *Options) genesisYAML() (string, error) {
 	return string(text), nil
 }
 
-// overlay lays values over others, object by object.
+// overlay merges from into into recursively, and overwrites existing values.
 func overlay(into, from map[string]any) {
 	for k, v := range from {
-		old, isObject := into[k].(map[string]any)
-		own, ownIsObject := v.(map[string]any)
-		if isObject && ownIsObject {
-			overlay(old, own)
+		existing, isObject := into[k].(map[string]any)
+		override, overrideIsObject := v.(map[string]any)
+		if isObject && overrideIsObject {
+			overlay(existing, override)
 			continue
 		}
 		into[k] = v
 	}
 }
 
-// seconds is a time as a genesis has it.
+// seconds formats a duration in whole seconds, as in a genesis file.
 func seconds(d time.Duration) string { return fmt.Sprintf("%ds", int64(d.Seconds())) }

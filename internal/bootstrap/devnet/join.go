@@ -9,28 +9,33 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Join is how nodes come to a chain that exists.
+// Join specifies how the nodes join an existing chain.
 type Join struct {
-	// Genesis is the address of its genesis.json, and SHA256 what that must have, in hex.
+	// Genesis is the URL of the chain's genesis.json, and SHA256 is the file's expected digest in hex.
 	Genesis, SHA256 string
-	// Snapshot is the address of another node's data; empty for state sync.
+	// Snapshot is the URL of an archive of another node's data. If it is empty, the nodes use state sync.
 	Snapshot string
 	// SnapshotSHA256 is that archive's digest in hex; optional.
 	SnapshotSHA256 string
-	// RPC are nodes that others run.
+	// RPC lists public RPC nodes of the chain.
 	RPC []chain.Endpoint
-	// Stake of each validator, with its denomination; one unit of voting power when empty.
+	// Stake is each validator's self-delegation, with its denomination. It defaults to one unit of voting power.
 	Stake string
 }
 
-// flags are those of rollcall-node.
+// flags returns the flags of rollcall-node that join the chain. It returns nil for a new chain.
 func (j *Join) flags(chainID string) []string {
 	if j == nil {
 		return nil
 	}
-	all := []string{"--join=" + chainID, "--genesis-url=" + j.public(j.Genesis), "--genesis-sha256=" + j.SHA256, "--rpc=" + strings.Join(j.publicRPC(), ",")}
+	all := []string{
+		"--join=" + chainID,
+		"--genesis-url=" + j.manifestURL(j.Genesis),
+		"--genesis-sha256=" + j.SHA256,
+		"--rpc=" + strings.Join(j.manifestRPC(), ","),
+	}
 	if j.Snapshot != "" {
-		all = append(all, "--snapshot="+j.public(j.Snapshot))
+		all = append(all, "--snapshot="+j.manifestURL(j.Snapshot))
 	}
 	if j.SnapshotSHA256 != "" {
 		all = append(all, "--snapshot-sha256="+j.SnapshotSHA256)
@@ -38,19 +43,22 @@ func (j *Join) flags(chainID string) []string {
 	return all
 }
 
-// values are those that a new chain has otherwise. The pauses of consensus are the program's own,
-// and others keep the chain alive.
+// values returns the template values that differ from those of a new chain. The nodes keep the binary's default
+// consensus timeouts. A single validator is enough, because other validators keep the chain running.
 func (j *Join) values(p profile.Profile) map[string]any {
 	denom := p.Options["denom"]
 	return map[string]any{
-		"stake": cmp.Or(j.Stake, p.Options["powerReduction"]+denom), "minValidators": 1, "faultBudget": 1,
-		"configTOML": joinedConfig, "appTOML": gasPriceSetting(cmp.Or(p.Options["gasPrice"], "0"+denom)) + closedAPIs,
-		"witnesses": j.publicRPC()[:min(len(j.RPC), maxWitnesses)],
-		"storage":   "200Gi",
+		"stake":         cmp.Or(j.Stake, p.Options["powerReduction"]+denom),
+		"minValidators": 1,
+		"faultBudget":   1,
+		"configTOML":    joinedConfig,
+		"appTOML":       gasPriceSetting(cmp.Or(p.Options["gasPrice"], "0"+denom)) + closedAPIs,
+		"witnesses":     j.manifestRPC()[:min(len(j.RPC), maxWitnesses)],
+		"storage":       "200Gi",
 	}
 }
 
-// maxWitnesses is the limit of spec.chain.witnesses.
+// maxWitnesses is the maximum length of spec.chain.witnesses, which lists RPC nodes outside the network.
 const maxWitnesses = 8
 
 const joinedConfig = `# p2p.seeds = "ID@HOST:26656"

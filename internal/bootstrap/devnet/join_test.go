@@ -71,6 +71,6 @@ func TestAJoinOmitsOnlyTheArgumentsThatSetTheBlockTime(t *testing.T) {
 	t.Parallel()
 	celestia, err := profile.Find("celestia")
 	require.NoError(t, err)
-	run := (&Options{Profile: celestia, Join: &Join{}}).run()
+	run := (&Options{Profile: celestia, Join: &Join{}}).nodeCommand()
 	require.Equal(t, []string{"start", "--force-no-bbr"}, run[len(run)-2:])
 }

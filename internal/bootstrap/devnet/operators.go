@@ -10,31 +10,38 @@ import (
 
 // Operators describes the validators that a network creates on an existing chain.
 type Operators struct {
-	// Addresses of the operators' accounts, by ordinal. If there are any, the network signs offline.
+	// Addresses lists the operator accounts, in the order of the validators. If it is not empty, transactions are
+	// signed offline.
 	Addresses []string
-	// Monikers by ordinal; a validator without one gets its name.
+	// Monikers lists the monikers in the same order. A validator without an entry uses its name.
 	Monikers []string
-	// The commission of every validator; empty for the chain options' value.
+	// Rate, MaxRate and MaxChangeRate set every validator's commission. An empty value uses the chain options.
 	Rate, MaxRate, MaxChangeRate string
 }
 
 func (o Operators) check(validators, accounts int) error {
 	switch n := len(o.Addresses); {
 	case n > 0 && (n < validators || n > accounts):
-		return fault.New(fault.Config, "--operator has %d addresses, but must have from %d (--validators) to %d (--accounts)", n, validators, accounts)
+		return fault.New(fault.Config, "--operator has %d addresses, but must have from %d (--validators) to %d (--accounts)",
+			n, validators, accounts)
 	case len(o.Monikers) > accounts:
-		return fault.New(fault.Config, "--moniker is given %d times, but the network has at most %d validators (--accounts)", len(o.Monikers), accounts)
+		return fault.New(fault.Config, "--moniker is given %d times, but the network has at most %d validators (--accounts)",
+			len(o.Monikers), accounts)
 	}
 	return nil
 }
 
-// Profiles returns the entries of spec.stake.validators, for at least so many validators.
+// Profiles returns the entries of spec.stake.validators. There is one entry for each validator, or more if more
+// addresses or monikers are specified.
 func (o Operators) Profiles(validators int) []v1alpha1.ValidatorProfile {
 	all := make([]v1alpha1.ValidatorProfile, max(validators, len(o.Addresses), len(o.Monikers)))
 	for i := range all {
 		all[i] = v1alpha1.ValidatorProfile{
-			Name: validatorName(i), Moniker: validatorName(i),
-			CommissionRate: strings.TrimSpace(o.Rate), CommissionMaxRate: strings.TrimSpace(o.MaxRate), CommissionMaxChangeRate: strings.TrimSpace(o.MaxChangeRate),
+			Name:                    validatorName(i),
+			Moniker:                 validatorName(i),
+			CommissionRate:          strings.TrimSpace(o.Rate),
+			CommissionMaxRate:       strings.TrimSpace(o.MaxRate),
+			CommissionMaxChangeRate: strings.TrimSpace(o.MaxChangeRate),
 		}
 		if i < len(o.Addresses) {
 			all[i].Operator = o.Addresses[i]
@@ -60,7 +67,18 @@ type profileYAML struct {
 func (o *Options) operatorValues() map[string]any {
 	var profiles []profileYAML
 	for _, p := range o.Operators.Profiles(o.Validators) {
-		profiles = append(profiles, profileYAML{p.Name, p.Operator, p.Moniker, p.CommissionRate, p.CommissionMaxRate, p.CommissionMaxChangeRate})
+		profiles = append(profiles, profileYAML{
+			Name:          p.Name,
+			Operator:      p.Operator,
+			Moniker:       p.Moniker,
+			Rate:          p.CommissionRate,
+			MaxRate:       p.CommissionMaxRate,
+			MaxChangeRate: p.CommissionMaxChangeRate,
+		})
 	}
-	return map[string]any{"operatorSecret": roster.NamePlaceholder + "-operator", "offline": len(o.Operators.Addresses) > 0, "profiles": profiles}
+	return map[string]any{
+		"operatorSecret": roster.NamePlaceholder + "-operator",
+		"offline":        len(o.Operators.Addresses) > 0,
+		"profiles":       profiles,
+	}
 }

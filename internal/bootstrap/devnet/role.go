@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// role returns the Role and the RoleBinding of the network.
+// role returns the Role and the RoleBinding that give Rollcall access to this network's workloads and Secrets.
 func (o *Options) role() ([]*yamlnode.Node, error) {
 	manifest, err := o.Objects(v1alpha1.NetworkKind.Kind)
 	if err != nil {
@@ -27,8 +27,9 @@ func (o *Options) role() ([]*yamlnode.Node, error) {
 	return documents(objects)
 }
 
-// withoutDefaultNames removes from the Role rollcall what the network's Role replaces.
-func withoutDefaultNames(role *yamlnode.Node) error {
+// keepSharedRules reduces the Role "rollcall" to the rules that all networks share. The rules that name a network's
+// objects are in the network's own Role.
+func keepSharedRules(role *yamlnode.Node) error {
 	rules, err := rbac.SharedRules()
 	if err != nil {
 		return err

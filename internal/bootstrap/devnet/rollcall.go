@@ -17,13 +17,14 @@ import (
 const definitionsHead = `# Never "kubectl delete -f" this file: that deletes every ValidatorNetwork with its status.
 `
 
-// Definitions returns what a cluster needs once: the CRDs, their guard and the ClusterRole.
+// Definitions returns the cluster-scoped objects, which are installed once per cluster: the CRDs, the admission
+// policy that protects them, and the ClusterRole.
 func Definitions() ([]byte, error) {
-	crds, err := embedded("manifests/crds")
+	crds, err := readManifests("manifests/crds")
 	if err != nil {
 		return nil, err
 	}
-	others, err := embedded("manifests/cluster")
+	others, err := readManifests("manifests/cluster")
 	if err != nil {
 		return nil, err
 	}
@@ -31,8 +32,8 @@ func Definitions() ([]byte, error) {
 	return append([]byte(definitionsHead), text...), err
 }
 
-// embedded returns the objects of a folder of manifests.
-func embedded(dir string) (all []*yaml.Node, err error) {
+// readManifests returns the objects in a directory of the embedded manifests.
+func readManifests(dir string) (all []*yaml.Node, err error) {
 	files, err := fs.ReadDir(rollcall.Manifests, dir)
 	if err != nil {
 		return nil, fmt.Errorf("read manifests: %w", err)
@@ -54,8 +55,9 @@ func embedded(dir string) (all []*yaml.Node, err error) {
 	return all, nil
 }
 
-// Rollcall returns Rollcall's own part of the file: manifests/base with the components network-roles, cronjob and
-// watcher for this namespace, and the network's Role. Argo's templates are included only if argo is true.
+// Rollcall returns the part of the manifest that installs Rollcall in the network's namespace: manifests/base, the
+// components network-roles, cronjob and watcher, and the network's Role. Argo's WorkflowTemplates are included only
+// if argo is true.
 func (o *Options) Rollcall(argo bool) ([]byte, error) {
 	dirs := []string{"manifests/base"}
 	if argo {
@@ -69,7 +71,7 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 	}
 	var all []*yaml.Node
 	for _, dir := range dirs {
-		objects, err := embedded(dir)
+		objects, err := readManifests(dir)
 		if err != nil {
 			return nil, err
 		}
@@ -78,18 +80,18 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 	for _, d := range all {
 		object := d.Content[0]
 		meta := field(object, "metadata")
-		set(meta, "namespace", o.Name)
+		setField(meta, "namespace", o.Name)
 		if field(meta, "labels") == nil {
 			meta.Content = append(meta.Content, text("labels"), &yaml.Node{Kind: yaml.MappingNode})
 		}
-		set(field(meta, "labels"), "app.kubernetes.io/name", "rollcall")
-		set(field(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
+		setField(field(meta, "labels"), "app.kubernetes.io/name", "rollcall")
+		setField(field(meta, "labels"), "app.kubernetes.io/part-of", "rollcall")
 		if kind(d) == "Role" && field(meta, "name").Value == "rollcall" {
-			if err := withoutDefaultNames(object); err != nil {
+			if err := keepSharedRules(object); err != nil {
 				return nil, err
 			}
 		}
-		o.adapt(object)
+		o.setImageAndNamespace(object)
 	}
 	role, err := o.role()
 	if err != nil {
@@ -98,8 +100,8 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 	return encode(append(all, role...))
 }
 
-// adapt puts this network's image and namespace into an object.
-func (o *Options) adapt(n *yaml.Node) {
+// setImageAndNamespace recursively sets Rollcall's image, and the namespace of RBAC subjects.
+func (o *Options) setImageAndNamespace(n *yaml.Node) {
 	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i].Value, n.Content[i+1]
 		switch {
@@ -107,12 +109,12 @@ func (o *Options) adapt(n *yaml.Node) {
 			value.SetString(o.RollcallImage)
 		case key == "subjects":
 			for _, s := range value.Content {
-				set(s, "namespace", o.Name)
+				setField(s, "namespace", o.Name)
 			}
 		}
 	}
 	for _, c := range n.Content {
-		o.adapt(c)
+		o.setImageAndNamespace(c)
 	}
 }
 
@@ -122,7 +124,7 @@ func text(s string) *yaml.Node {
 	return n
 }
 
-// field returns the value of a key; nil if there is none.
+// field returns the value of a key in a YAML mapping, or nil if the key is absent.
 func field(n *yaml.Node, key string) *yaml.Node {
 	for i := 0; n != nil && i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value == key {
@@ -132,8 +134,8 @@ func field(n *yaml.Node, key string) *yaml.Node {
 	return nil
 }
 
-// drop a key, if it is there.
-func drop(n *yaml.Node, key string) {
+// deleteField removes a key from a YAML mapping.
+func deleteField(n *yaml.Node, key string) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value == key {
 			n.Content = slices.Delete(n.Content, i, i+2)
@@ -142,23 +144,23 @@ func drop(n *yaml.Node, key string) {
 	}
 }
 
-// set a key to a text.
-func set(n *yaml.Node, key, value string) {
-	if is := field(n, key); is != nil {
-		is.SetString(value)
+// setField sets a key of a YAML mapping to a string.
+func setField(n *yaml.Node, key, value string) {
+	if existing := field(n, key); existing != nil {
+		existing.SetString(value)
 		return
 	}
 	n.Content = append(n.Content, text(key), text(value))
 }
 
 func kind(d *yaml.Node) string {
-	if is := field(d.Content[0], "kind"); is != nil {
-		return is.Value
+	if value := field(d.Content[0], "kind"); value != nil {
+		return value.Value
 	}
 	return ""
 }
 
-// digest tells two versions of a Job apart by all that they say.
+// digest returns a short hash of a Job's template and of all values. A changed Job thus gets a new name.
 func (t template) digest(job *yaml.Node) (string, error) {
 	text, err := encode([]*yaml.Node{job})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// documents reads the documents of a YAML file as nodes, which keep comments, order and style.
+// documents parses a multi-document YAML file into nodes, which preserve comments, order and style.
 func documents(text []byte) (all []*yaml.Node, err error) {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	for {
@@ -28,7 +28,7 @@ func documents(text []byte) (all []*yaml.Node, err error) {
 	}
 }
 
-// encode writes documents.
+// encode serializes nodes as a multi-document YAML file.
 func encode(all []*yaml.Node) ([]byte, error) {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
@@ -44,46 +44,47 @@ func encode(all []*yaml.Node) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// each is the tag of a list's item that is repeated for each validator, with the validator's
-// number for <ordinal>.
+// A list item with eachTag is repeated for each validator. In each copy, the validator's index replaces
+// ordinalPlaceholder.
 const (
-	each    = "!each"
-	ordinal = "<ordinal>"
+	eachTag            = "!each"
+	ordinalPlaceholder = "<ordinal>"
 )
 
-// What is tagged by one of these is only in the file of such a network.
+// These YAML tags are conditions. A tagged node is included only if its condition is true for the network.
 const (
 	newChain      = "!new"
 	existingChain = "!existing"
 	sharedSet     = "!shared"  // one StatefulSet runs all validators
-	ownSets       = "!own"     // each has its own
-	install       = "!install" // rollcall-node isn't in the chain's image
+	ownSets       = "!own"     // each validator has its own StatefulSet
+	installsNode  = "!install" // the chain's image lacks rollcall-node
 	funded        = "!funded"  // the genesis has accounts for users
 )
 
-var conditions = []string{newChain, existingChain, sharedSet, ownSets, install, funded}
+var conditions = []string{newChain, existingChain, sharedSet, ownSets, installsNode, funded}
 
 // template fills the placeholders of a manifest.
 type template struct {
-	// is what kind of network: some of the conditions.
-	is []string
-	// values by their names; text, numbers, lists and maps.
+	// enabled lists the conditions that are true for the network.
+	enabled []string
+	// values holds a string, number, list or map for each placeholder name.
 	values map[string]any
-	// count of validators that the items tagged !each are repeated for.
+	// count is how many times an item with the tag !each is repeated.
 	count int
 }
 
-// fill replaces <name> by a value. What is a placeholder and nothing else becomes whatever
-// the value is; the encoder quotes text that needs it, so that no value can be anything else.
+// fill recursively applies the tags, and replaces each <name> with its value. A scalar that consists of a single
+// placeholder takes the value's type. The YAML encoder quotes strings where necessary, so a value cannot change the
+// document's structure.
 func (t template) fill(n *yaml.Node) error {
 	switch n.Kind {
 	case yaml.ScalarNode:
 		return t.scalar(n)
 	case yaml.SequenceNode:
-		t.choose(n, 1)
+		t.applyConditions(n, 1)
 		t.repeat(n)
 	case yaml.MappingNode:
-		t.choose(n, 2)
+		t.applyConditions(n, 2)
 	}
 	for _, c := range n.Content {
 		if err := t.fill(c); err != nil {
@@ -121,66 +122,68 @@ func (t template) scalar(n *yaml.Node) error {
 	return nil
 }
 
-// placeholder tells whether a text is one placeholder and nothing else.
+// placeholder reports whether text consists of exactly one <name>, and returns that name.
 func placeholder(text string) (name string, whole bool) {
 	inner, opens := strings.CutPrefix(text, "<")
 	inner, closes := strings.CutSuffix(inner, ">")
-	return inner, opens && closes && inner != "" && !strings.ContainsAny(inner, "<> ")
+	isName := inner != "" && !strings.ContainsAny(inner, "<> ")
+	return inner, opens && closes && isName
 }
 
-// choose leaves out what is for another kind of network. An entry is one node in a list, and two
-// in a map, of which the last one has the tag.
-func (t template) choose(n *yaml.Node, entry int) {
+// applyConditions removes the entries of a list or mapping whose condition is false. entrySize is the number of
+// nodes per entry: 1 in a list, and 2 in a mapping, where the value has the tag.
+func (t template) applyConditions(n *yaml.Node, entrySize int) {
 	var all []*yaml.Node
-	for i := 0; i < len(n.Content); i += entry {
-		item := n.Content[i+entry-1]
+	for i := 0; i < len(n.Content); i += entrySize {
+		item := n.Content[i+entrySize-1]
 		if slices.Contains(conditions, item.Tag) {
-			if !slices.Contains(t.is, item.Tag) {
+			if !slices.Contains(t.enabled, item.Tag) {
 				continue
 			}
 			untag(item)
 		}
-		all = append(all, n.Content[i:i+entry]...)
+		all = append(all, n.Content[i:i+entrySize]...)
 	}
 	n.Content = all
 }
 
-// documents leaves out the documents that are for another kind of network.
+// documents removes the documents whose condition is false.
 func (t template) documents(all []*yaml.Node) []*yaml.Node {
 	return slices.DeleteFunc(all, func(d *yaml.Node) bool {
-		t.choose(d, 1)
+		t.applyConditions(d, 1)
 		return len(d.Content) == 0
 	})
 }
 
 func untag(n *yaml.Node) { n.Tag, n.Style = "", n.Style&^yaml.TaggedStyle }
 
-// repeat the items that are there for each validator.
+// repeat replaces each list item that has the tag !each with one copy per validator.
 func (t template) repeat(n *yaml.Node) {
 	var all []*yaml.Node
 	for _, item := range n.Content {
-		if item.Tag != each {
+		if item.Tag != eachTag {
 			all = append(all, item)
 			continue
 		}
 		untag(item)
-		for o := range t.count {
-			all = append(all, numbered(item, strconv.Itoa(o), o == 0))
+		for index := range t.count {
+			all = append(all, copyForValidator(item, strconv.Itoa(index), index == 0))
 		}
 	}
 	n.Content = all
 }
 
-// numbered copies a node for one validator; only the first has the comments.
-func numbered(n *yaml.Node, o string, comments bool) *yaml.Node {
+// copyForValidator returns a deep copy of a node, with index in place of ordinalPlaceholder. It drops the comments
+// unless keepComments is true.
+func copyForValidator(n *yaml.Node, index string, keepComments bool) *yaml.Node {
 	c := *n
-	c.Value = strings.ReplaceAll(n.Value, ordinal, o)
-	if !comments {
+	c.Value = strings.ReplaceAll(n.Value, ordinalPlaceholder, index)
+	if !keepComments {
 		c.HeadComment, c.LineComment, c.FootComment = "", "", ""
 	}
 	c.Content = nil
 	for _, child := range n.Content {
-		c.Content = append(c.Content, numbered(child, o, comments))
+		c.Content = append(c.Content, copyForValidator(child, index, keepComments))
 	}
 	return &c
 }

@@ -10,17 +10,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ownSet is the name of a validator's own StatefulSet, as the network's description has it.
-const ownSet = roster.NamePlaceholder + "-node"
+// statefulSetPattern is the name of a validator's own StatefulSet, as a pattern for the ValidatorNetwork's spec.
+const statefulSetPattern = roster.NamePlaceholder + "-node"
 
 func validatorName(ordinal int) string { return "validator-" + strconv.Itoa(ordinal) }
 
-func setOf(ordinal int) string {
-	return strings.ReplaceAll(ownSet, roster.NamePlaceholder, validatorName(ordinal))
+func statefulSetOf(ordinal int) string {
+	return strings.ReplaceAll(statefulSetPattern, roster.NamePlaceholder, validatorName(ordinal))
 }
 
-// workloads are the values that tell what runs the validators. Where each has a StatefulSet,
-// the file has those of the first ones, and Rollcall copies the first for those who come later.
+// workloads returns the template values that name the validators' StatefulSets and Secrets. With one StatefulSet
+// per validator, the manifest contains only those of the initial validators. Rollcall copies the first StatefulSet
+// when it adds a validator.
 func (o *Options) workloads() map[string]any {
 	if !o.Each {
 		const set = "validator"
@@ -31,44 +32,51 @@ func (o *Options) workloads() map[string]any {
 		names = append(names, validatorName(v))
 	}
 	for v := range o.Validators {
-		sets = append(sets, setOf(v))
+		sets = append(sets, statefulSetOf(v))
 	}
-	return map[string]any{"statefulSet": ownSet, "secret": roster.NamePlaceholder + "-keys", "workload": sets[0], "workloads": sets, "names": names}
+	return map[string]any{
+		"statefulSet": statefulSetPattern,
+		"secret":      roster.NamePlaceholder + "-keys",
+		"workload":    sets[0],
+		"workloads":   sets,
+		"names":       names,
+	}
 }
 
-// workload has the values of one validator's own StatefulSet.
+// workload returns the template values for one validator's own StatefulSet. It returns nil if all validators share
+// one StatefulSet.
 func (o *Options) workload(ordinal int) map[string]any {
 	if !o.Each {
 		return nil
 	}
 	name := validatorName(ordinal)
-	return map[string]any{"workload": setOf(ordinal), "validator": name, "keys": name + "-keys"}
+	return map[string]any{"workload": statefulSetOf(ordinal), "validator": name, "keys": name + "-keys"}
 }
 
-// Objects returns those of some kinds in the network's part, without a namespace: for
-// kustomizations, which give them one.
+// Objects returns the network's objects of the given kinds. They have no namespace, so that a kustomization can set
+// one.
 func (o *Options) Objects(kinds ...string) ([]byte, error) {
 	all, err := o.network()
 	if err != nil {
 		return nil, err
 	}
-	var some []*yaml.Node
+	var selected []*yaml.Node
 	for _, d := range all {
 		if !slices.Contains(kinds, kind(d)) {
 			continue
 		}
-		drop(field(d.Content[0], "metadata"), "namespace")
+		deleteField(field(d.Content[0], "metadata"), "namespace")
 		if subjects := field(d.Content[0], "subjects"); subjects != nil {
 			for _, s := range subjects.Content {
-				drop(s, "namespace")
+				deleteField(s, "namespace")
 			}
 		}
-		some = append(some, d)
+		selected = append(selected, d)
 	}
-	return encode(some)
+	return encode(selected)
 }
 
-// repeatWorkload has the StatefulSet once for each of the first validators.
+// repeatWorkload replaces the StatefulSet with one copy for each initial validator.
 func (o *Options) repeatWorkload(all []*yaml.Node) (repeated []*yaml.Node) {
 	for _, d := range all {
 		if kind(d) != "StatefulSet" {
@@ -76,7 +84,7 @@ func (o *Options) repeatWorkload(all []*yaml.Node) (repeated []*yaml.Node) {
 			continue
 		}
 		for v := range o.Validators {
-			repeated = append(repeated, numbered(d, strconv.Itoa(v), v == 0))
+			repeated = append(repeated, copyForValidator(d, strconv.Itoa(v), v == 0))
 		}
 	}
 	return repeated

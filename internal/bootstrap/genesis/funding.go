@@ -87,7 +87,8 @@ func parseFunding(entry, prefix string) (Funding, error) {
 	return Funding{Address: address, Coins: coins}, nil
 }
 
-// checkAccount quotes only what resembles an address, because a user may have pasted a mnemonic or a key.
+// checkAccount validates a Bech32 account address. Its errors quote the input only if that resembles an address,
+// because a user may have pasted a mnemonic or a key.
 func checkAccount(address, prefix string) error {
 	actual, raw, err := bech32.DecodeToBase256(address)
 	switch {
@@ -97,7 +98,8 @@ func checkAccount(address, prefix string) error {
 		return fmt.Errorf("an address must be in Bech32, and start with %s1", prefix)
 	case actual != prefix:
 		converted, _ := bech32.EncodeFromBase256(prefix, raw) // the bytes were just decoded
-		return fmt.Errorf("%s has the prefix %s, but this chain's accounts have %s; the same bytes are %s", address, actual, prefix, converted)
+		return fmt.Errorf("%s has the prefix %s, but this chain's accounts have %s; the same bytes are %s",
+			address, actual, prefix, converted)
 	}
 	return nil
 }

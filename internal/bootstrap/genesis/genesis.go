@@ -12,15 +12,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// defaultDenom is what every Cosmos SDK chain's default genesis calls its coin, unless the
-// chain says otherwise.
+// defaultDenom is the denomination in the Cosmos SDK's default genesis. A chain may override it.
 const defaultDenom = "stake"
 
-// Genesis is a genesis in the making.
+// Genesis is a genesis document that is being edited.
 type Genesis struct {
-	all   map[string]any
-	state map[string]any // app_state: a module's name to its genesis
-	// accounts that were added so far.
+	doc   map[string]any // the whole document
+	state map[string]any // app_state, by module name
+	// accounts is the number of accounts that Fund has added.
 	accounts int
 }
 
@@ -30,15 +29,15 @@ type Coin struct {
 	Amount string `json:"amount"`
 }
 
-// Read reads the genesis that a chain's program has written by `init`.
+// Read parses the genesis that the chain binary's `init` command has written.
 func Read(text []byte) (*Genesis, error) {
 	g := &Genesis{}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber() // a float would lose digits of an amount
-	if err := d.Decode(&g.all); err != nil {
+	if err := d.Decode(&g.doc); err != nil {
 		return nil, fault.New(fault.Config, "the chain's default genesis is not valid JSON: %w", err)
 	}
-	state, ok := g.all["app_state"].(map[string]any)
+	state, ok := g.doc["app_state"].(map[string]any)
 	if !ok {
 		return nil, fault.New(fault.Config, "the chain's default genesis has no app_state").Hint("a devnet requires a Cosmos SDK chain")
 	}
@@ -52,83 +51,83 @@ func Read(text []byte) (*Genesis, error) {
 	return g, nil
 }
 
-// ChainID of the genesis.
+// ChainID returns the genesis's chain_id.
 func (g *Genesis) ChainID() string {
-	id, _ := g.all["chain_id"].(string)
+	id, _ := g.doc["chain_id"].(string)
 	return id
 }
 
-// Denominate makes denom the coin that is staked, and all modules take it for theirs.
+// Denominate makes denom the bond denomination, and replaces the default denomination in all modules.
 func (g *Genesis) Denominate(denom string) error {
-	renamed, _ := replace(g.state, defaultDenom, denom).(map[string]any)
-	g.state, g.all["app_state"] = renamed, renamed
+	renamed, _ := replaceStrings(g.state, defaultDenom, denom).(map[string]any)
+	g.state, g.doc["app_state"] = renamed, renamed
 	_, err := g.Merge(map[string]any{"staking": map[string]any{"params": map[string]any{"bond_denom": denom}}})
 	return err
 }
 
-// replace returns a value in which every text old is now.
-func replace(v any, old, now string) any {
+// replaceStrings recursively replaces each string that equals old in a decoded JSON value. It modifies lists and
+// maps in place.
+func replaceStrings(v any, old, replacement string) any {
 	switch v := v.(type) {
 	case string:
 		if v == old {
-			return now
+			return replacement
 		}
 	case []any:
 		for i := range v {
-			v[i] = replace(v[i], old, now)
+			v[i] = replaceStrings(v[i], old, replacement)
 		}
 	case map[string]any:
 		for k := range v {
-			v[k] = replace(v[k], old, now)
+			v[k] = replaceStrings(v[k], old, replacement)
 		}
 	}
 	return v
 }
 
-// Merge puts settings over the state. A field that a module doesn't have is refused, since the
-// chain would fail to start. Modules come and go with a chain's versions: those that this one
-// doesn't have are left out, and returned.
-func (g *Genesis) Merge(settings map[string]any) (without []string, err error) {
+// Merge applies settings to app_state. An unknown field of a module is an error, because the chain would fail to
+// start. An unknown module is skipped and returned, because the set of modules differs between a chain's versions.
+func (g *Genesis) Merge(settings map[string]any) (unknownModules []string, err error) {
 	known := map[string]any{}
 	for _, module := range slices.Sorted(maps.Keys(settings)) {
 		if _, ok := g.state[module]; !ok {
-			without = append(without, module)
+			unknownModules = append(unknownModules, module)
 			continue
 		}
 		known[module] = settings[module]
 	}
-	return without, merge(g.state, known, "")
+	return unknownModules, merge(g.state, known, "")
 }
 
 func merge(into, from map[string]any, path string) error {
 	for _, k := range slices.Sorted(maps.Keys(from)) {
-		at := strings.TrimPrefix(path+"."+k, ".")
-		is, known := into[k]
+		fieldPath := strings.TrimPrefix(path+"."+k, ".")
+		current, known := into[k]
 		if !known && len(into) > 0 {
-			return fault.New(fault.Config, "the chain's genesis has no %s", at).
+			return fault.New(fault.Config, "the chain's genesis has no %s", fieldPath).
 				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(into)), ", "))
 		}
-		object, isObject := is.(map[string]any)
+		object, isObject := current.(map[string]any)
 		sub, subIsObject := from[k].(map[string]any)
 		switch {
 		case isObject && subIsObject:
-			if err := merge(object, sub, at); err != nil {
+			if err := merge(object, sub, fieldPath); err != nil {
 				return err
 			}
 		case isObject:
-			return fault.New(fault.Config, "%s in the chain's genesis is an object, not a single value", at).
+			return fault.New(fault.Config, "%s in the chain's genesis is an object, not a single value", fieldPath).
 				Hint("available fields: %s", strings.Join(slices.Sorted(maps.Keys(object)), ", "))
 		default:
-			into[k] = like(is, from[k])
+			into[k] = matchType(current, from[k])
 		}
 	}
 	return nil
 }
 
-// like writes a value the way the chain writes the one it replaces: most of its numbers are
-// text, which people don't write in quotes.
-func like(is, value any) any {
-	if _, text := is.(string); !text {
+// matchType converts a number to a string if the value that it replaces is a string. A genesis has most numbers in
+// quotes, which users tend to omit.
+func matchType(current, value any) any {
+	if _, isString := current.(string); !isString {
 		return value
 	}
 	if n, ok := value.(json.Number); ok {
@@ -137,20 +136,23 @@ func like(is, value any) any {
 	return value
 }
 
-// MinCommission is the least commission that a validator may take; empty if the chain has
-// no such limit.
+// MinCommission returns x/staking's min_commission_rate, or an empty string if the chain has no such parameter.
 func (g *Genesis) MinCommission() string {
 	staking, _ := g.state["staking"].(map[string]any)
 	params, _ := staking["params"].(map[string]any)
-	least, _ := params["min_commission_rate"].(string)
-	return least
+	rate, _ := params["min_commission_rate"].(string)
+	return rate
 }
 
-// Fund adds an account with coins. The chain sums the supply itself.
+// Fund adds an account with a balance. It clears the total supply, which the chain then computes from the balances.
 func (g *Genesis) Fund(address string, coins []Coin) error {
 	coins = slices.SortedFunc(slices.Values(coins), func(a, b Coin) int { return strings.Compare(a.Denom, b.Denom) })
 	account := map[string]any{
-		"@type": "/cosmos.auth.v1beta1.BaseAccount", "address": address, "pub_key": nil, "account_number": strconv.Itoa(g.accounts), "sequence": "0",
+		"@type":          "/cosmos.auth.v1beta1.BaseAccount",
+		"address":        address,
+		"pub_key":        nil,
+		"account_number": strconv.Itoa(g.accounts),
+		"sequence":       "0",
 	}
 	g.accounts++
 	if err := g.add("auth", "accounts", account); err != nil {
@@ -162,7 +164,7 @@ func (g *Genesis) Fund(address string, coins []Coin) error {
 	return g.add("bank", "balances", map[string]any{"address": address, "coins": coins})
 }
 
-// Stake adds a validator by its signed transaction.
+// Stake adds a validator's signed genesis transaction (gentx).
 func (g *Genesis) Stake(tx json.RawMessage) error { return g.add("genutil", "gen_txs", tx) }
 
 // add appends to a list of a module.
@@ -181,7 +183,7 @@ func (g *Genesis) add(module, list string, item any) error {
 
 // Encode returns the genesis.json.
 func (g *Genesis) Encode() ([]byte, error) {
-	text, err := json.MarshalIndent(g.all, "", " ")
+	text, err := json.MarshalIndent(g.doc, "", " ")
 	if err != nil {
 		return nil, fmt.Errorf("encode genesis: %w", err)
 	}

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// ConfigMap has the stored genesis.
+	// ConfigMap is the name of the ConfigMap that stores the genesis.
 	ConfigMap = "chain-genesis"
-	// InputsEntry of ConfigMap has the Inputs that the genesis was made from.
+	// InputsEntry is the key in that ConfigMap with the Inputs that the genesis was made from.
 	InputsEntry = "inputs.json"
-	// EditAdvice is the remedy for the result of DescribeEdits.
+	// EditAdvice is the hint to print after DescribeEdits.
 	EditAdvice = "revert the edit, or reset the chain with a new genesis: see docs/guides/reset-a-chain.md"
 
 	variablePrefix = "ROLLCALL_GENESIS_"
@@ -29,23 +29,23 @@ const (
 	maxValue = 80
 )
 
-// procedural are the variables with that prefix that do not affect the content of the genesis.
-var procedural = []string{variablePrefix + "STAGE", variablePrefix + "FOLDER"}
+// nonInputVariables have variablePrefix, but do not affect the content of the genesis.
+var nonInputVariables = []string{variablePrefix + "STAGE", variablePrefix + "FOLDER"}
 
-// appended are the lists to which Make adds entries after the settings.
-var appended = []string{"auth.accounts", "bank.balances", "bank.supply", "genutil.gen_txs"}
+// generatedLists are the lists that Make changes after it has applied the user's settings.
+var generatedLists = []string{"auth.accounts", "bank.balances", "bank.supply", "genutil.gen_txs"}
 
 // Inputs are what a user can edit about a genesis. A stored genesis is immutable, so a later edit has no effect.
 type Inputs struct {
 	// Settings are the values of genesis.yaml, by their dotted paths; nil if the file is not valid.
 	Settings map[string]string `json:"settings"`
-	// Variables are those of the genesis Job; nil if they are unknown.
+	// Variables are the genesis Job's environment variables; nil if they are unknown.
 	Variables map[string]string `json:"variables"`
 }
 
 // IsInput reports whether a variable of the genesis Job affects the content of the genesis.
 func IsInput(variable string) bool {
-	return strings.HasPrefix(variable, variablePrefix) && !slices.Contains(procedural, variable)
+	return strings.HasPrefix(variable, variablePrefix) && !slices.Contains(nonInputVariables, variable)
 }
 
 // ParseSettings decodes genesis.yaml.
@@ -60,8 +60,8 @@ func ParseSettings(text []byte) (all map[string]any, _ error) {
 	return all, err
 }
 
-// InputsOf returns the inputs in genesis.yaml and in the genesis Job's environment, which has the form of
-// os.Environ, and is nil if it is unknown.
+// InputsOf collects the inputs from the content of genesis.yaml and from the genesis Job's environment. environment
+// has the format of os.Environ, and is nil if it is unknown.
 func InputsOf(settings []byte, environment []string) (in Inputs) {
 	if parsed, err := ParseSettings(settings); err == nil {
 		in.Settings = flatten(parsed)
@@ -84,15 +84,16 @@ func (in Inputs) Encode() string {
 	return string(text) + "\n"
 }
 
-// Edits describes each input that a stored genesis was not made from. stored is the data of ConfigMap.
+// Edits describes each input that has changed since the genesis was stored. stored is the data of the genesis
+// ConfigMap.
 func (in Inputs) Edits(stored map[string]string) []string {
 	var before Inputs
 	if json.Unmarshal([]byte(stored[InputsEntry]), &before) != nil {
-		before = in.presumedOf(stored["genesis.json"])
+		before = in.inferFromGenesis(stored["genesis.json"])
 	}
 	var edits []string
 	switch {
-	case before.Settings == nil:
+	case before.Settings == nil: // nothing to compare with
 	case in.Settings == nil:
 		edits = []string{nodeapi.GenesisEntry + " is not valid any more"}
 	default:
@@ -104,14 +105,15 @@ func (in Inputs) Edits(stored map[string]string) []string {
 	return edits
 }
 
-// DescribeEdits is the sentence for the result of Edits.
+// DescribeEdits formats the result of Edits as a warning.
 func DescribeEdits(edits []string) string {
 	return "edits after the genesis was stored have no effect, not even after a reset: " + fault.Several(edits)
 }
 
-// presumedOf returns the values that a genesis without InputsEntry has for the current settings. Such a genesis is
-// from an earlier version, and shows neither a removed setting nor a variable.
-func (in Inputs) presumedOf(text string) Inputs {
+// inferFromGenesis reconstructs the inputs of a genesis that an earlier version of Rollcall stored without
+// InputsEntry. It looks up each current setting in the genesis. It cannot detect a removed setting or a changed
+// variable.
+func (in Inputs) inferFromGenesis(text string) Inputs {
 	var doc struct {
 		State map[string]any `json:"app_state"`
 	}
@@ -124,7 +126,9 @@ func (in Inputs) presumedOf(text string) Inputs {
 	for path, value := range in.Settings {
 		module, _, _ := strings.Cut(path, ".")
 		_, merged := doc.State[module]
-		verbatim := merged && !slices.Contains(appended, path) && !strings.Contains(value, "{account}") && len(value) <= maxValue
+		// Only a value that Make copies unchanged can be compared with the genesis.
+		rewritten := slices.Contains(generatedLists, path) || strings.Contains(value, "{account}")
+		verbatim := merged && !rewritten && len(value) <= maxValue
 		settings[path] = value
 		if verbatim {
 			settings[path] = state[path]
@@ -138,7 +142,8 @@ func differences(before, now map[string]string, where string) (all []string) {
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if before[name] != now[name] {
-			all = append(all, fmt.Sprintf("%s%s is %s, but was %s", name, where, cmp.Or(now[name], "unset"), cmp.Or(before[name], "unset")))
+			current, previous := cmp.Or(now[name], "unset"), cmp.Or(before[name], "unset")
+			all = append(all, fmt.Sprintf("%s%s is %s, but was %s", name, where, current, previous))
 		}
 	}
 	return all
@@ -163,7 +168,8 @@ func flatten(object map[string]any) map[string]string {
 	return all
 }
 
-// shorten replaces the end of a long value with its digest. The result is longer than maxValue only then.
+// shorten truncates a value that exceeds maxValue, and appends a digest of the whole value. A result is longer than
+// maxValue only if it was truncated.
 func shorten(value string) string {
 	if len(value) <= maxValue {
 		return value

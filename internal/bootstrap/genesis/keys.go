@@ -20,62 +20,62 @@ const (
 	OperatorEntry  = "operator.mnemonic"
 )
 
-// typed is a key as CometBFT writes it.
-type typed struct {
+// typedKey is CometBFT's JSON encoding of a key.
+type typedKey struct {
 	Type  string `json:"type"`
 	Value []byte `json:"value"`
 }
 
-// consensusFile is the form of priv_validator_key.json.
+// consensusFile is the content of priv_validator_key.json.
 type consensusFile struct {
-	Address string `json:"address"`
-	Public  typed  `json:"pub_key"`
-	Private typed  `json:"priv_key"`
+	Address string   `json:"address"`
+	Public  typedKey `json:"pub_key"`
+	Private typedKey `json:"priv_key"`
 }
 
-// nodeFile is the form of node_key.json.
+// nodeFile is the content of node_key.json.
 type nodeFile struct {
-	Private typed `json:"priv_key"`
+	Private typedKey `json:"priv_key"`
 }
 
 const (
 	publicType  = "tendermint/PubKeyEd25519"
 	privateType = "tendermint/PrivKeyEd25519"
-	// entropySize makes 24 words.
+	// entropySize is the number of random bytes for a 24-word mnemonic.
 	entropySize = 32
 )
 
-// NewKeys makes the keys of one validator, as the entries of its Secret. Entropy is
-// crypto/rand.Reader; one that can be read again makes the same keys, for tests.
+// NewKeys generates a validator's consensus key, node key and operator mnemonic, and returns them as the entries of
+// its Secret. entropy is crypto/rand.Reader, except in tests that need reproducible keys.
 func NewKeys(entropy io.Reader) (map[string][]byte, error) {
 	public, private, err := ed25519.GenerateKey(entropy)
 	if err != nil {
 		return nil, fmt.Errorf("generate consensus key: %w", err)
 	}
-	consensus, err := json.MarshalIndent(consensusFile{keys.Address(public), typed{publicType, public}, typed{privateType, private}}, "", "  ")
+	file := consensusFile{Address: keys.Address(public), Public: typedKey{publicType, public}, Private: typedKey{privateType, private}}
+	consensus, err := json.MarshalIndent(file, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode consensus key: %w", err)
 	}
 	if _, private, err = ed25519.GenerateKey(entropy); err != nil {
 		return nil, fmt.Errorf("generate node key: %w", err)
 	}
-	node, err := json.Marshal(nodeFile{typed{privateType, private}})
+	node, err := json.Marshal(nodeFile{typedKey{privateType, private}})
 	if err != nil {
 		return nil, fmt.Errorf("encode node key: %w", err)
 	}
-	drawn := make([]byte, entropySize)
-	if _, err := io.ReadFull(entropy, drawn); err != nil {
+	random := make([]byte, entropySize)
+	if _, err := io.ReadFull(entropy, random); err != nil {
 		return nil, fmt.Errorf("generate operator key: %w", err)
 	}
-	words, err := bip39.NewMnemonic(drawn)
+	words, err := bip39.NewMnemonic(random)
 	if err != nil {
 		return nil, fmt.Errorf("generate operator key: %w", err)
 	}
 	return map[string][]byte{ConsensusEntry: consensus, NodeEntry: node, OperatorEntry: []byte(words + "\n")}, nil
 }
 
-// NodeID returns the name by which other nodes know a node with this node_key.json. Its
-// error never quotes the file.
+// NodeID returns the P2P node ID for the content of a node_key.json. Its error never quotes the file.
 func NodeID(content []byte) (string, error) {
 	var f nodeFile
 	if err := json.Unmarshal(content, &f); err != nil || f.Private.Type != privateType || len(f.Private.Value) != ed25519.PrivateKeySize {

@@ -9,13 +9,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// Validator is one that the network has, now or later.
+// Validator is a validator of the genesis, or one that may be added later.
 type Validator struct {
 	Node
 	Keys keys.Validator
 }
 
-// Describe tells who a validator is by its keys. Its errors never quote one.
+// Describe derives a validator's node ID and addresses from its keys. Its errors never quote a key.
 func Describe(chain *cosmos.Adapter, name string, k keys.Validator, nodeKey []byte) (Validator, error) {
 	nodeID, err := NodeID(nodeKey)
 	if err != nil {
@@ -30,39 +30,42 @@ func Describe(chain *cosmos.Adapter, name string, k keys.Validator, nodeKey []by
 	}}, nil
 }
 
-// Network is what the genesis of a new network is made of.
+// Network holds the inputs for a new chain's genesis.
 type Network struct {
-	// Chain signs for it.
+	// Chain signs the genesis transactions.
 	Chain *cosmos.Adapter
-	// Denom is staked.
+	// Denom is the bond denomination.
 	Denom string
-	// Validators all get Funds, and the first Staked of them stake Stake.
+	// Validators lists all validators, including those that may be added later.
 	Validators []Validator
-	Staked     int
-	Stake      string // with its denomination
-	Funds      []Coin
+	// Staked is how many of Validators, from the first, get a genesis transaction.
+	Staked int
+	// Stake is the self-delegation in each genesis transaction, with its denomination.
+	Stake string
+	// Funds is the initial balance of every validator's account.
+	Funds []Coin
 	// Fundings are further accounts, for the chain's users.
 	Fundings []Funding
-	// Fee of each genesis transaction; empty on most chains.
+	// Fee is the fee of each genesis transaction. It is empty on most chains.
 	Fee string
-	// KeyType is that of cosmos.GenesisStake.
+	// KeyType is passed to cosmos.GenesisStake.
 	KeyType string
 	// VotingPeriod replaces the chain's default, unless it is 0.
 	VotingPeriod time.Duration
-	// Settings go over the application's state. The text {account} in them becomes the first
-	// validator's account.
+	// Settings override fields of app_state. The value "{account}" is replaced with the first validator's account
+	// address.
 	Settings map[string]any
 }
 
-// Make returns the genesis.json of a network, and the modules in its settings that the chain
-// doesn't have. defaults is the one that the chain's program has written for it.
-func Make(defaults []byte, n Network) (text []byte, without []string, err error) {
+// Make builds a network's genesis.json from defaults, which is the genesis that the chain binary's `init` command
+// has written. It also returns the modules in n.Settings that the chain does not have.
+func Make(defaults []byte, n Network) (text []byte, unknownModules []string, err error) {
 	g, err := Read(defaults)
 	if err != nil {
 		return nil, nil, err
 	}
-	if is, want := g.ChainID(), n.Chain.ChainID(); is != want {
-		return nil, nil, fault.New(fault.Config, "the chain binary generated a genesis for %q, expected %q", is, want)
+	if got, want := g.ChainID(), n.Chain.ChainID(); got != want {
+		return nil, nil, fault.New(fault.Config, "the chain binary generated a genesis for %q, expected %q", got, want)
 	}
 	if err := g.Denominate(n.Denom); err != nil {
 		return nil, nil, err
@@ -70,8 +73,8 @@ func Make(defaults []byte, n Network) (text []byte, without []string, err error)
 	g.SetVotingPeriod(n.VotingPeriod)
 	for i, v := range n.Validators {
 		if i == 0 {
-			settings, _ := replace(n.Settings, "{account}", v.Account).(map[string]any)
-			if without, err = g.Merge(settings); err != nil {
+			settings, _ := replaceStrings(n.Settings, "{account}", v.Account).(map[string]any)
+			if unknownModules, err = g.Merge(settings); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -81,7 +84,13 @@ func Make(defaults []byte, n Network) (text []byte, without []string, err error)
 		if i >= n.Staked {
 			continue
 		}
-		tx, err := n.Chain.GenesisTx(v.Keys, cosmos.GenesisStake{Moniker: v.Name, Amount: n.Stake, Fee: n.Fee, MinCommission: g.MinCommission(), KeyType: n.KeyType})
+		tx, err := n.Chain.GenesisTx(v.Keys, cosmos.GenesisStake{
+			Moniker:       v.Name,
+			Amount:        n.Stake,
+			Fee:           n.Fee,
+			MinCommission: g.MinCommission(),
+			KeyType:       n.KeyType,
+		})
 		if err != nil {
 			return nil, nil, fmt.Errorf("stake %s in the genesis: %w", v.Name, err)
 		}
@@ -95,5 +104,5 @@ func Make(defaults []byte, n Network) (text []byte, without []string, err error)
 		}
 	}
 	text, err = g.Encode()
-	return text, without, err
+	return text, unknownModules, err
 }

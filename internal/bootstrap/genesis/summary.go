@@ -2,14 +2,14 @@ package genesis
 
 import "fmt"
 
-// Summary is network.json: what may be known about a network by anyone.
+// Summary is the content of network.json. It describes a network's validators, and contains no secrets.
 type Summary struct {
 	ChainID    string `json:"chainID"`
-	Validators int    `json:"validators"` // that are staked in the genesis
+	Validators int    `json:"validators"` // number of validators that are staked in the genesis
 	Nodes      []Node `json:"nodes"`
 }
 
-// Node is the public side of one validator.
+// Node holds a validator's public identifiers.
 type Node struct {
 	Name    string `json:"name"`
 	Ordinal int    `json:"ordinal"`
@@ -21,13 +21,13 @@ type Node struct {
 	Account          string `json:"account"`
 }
 
-// Peer returns the node's entry in a list of peers.
+// Peer returns the node's P2P address, as ID@HOST:PORT.
 func (v Node) Peer(host string) string {
 	const port = 26656
 	return fmt.Sprintf("%s@%s:%d", v.NodeID, host, port)
 }
 
-// Summary of the network.
+// Summary returns the network's public description.
 func (n Network) Summary() *Summary {
 	s := &Summary{ChainID: n.Chain.ChainID(), Validators: n.Staked}
 	for i, v := range n.Validators {
@@ -37,8 +37,8 @@ func (n Network) Summary() *Summary {
 	return s
 }
 
-// Peers are the nodes that the network starts with, and those that may join, as CometBFT
-// wants them. Host is where other nodes find one.
+// Peers returns the P2P addresses of the genesis validators, and those of the validators that may be added later.
+// host returns a node's DNS name.
 func (s *Summary) Peers(host func(Node) string) (first, later []string) {
 	for _, v := range s.Nodes {
 		at := v.Peer(host(v))

@@ -23,7 +23,8 @@ func (g *Genesis) SetVotingPeriod(period time.Duration) {
 			return
 		}
 	}
-	// x/gov requires that an expedited vote is shorter, also after the settings have shortened the other.
+	// x/gov requires that the expedited period is shorter than the regular period. A quarter leaves room for user
+	// settings that shorten only the regular period.
 	for field, value := range map[string]time.Duration{"voting_period": period, "expedited_voting_period": period / 4} {
 		if _, known := params[field]; known && period > 0 {
 			params[field] = fmt.Sprintf("%gs", value.Seconds())

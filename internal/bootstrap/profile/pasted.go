@@ -7,7 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// pasteMistakes are what a copy from a web page or a chat adds to YAML. The parser does not name them.
+// pasteMistakes are errors that appear when YAML is copied from a web page or a chat. The YAML parser's messages do
+// not identify them.
 var pasteMistakes = []struct {
 	pattern    *regexp.Regexp
 	cause, fix string
@@ -18,8 +19,8 @@ var pasteMistakes = []struct {
 	{regexp.MustCompile(`^[^#"']*[\x{200B}\x{2060}]`), "has a zero-width space", "type that line again"},
 }
 
-// explainPaste returns the error for the first such mistake in a text, or nil. It is for a text that
-// was refused, because a valid profile may have these characters in a value.
+// explainPaste returns an error for the first paste mistake in text, or nil. Call it only after parsing has failed,
+// because a valid profile may have these characters in a value.
 func explainPaste(text []byte, source string) error {
 	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
 		for _, m := range pasteMistakes {

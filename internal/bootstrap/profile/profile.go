@@ -7,7 +7,7 @@ package profile
 
 import (
 	"cmp"
-	_ "embed" // the facts
+	_ "embed" // for chains.yaml
 	"fmt"
 	"maps"
 	"slices"
@@ -24,7 +24,7 @@ import (
 //go:embed chains.yaml
 var builtIn []byte
 
-// Profile is what is known of a chain. chains.yaml tells the meaning of each field.
+// Profile holds the settings of one chain. chains.yaml documents each field.
 type Profile struct {
 	Name          string            `json:"name"`
 	ChainID       string            `json:"chainID,omitempty"`
@@ -47,7 +47,7 @@ type Profile struct {
 	Sources       []string          `json:"sources,omitempty"`
 }
 
-// Module is where a daemon can be had from the Go module proxy.
+// Module specifies the Go module from which a chain binary can be built.
 type Module struct {
 	Path    string `json:"path"`
 	Version string `json:"version"`
@@ -55,59 +55,59 @@ type Module struct {
 	Cgo     bool   `json:"cgo"`
 }
 
-// Refused is a chain that can't work yet.
+// Refused names a chain that Rollcall does not support yet, with the reason.
 type Refused struct {
 	Name   string `json:"name"`
 	Why    string `json:"why"`
 	Source string `json:"source"`
 }
 
-// file is the form of chains.yaml.
-type file struct {
+// catalog is the content of chains.yaml.
+type catalog struct {
 	Defaults Profile   `json:"defaults"`
 	Chains   []Profile `json:"chains"`
 	Refused  []Refused `json:"refused"`
 }
 
-// known is the parsed chains.yaml. A test parses it, so that a broken one never gets out.
-var known = sync.OnceValues(func() (file, error) {
-	var f file
+// loadCatalog parses chains.yaml once. A test calls it, so that an invalid file is never released.
+var loadCatalog = sync.OnceValues(func() (catalog, error) {
+	var f catalog
 	if err := yaml.UnmarshalStrict(builtIn, &f); err != nil {
-		return file{}, fmt.Errorf("read the built-in profiles: %w", err)
+		return catalog{}, fmt.Errorf("read the built-in profiles: %w", err)
 	}
 	for i := range f.Chains {
-		f.Chains[i] = f.Chains[i].over(f.Defaults)
+		f.Chains[i] = f.Chains[i].withDefaults(f.Defaults)
 	}
 	slices.SortFunc(f.Chains, func(a, b Profile) int { return strings.Compare(a.Name, b.Name) })
 	return f, nil
 })
 
-// over fills what a profile leaves out.
-func (p Profile) over(d Profile) Profile {
+// withDefaults returns the profile with its unset fields taken from defaults.
+func (p Profile) withDefaults(defaults Profile) Profile {
 	if len(p.Init) == 0 {
-		p.Init = d.Init
+		p.Init = defaults.Init
 	}
 	if p.KeyAlgorithm == "" {
-		p.KeyAlgorithm = d.KeyAlgorithm
+		p.KeyAlgorithm = defaults.KeyAlgorithm
 	}
 	if p.TimeoutCommit == "" {
-		p.TimeoutCommit = d.TimeoutCommit
+		p.TimeoutCommit = defaults.TimeoutCommit
 	}
-	options := maps.Clone(d.Options)
+	options := maps.Clone(defaults.Options)
 	maps.Copy(options, p.Options)
 	p.Options = options
 	return p
 }
 
-// All returns the chains by their names' order, those that can't work apart.
+// All returns the supported chains, sorted by name, and the unsupported chains.
 func All() ([]Profile, []Refused, error) {
-	f, err := known()
+	f, err := loadCatalog()
 	return f.Chains, f.Refused, err
 }
 
 // Find returns the profile of a chain.
 func Find(name string) (Profile, error) {
-	f, err := known()
+	f, err := loadCatalog()
 	if err != nil {
 		return Profile{}, err
 	}
@@ -128,19 +128,19 @@ func Find(name string) (Profile, error) {
 	return Profile{}, fault.New(fault.Config, "unknown chain %q", name).Hint("%s", list)
 }
 
-// nearest is the chain that a name was probably meant for: by its program, its live id, or
-// with a few letters wrong. Empty when none is near.
-func (f file) nearest(name string) string {
+// nearest returns the chain that an unknown name probably means, or an empty string. It compares the name with each
+// chain's name, binary and chain ID, and tolerates typos.
+func (f catalog) nearest(name string) string {
 	name = strings.ToLower(strings.TrimSpace(name))
-	best, least := "", 1+len(name)/3
-	consider := func(chain, called string) {
-		if d := spelling.Distance(name, called); called != "" && d < least {
-			best, least = chain, d
+	best, bestDistance := "", 1+len(name)/3
+	consider := func(chain, alias string) {
+		if d := spelling.Distance(name, alias); alias != "" && d < bestDistance {
+			best, bestDistance = chain, d
 		}
 	}
 	for _, p := range f.Chains {
-		for _, called := range []string{p.Name, p.Binary, p.ChainID} {
-			consider(p.Name, called)
+		for _, alias := range []string{p.Name, p.Binary, p.ChainID} {
+			consider(p.Name, alias)
 		}
 	}
 	for _, r := range f.Refused {
@@ -149,29 +149,28 @@ func (f file) nearest(name string) string {
 	return best
 }
 
-// OfProgram returns the name of the chain whose daemon a program is; empty when none is.
+// OfProgram returns the name of the built-in chain that has this binary, or an empty string.
 func OfProgram(program string) string {
 	return nameOf(func(p Profile) bool { return p.Binary == program })
 }
 
-// LiveID returns the name of the chain whose live network has an id; empty when none has.
+// LiveID returns the name of the built-in chain whose public network has this chain ID, or an empty string.
 func LiveID(id string) string {
 	return nameOf(func(p Profile) bool { return p.ChainID == id })
 }
 
-func nameOf(is func(Profile) bool) string {
-	f, err := known()
+func nameOf(matches func(Profile) bool) string {
+	f, err := loadCatalog()
 	if err != nil {
 		return ""
 	}
-	if i := slices.IndexFunc(f.Chains, is); i >= 0 {
+	if i := slices.IndexFunc(f.Chains, matches); i >= 0 {
 		return f.Chains[i].Name
 	}
 	return ""
 }
 
-// Parse reads a profile of a user's own, in the form that chains.yaml has. source names it
-// in errors.
+// Parse reads a custom profile, in the format of an entry of chains.yaml. source names the profile in errors.
 func Parse(text []byte, source string) (Profile, error) {
 	p, err := parse(text, source)
 	if err != nil {
@@ -181,7 +180,7 @@ func Parse(text []byte, source string) (Profile, error) {
 }
 
 func parse(text []byte, source string) (Profile, error) {
-	f, err := known()
+	f, err := loadCatalog()
 	if err != nil {
 		return Profile{}, err
 	}
@@ -190,7 +189,7 @@ func parse(text []byte, source string) (Profile, error) {
 		return Profile{}, fault.New(fault.Config, "%s is not a valid profile: %w", source, err).
 			Hint("print an example: %s", remedy.ShowProfile("pocket"))
 	}
-	p = p.over(f.Defaults)
+	p = p.withDefaults(f.Defaults)
 	for _, need := range []struct{ field, value string }{
 		{"name", p.Name}, {"binary", p.Binary}, {"options.bech32Prefix", p.Options["bech32Prefix"]}, {"options.denom", p.Options["denom"]},
 	} {
