@@ -34,42 +34,44 @@ type Options struct {
 	Network string
 	// ChainID selects one of several chains in the namespace.
 	ChainID string
-	// Clusters are the members whose nodes are adopted; the first one becomes the default. The clients
-	// must reach all of them.
+	// Clusters names the Kubernetes clusters whose nodes are adopted, if the network spans several. The first
+	// becomes the default. The clients must reach all of them.
 	Clusters []string
 	// Selector limits the pods that are queried.
 	Selector labels.Selector
-	// RPCPort makes every selected pod a node with this port.
+	// RPCPort, if set, makes every selected pod count as a chain node with its RPC on this port.
 	RPCPort int32
-	// Spares name the nodes without a stake that become candidates, in the order of joining.
+	// Spares names nodes without a stake that a later scale-up may stake, in that order.
 	Spares []string
-	// NoFollowers leaves out the other nodes without a stake, except those that Followers names.
+	// NoFollowers leaves out all other nodes without a stake, except those in Followers. By default they become
+	// followers: nodes that Rollcall restarts and upgrades, but never stakes.
 	NoFollowers bool
 	// Followers name nodes that become followers, even with another image or a former validator's key.
 	Followers []string
 	// PauseRollouts is true if the caller will call Proposal.Pause.
 	PauseRollouts bool
-	// OlderCRDs is true if the API server does not store followers, Deployments and operators' pods.
+	// OlderCRDs is true if the installed CRDs are too old to describe followers, Deployments, and pods that a
+	// Kubernetes operator owns.
 	OlderCRDs bool
-	// WithoutCRDs are the clusters that cannot have a network yet. Such a proposal cannot be applied.
+	// WithoutCRDs lists the clusters in which the CRDs are not installed. A proposal for them cannot be applied.
 	WithoutCRDs []string
-	// OperatorKeys are to be stored in Secrets, by the name of the node.
+	// OperatorKeys holds the operator keys to store in Secrets, by node name.
 	OperatorKeys map[string]keys.Secret
 	// Stake and ChainOptions replace the proposed values of a new network.
 	Stake        string
 	ChainOptions map[string]string
 }
 
-// Role is what a node is to the network.
+// Role specifies how the network treats a node.
 type Role string
 
 // The roles.
 const (
-	Validator Role = "validator" // has a stake, and is added as a member
-	Spare     Role = "spare"     // has no stake, and is added as a candidate
-	Listed    Role = "listed"    // the network describes it already
-	Further   Role = "further"   // shares the remote signer of the node before it
-	Follower  Role = "follower"  // has no stake, and is never staked
+	Validator Role = "validator" // has a stake, and is added as a validator
+	Spare     Role = "spare"     // has no stake, and is added so that a scale-up can stake it
+	Listed    Role = "listed"    // is already a validator of the existing ValidatorNetwork
+	Further   Role = "further"   // an additional node of a validator, behind the same remote signer
+	Follower  Role = "follower"  // has no stake; is restarted and upgraded, but never staked
 	Ignored   Role = "ignored"   // has no stake, and stays outside the network
 )
 
@@ -77,27 +79,28 @@ const (
 type node struct {
 	cluster string
 	pod     *corev1.Pod
-	port    int32 // of its RPC
+	port    int32 // RPC port
 	status  chain.Node
 	key     ed25519.PublicKey
-	// absent is true for a future pod of a shared StatefulSet. pod is then built from the template.
-	absent bool
-	// further are the other nodes behind its remote signer. They are not in adoption.nodes.
-	further []*node
-	// siblings are all nodes behind that signer, if there are several.
-	siblings []*node
-	// described is true if the existing network has its pod as a validator's node, and follows if as a follower.
-	described, follows bool
+	// future is true for a pod that the shared StatefulSet will create in a scale-up. pod is then built from the
+	// template.
+	future bool
+	// extraNodes are the other nodes that use this node's remote signer. They are not in adoption.nodes.
+	extraNodes []*node
+	// signerGroup holds all nodes that use that signer, including this node. It is empty for a single node.
+	signerGroup       []*node
+	listedAsValidator bool // the existing network lists the pod as a validator's node
+	listedAsFollower  bool // the existing network lists the pod as a follower
 
 	name       string
-	set        *appsv1.StatefulSet // at most one of set and deployment
+	set        *appsv1.StatefulSet // set and deployment are mutually exclusive
 	deployment *appsv1.Deployment
 
 	record  chain.Record
 	role    Role
 	source  keySource
 	account string // of the operator key, if there is one
-	// newOperatorKey was given by the user.
+	// newOperatorKey is the node's entry of Options.OperatorKeys.
 	newOperatorKey keys.Secret
 	operations     *Operations
 }
@@ -117,33 +120,48 @@ type adoption struct {
 	inventories map[string]*inventory // by cluster
 	nodes       []*node
 	adapter     chain.Adapter
-	// outdated is why the network can have no followers, Deployments and operators' pods; empty if it can.
-	outdated string
-	secrets  map[string]map[string][]byte // that were read, by CLUSTER/NAME
+	// outdatedReason is set if the installed CRDs or Rollcall are too old for followers, Deployments, and pods that
+	// a Kubernetes operator owns.
+	outdatedReason string
+	secrets        map[string]map[string][]byte // cache of Secret data, by CLUSTER/NAME
 
 	existing *v1alpha1.ValidatorNetwork // nil for a new network
-	network  *v1alpha1.ValidatorNetwork // as it is proposed
+	network  *v1alpha1.ValidatorNetwork // the proposed network
 	// shared is the StatefulSet of all validators; nil if each has its own workload.
 	shared      *appsv1.StatefulSet
 	newServices []*corev1.Service
 	newSecrets  []*corev1.Secret
 	hazards     []Hazard
-	edits       []string // of the network, beside new validators
-	otherChains []*node
+	edits       []string // describes the changes to the network, other than new validators
+	otherChains []*node  // nodes that are left out because they run another chain
 
-	units       *workload.Units // of the proposed network
-	checker     restartcheck.Checker
-	emergencies hazard.Report
-	totalPower  int64
-	unpaused    []int // one node of each StatefulSet whose rollout can be paused
+	units           *workload.Units // the pods and workloads of the proposed network
+	checker         restartcheck.Checker
+	recoveryHazards hazard.Report // what would hinder an upgrade or a recovery
+	totalPower      int64
+	unpaused        []int // for each StatefulSet whose rollout can be paused, the ordinal of one of its nodes
 }
 
 // Propose examines the namespace and returns what adopting its nodes would apply.
 func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error) {
 	a := &adoption{Options: o, clients: c, secrets: map[string]map[string][]byte{}}
 	err := inOrder(ctx,
-		a.takeInventory, a.findNodes, a.checkSharedKeys, a.findNetwork, a.groupSharedKeys, a.queryChain, a.readPower, a.separateNames, a.assignRoles,
-		a.findKeys, a.describeAll, a.checkFutureSpares, a.checkOperatorKeys, a.listUnits, a.findHazards, a.predictOperations,
+		a.takeInventory,
+		a.findNodes,
+		a.checkSharedKeys,
+		a.findNetwork,
+		a.groupSharedKeys,
+		a.queryChain,
+		a.readPower,
+		a.checkNamesAcrossClusters,
+		a.assignRoles,
+		a.findKeys,
+		a.describeAll,
+		a.checkFutureSpares,
+		a.checkOperatorKeys,
+		a.listUnits,
+		a.findHazards,
+		a.predictOperations,
 	)
 	if err != nil {
 		return nil, err
@@ -151,9 +169,16 @@ func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error)
 	return a.proposal(), nil
 }
 
-// describeAll completes the proposed network.
+// describeAll writes all nodes into the spec of the proposed network.
 func (a *adoption) describeAll(ctx context.Context) error {
-	return inOrder(ctx, a.releaseFollowers, a.assignFollowers, a.describe, a.describeFurtherNodes, a.describeFollowers, a.replaceSelectors)
+	return inOrder(ctx,
+		a.releaseFollowers,
+		a.assignFollowers,
+		a.describe,
+		a.describeExtraNodes,
+		a.describeFollowers,
+		a.replaceSelectors,
+	)
 }
 
 func inOrder(ctx context.Context, stages ...func(context.Context) error) error {
@@ -165,7 +190,8 @@ func inOrder(ctx context.Context, stages ...func(context.Context) error) error {
 	return nil
 }
 
-// order returns who the validators of the proposed network are.
+// order returns the proposed network's mapping between node names and ordinals, which are the nodes' numbers in the
+// network.
 func (a *adoption) order() roster.Order { return a.orderOf(a.network) }
 
 func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Order {
@@ -175,12 +201,12 @@ func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Order {
 	return roster.OrderOf(n)
 }
 
-// with returns the nodes that have one of the roles.
-func (a *adoption) with(roles ...Role) []*node {
+// nodesWith returns the nodes that have one of the roles.
+func (a *adoption) nodesWith(roles ...Role) []*node {
 	return slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool { return !slices.Contains(roles, v.role) })
 }
 
-// find returns the node with a name, or with a pod of that name; nil if there is none.
+// find returns the node that has this name or pod name, or nil.
 func (a *adoption) find(name string) *node {
 	for _, matches := range []func(*node) bool{
 		func(v *node) bool { return v.name == name },
@@ -193,7 +219,7 @@ func (a *adoption) find(name string) *node {
 	return nil
 }
 
-func (a *adoption) unknown(flag, name string) error {
+func (a *adoption) unknownNodeError(flag, name string) error {
 	return fault.New(fault.Config, "%s names %+q, which is not a running node of chain %s", flag, fault.Clip(name, 80), a.chainID()).
 		Hint("use one of these names: %s", strings.Join(namesOf(a.nodes), ", "))
 }

@@ -23,14 +23,14 @@ import (
 
 const cosmosAdapter, cometAdapter = "cosmos", "cometbft"
 
-// queryChain reads each node's staking record, and starts the proposed network with what the chain
-// determines.
+// queryChain initializes the proposed network, and reads each node's staking record. A new network gets its
+// adapter, chain options and stake from the chain.
 func (a *adoption) queryChain(ctx context.Context) error {
 	if a.existing != nil {
 		a.network = a.existing.DeepCopy()
 	} else {
 		a.network = newNetwork(a.namespace, a.Network, a.chainID())
-		if err := a.survey(ctx, &a.network.Spec.Chain); err != nil {
+		if err := a.detectChain(ctx, &a.network.Spec.Chain); err != nil {
 			return err
 		}
 	}
@@ -39,7 +39,8 @@ func (a *adoption) queryChain(ctx context.Context) error {
 	}
 	stakeless := adapters.Stakeless(a.network.Spec.Chain)
 	if stakeless && (a.Stake != "" || len(a.OperatorKeys) > 0) {
-		return fault.New(fault.Config, "the validator set of chain %s does not come from x/staking, so Rollcall sends no transaction", a.chainID()).
+		return fault.New(fault.Config, "the validator set of chain %s does not come from x/staking, so Rollcall sends no transaction",
+			a.chainID()).
 			Hint("omit --stake and --operator-key")
 	}
 	errs := forEach(a.nodes, func(v *node) (err error) {
@@ -51,10 +52,11 @@ func (a *adoption) queryChain(ctx context.Context) error {
 	if err := cmp.Or(errs...); err != nil || a.existing != nil || stakeless {
 		return err
 	}
-	return a.proposeTerms(ctx)
+	return a.proposeStake(ctx)
 }
 
-// newNetwork returns a network without validators. It has the CRD's defaults that names depend on.
+// newNetwork returns a network without validators. It sets the CRD's defaults for the names of Secrets and their
+// entries, because the proposal needs those names before the API server has applied its defaults.
 func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
 	return &v1alpha1.ValidatorNetwork{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
@@ -87,7 +89,7 @@ func (a *adoption) connectSDK(options map[string]string) (*cosmos.Adapter, error
 	return cosmos.New(options, a.chainID(), endpoints, route)
 }
 
-// syncedNodes returns the nodes to query, the most advanced first, and the route to them.
+// syncedNodes returns the nodes to query, highest block first, and a client option that routes requests to their pods.
 func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
 	synced := slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool { return v.status.CatchingUp || v.status.Height == 0 })
 	if len(synced) == 0 {
@@ -96,17 +98,18 @@ func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
 	}
 	slices.SortStableFunc(synced, func(v, w *node) int { return cmp.Compare(w.status.Height, v.status.Height) })
 	var endpoints []chain.Endpoint
-	route := toPods{}
+	route := podRouter{}
 	for _, v := range synced {
 		if route[v.pod.Name] == nil { // a name may repeat in another cluster
-			endpoints, route[v.pod.Name] = append(endpoints, v.endpoint()), a.clients.In(v.cluster)
+			endpoints = append(endpoints, v.endpoint())
+			route[v.pod.Name] = a.clients.In(v.cluster)
 		}
 	}
 	return endpoints, comet.Through(route), nil
 }
 
-// survey sets the adapter and the chain options of a new network.
-func (a *adoption) survey(ctx context.Context, spec *v1alpha1.ChainSpec) error {
+// detectChain sets the adapter and the chain options of a new network.
+func (a *adoption) detectChain(ctx context.Context, spec *v1alpha1.ChainSpec) error {
 	given := maps.Clone(a.ChainOptions)
 	maps.DeleteFunc(given, func(name, _ string) bool { return name != cosmos.SetOption })
 	sdk, err := a.connectSDK(given)
@@ -116,8 +119,9 @@ func (a *adoption) survey(ctx context.Context, spec *v1alpha1.ChainSpec) error {
 	usesSDK, err := sdk.UsesSDK(ctx)
 	switch {
 	case err != nil:
+		return err
 	case usesSDK:
-		spec.Options, err = a.surveySDK(ctx, sdk)
+		spec.Options, err = a.detectSDKOptions(ctx, sdk)
 	default:
 		spec.Adapter, spec.Options = cometAdapter, cometbft.ConsensusOptions()
 		maps.Copy(spec.Options, a.ChainOptions)
@@ -127,20 +131,24 @@ func (a *adoption) survey(ctx context.Context, spec *v1alpha1.ChainSpec) error {
 	return err
 }
 
-// surveySDK returns the chain options of a Cosmos SDK chain.
-func (a *adoption) surveySDK(ctx context.Context, sdk *cosmos.Adapter) (map[string]string, error) {
+// detectSDKOptions returns the chain options of a Cosmos SDK chain.
+func (a *adoption) detectSDKOptions(ctx context.Context, sdk *cosmos.Adapter) (map[string]string, error) {
 	options, err := sdk.Survey(ctx)
 	if fault.Is(err, fault.Chain) {
-		return nil, fault.New(fault.Config, "chain %s does not answer the queries of the Cosmos SDK's x/staking module", a.chainID()).Because("%w", err).
-			Hint("if its validator set does not come from x/staking, add --chain-option validatorSet=consensus; for other adapters, see docs/reference/chains.md")
+		return nil, fault.New(fault.Config, "chain %s does not answer the queries of the Cosmos SDK's x/staking module", a.chainID()).
+			Because("%w", err).
+			Hint("if its validator set does not come from x/staking, add --chain-option validatorSet=consensus; " +
+				"for other adapters, see docs/reference/chains.md")
 	}
 	if err != nil {
 		return nil, err
 	}
-	// No node reports the coin type.
+	// No node reports the coin type, so it is taken from the built-in profile with the same prefix and
+	// denomination.
 	profiles, _, err := profile.All()
 	for _, p := range profiles {
-		if coinType := p.Options["coinType"]; coinType != "" && p.Options["bech32Prefix"] == options["bech32Prefix"] && p.Options["denom"] == options["denom"] {
+		sameChain := p.Options["bech32Prefix"] == options["bech32Prefix"] && p.Options["denom"] == options["denom"]
+		if coinType := p.Options["coinType"]; coinType != "" && sameChain {
 			options["coinType"] = coinType
 		}
 	}
@@ -148,14 +156,14 @@ func (a *adoption) surveySDK(ctx context.Context, sdk *cosmos.Adapter) (map[stri
 	return options, err
 }
 
-// proposeTerms gives later validators the stake and commission of the adopted validator with the
-// smallest self-delegation.
-func (a *adoption) proposeTerms(ctx context.Context) error {
+// proposeStake sets the stake and the commission for validators that are added later. It copies them from the
+// adopted validator with the smallest self-delegation.
+func (a *adoption) proposeStake(ctx context.Context) error {
 	sdk, err := a.connectSDK(a.network.Spec.Chain.Options)
 	if err != nil {
 		return err
 	}
-	var least *cosmos.Terms
+	var smallest *cosmos.Terms
 	for _, v := range a.nodes {
 		if !v.staked() {
 			continue
@@ -164,21 +172,23 @@ func (a *adoption) proposeTerms(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("read the self-delegation of %s: %w", v.name, err)
 		}
-		if t.SelfDelegation.Sign() > 0 && (least == nil || t.SelfDelegation.Cmp(least.SelfDelegation) < 0) {
-			least = &t
+		if t.SelfDelegation.Sign() > 0 && (smallest == nil || t.SelfDelegation.Cmp(smallest.SelfDelegation) < 0) {
+			smallest = &t
 		}
 	}
 	spec := &a.network.Spec
-	if spec.Stake.Amount = a.Stake; least != nil {
-		spec.Stake.Amount = cmp.Or(a.Stake, least.SelfDelegation.String()+spec.Chain.Options["denom"])
-		maps.Copy(spec.Chain.Options, least.Commission)
+	spec.Stake.Amount = a.Stake
+	if smallest != nil {
+		spec.Stake.Amount = cmp.Or(a.Stake, smallest.SelfDelegation.String()+spec.Chain.Options["denom"])
+		maps.Copy(spec.Chain.Options, smallest.Commission)
 		maps.Copy(spec.Chain.Options, a.ChainOptions)
 	}
 	if err := a.connect(); err != nil || !slices.ContainsFunc(a.nodes, (*node).staked) {
 		return err
 	}
 	if spec.Stake.Amount == "" {
-		return fault.New(fault.Config, "no validator has a self-delegation, so the stake of later validators is unknown").Hint("add --stake AMOUNT%s", spec.Chain.Options["denom"])
+		return fault.New(fault.Config, "no validator has a self-delegation, so the stake of later validators is unknown").
+			Hint("add --stake AMOUNT%s", spec.Chain.Options["denom"])
 	}
 	if strings.Trim(spec.Stake.Amount, "0123456789") == "" {
 		spec.Stake.Amount += spec.Chain.Options["denom"]

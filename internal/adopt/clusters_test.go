@@ -54,7 +54,7 @@ func TestNodesOfSeveralClustersFormOneNetwork(t *testing.T) {
 	}
 	east.addSet("bob", "bob", "", false) // the destination of a move
 	a := inTwoClusters(east, west)
-	require.NoError(t, a.separateNames(ctx))
+	require.NoError(t, a.checkNamesAcrossClusters(ctx))
 	require.NoError(t, a.assignRoles(ctx))
 	require.NoError(t, a.describe(ctx))
 	require.Equal(t, Ignored, a.find("bob@east").role)
@@ -71,7 +71,7 @@ func TestNodesOfSeveralClustersFormOneNetwork(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, services.Items, 1)
 		require.Equal(t, "rollcall-rpc-"+order.Name(ordinal), services.Items[0].Name)
-		a.in(cluster).networks = []*v1alpha1.ValidatorNetwork{n}
+		a.inventoryOf(cluster).networks = []*v1alpha1.ValidatorNetwork{n}
 	}
 
 	a.existing, a.newServices = east.networks[0], nil
@@ -92,7 +92,7 @@ func TestOneKeyOrOneNameInTwoClustersIsRefused(t *testing.T) {
 	west.addSet("validator", "bob", "", true)
 	a := inTwoClusters(east, west)
 	require.NoError(t, a.checkSharedKeys(t.Context()))
-	require.ErrorContains(t, a.separateNames(t.Context()), "clusters east and west both run a node in statefulset/validator")
+	require.ErrorContains(t, a.checkNamesAcrossClusters(t.Context()), "clusters east and west both run a node in statefulset/validator")
 	a.nodes[1].status = a.nodes[0].status
 	require.ErrorContains(t, a.checkSharedKeys(t.Context()), "validator-0 in cluster east and validator-0 in cluster west run with the same consensus key")
 }

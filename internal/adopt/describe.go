@@ -15,31 +15,35 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// This file writes the adopted validators and spares into the ValidatorNetwork's spec. A spare is a node without a
+// stake that a scale-up may stake. With a desired count of N, Rollcall stakes the first N nodes of the network's
+// order that are not retired.
+
 // The CRD's defaults of spec.safety.
 const defaultMinValidators, defaultMaxValidators = 4, 16
 
-// idles reports whether a node is not adopted, but runs in the shared StatefulSet of a new network.
-// It is retired, because Rollcall would otherwise count its pod as a validator.
-func (a *adoption) idles(v *node) bool {
+// idleInSharedSet reports whether a node is not adopted, but runs in the StatefulSet of a new network's validators.
+// Such a node is added to spec.retired, because Rollcall would otherwise count its pod as a validator.
+func (a *adoption) idleInSharedSet(v *node) bool {
 	return v.role == Ignored && a.existing == nil && a.inSharedSet(v)
 }
 
 // describe adds the new nodes to the proposed network.
 func (a *adoption) describe(context.Context) error {
-	var before []string // the desired validators
+	var before []string // the existing network's desired validators
 	if a.existing != nil {
 		order := a.orderOf(a.existing)
-		desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // reconcile reports too few names
+		desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // too few names are an error for reconcile to report
 		before = order.Names(desired)
 	}
 	a.listClusters()
-	a.list(before)
-	if err := a.count(before); err != nil {
+	a.addNames(before)
+	if err := a.setCount(before); err != nil {
 		return err
 	}
 	var entries []v1alpha1.NodeSpec
 	for _, v := range a.nodes {
-		if !v.added() && !a.idles(v) {
+		if !v.added() && !a.idleInSharedSet(v) {
 			continue
 		}
 		entry, err := a.entryOf(v)
@@ -54,7 +58,8 @@ func (a *adoption) describe(context.Context) error {
 	order, spec := a.order(), &a.network.Spec.Workload
 	for _, entry := range entries {
 		described := slices.ContainsFunc(spec.Nodes, func(e v1alpha1.NodeSpec) bool { return e.Name == entry.Name })
-		if entry = a.deviations(order, entry); !described && entry != (v1alpha1.NodeSpec{Name: entry.Name}) {
+		entry = a.withoutTemplateValues(order, entry)
+		if !described && entry != (v1alpha1.NodeSpec{Name: entry.Name}) {
 			spec.Nodes = append(spec.Nodes, entry)
 		}
 	}
@@ -64,14 +69,14 @@ func (a *adoption) describe(context.Context) error {
 	return nil
 }
 
-// list writes the names of the new nodes. Validators go before every candidate, so that the count
-// selects them.
-func (a *adoption) list(before []string) {
+// addNames adds the names of the new nodes to the spec. Validators are inserted before all nodes without a stake,
+// so that the desired count selects them. before lists the existing network's desired validators.
+func (a *adoption) addNames(before []string) {
 	spec := &a.network.Spec
 	if a.shared != nil {
 		spec.Workload.StatefulSet = a.shared.Name
 		for _, v := range a.nodes {
-			if a.idles(v) {
+			if a.idleInSharedSet(v) {
 				spec.Retired = append(spec.Retired, v.name)
 			}
 		}
@@ -82,7 +87,7 @@ func (a *adoption) list(before []string) {
 	for _, name := range before {
 		position = max(position, slices.Index(spec.Workload.Names, name)+1)
 	}
-	spec.Workload.Names = slices.Insert(spec.Workload.Names, position, namesOf(a.with(Validator))...)
+	spec.Workload.Names = slices.Insert(spec.Workload.Names, position, namesOf(a.nodesWith(Validator))...)
 	for _, name := range a.Spares {
 		if v := a.find(name); !slices.Contains(spec.Workload.Names, v.name) {
 			spec.Workload.Names = append(spec.Workload.Names, v.name)
@@ -90,10 +95,10 @@ func (a *adoption) list(before []string) {
 	}
 }
 
-// count sets the desired count and its limits. It refuses a count that would select another
-// validator than the staked ones, because the next run would then move stake.
-func (a *adoption) count(before []string) error {
-	spec, order, staked := &a.network.Spec, a.order(), namesOf(a.with(Validator))
+// setCount sets the desired count and its limits. It returns an error if that count would select a node without a
+// stake, because the next operation would then move stake.
+func (a *adoption) setCount(before []string) error {
+	spec, order, staked := &a.network.Spec, a.order(), namesOf(a.nodesWith(Validator))
 	count := len(before) + len(staked)
 	desired, _ := order.First(count) // there is a name for each
 	for _, name := range order.Names(desired) {
@@ -116,7 +121,7 @@ func (a *adoption) count(before []string) error {
 		}
 	case len(staked) > 0:
 		spec.Wanted = int32(count)
-		if spec.Validators > 0 { // as a run does
+		if spec.Validators > 0 { // keep both fields equal, as a scale operation does
 			spec.Validators = spec.Wanted
 		}
 	}
@@ -125,23 +130,25 @@ func (a *adoption) count(before []string) error {
 }
 
 func (a *adoption) outOfOrder(candidate string, staked []string) error {
-	err := fault.New(fault.Refused, "cannot add %s: %s has no stake and comes first in the order of joining, so the next run would stake it", strings.Join(staked, ", "), candidate)
+	err := fault.New(fault.Refused, "cannot add %s: %s has no stake and comes first in the order of joining, so the next run would stake it",
+		strings.Join(staked, ", "), candidate)
 	if a.existing == nil {
 		return err.Hint("omit --spare %s; after the adoption, stake it with: %s", candidate, remedy.Reinstate(candidate))
 	}
 	return err.Hint("add %s to spec.retired, and run the command again: %s", candidate, edit.Network(a.existing))
 }
 
-// sharedLimit raises safety.maxValidators to the last spare of a shared StatefulSet. Every further
-// ordinal is a candidate there, so only the limit keeps out the pods that were not named.
+// sharedLimit returns a safety.maxValidators that includes the last spare of a shared StatefulSet. A scale-up may
+// stake any pod of such a StatefulSet, so only this limit keeps out the pods that the user has not named.
 func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
-	for _, v := range a.with(Spare) {
+	for _, v := range a.nodesWith(Spare) {
 		ordinal, _ := order.Ordinal(v.name)
 		for all, _ := order.First(limit); !all.Has(ordinal); limit++ {
 			more, _ := order.First(limit + 1) // a StatefulSet has no last ordinal
 			next := order.Name(more.Without(all)[0])
 			if other := a.find(next); other == nil || other.role != Spare {
-				return 0, fault.New(fault.Config, "%s cannot be a spare unless %s is, because the pods of a StatefulSet join in order", v.name, next).Hint("add --spare %s", next)
+				return 0, fault.New(fault.Config, "%s cannot be a spare unless %s is, because the pods of a StatefulSet join in order", v.name, next).
+					Hint("add --spare %s", next)
 			}
 			all = more
 		}
@@ -149,10 +156,11 @@ func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
 	return limit, nil
 }
 
-// entryOf describes a node completely. Of a future pod only the address is known.
+// entryOf returns a node's complete entry for spec.workload.nodes. For a pod that does not exist yet, only the RPC
+// address is known.
 func (a *adoption) entryOf(v *node) (v1alpha1.NodeSpec, error) {
 	entry := v1alpha1.NodeSpec{Name: v.name, Secret: v.source.secret, ConsensusEntry: v.source.entry}
-	if v.source.secret == "" && !v.absent {
+	if v.source.secret == "" && !v.future {
 		entry.PublicKey = base64.StdEncoding.EncodeToString(v.key)
 	}
 	return a.locate(v, entry)
@@ -160,12 +168,12 @@ func (a *adoption) entryOf(v *node) (v1alpha1.NodeSpec, error) {
 
 // locate adds a node's workload and RPC endpoint to its entry.
 func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
-	switch why, _ := a.onlyWatched(v); {
-	case a.inSharedSet(v):
+	switch why, _ := a.whyWatchOnly(v); {
+	case a.inSharedSet(v): // the workload follows from the shared StatefulSet
 	case why == "":
 		entry = v.withWorkload(entry)
 	default:
-		selector, err := a.in(v.cluster).selectorOf(v)
+		selector, err := a.inventoryOf(v.cluster).selectorOf(v)
 		if err != nil {
 			return entry, err
 		}
@@ -175,45 +183,64 @@ func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, 
 		entry.Cluster = v.cluster
 	}
 	at, err := a.addressOf(v)
-	if entry.RPC = at.url(); at.port != v.port {
+	entry.RPC = at.url()
+	if at.port != v.port {
 		entry.PodPort = v.port
 	}
 	return entry, err
 }
 
-// deriveTemplates sets the name templates of a new network to what most validators follow.
+// deriveTemplates sets a new network's name templates, such as "{pod}-keys", to the patterns that fit the most
+// validators.
 func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 	order, spec := a.order(), &a.network.Spec
-	derive := func(constant bool, field func(v1alpha1.NodeSpec) string) string {
+	derive := func(allowConstant bool, field func(v1alpha1.NodeSpec) string) string {
 		var ordinals []int
 		values := map[int]string{}
 		for _, entry := range entries {
 			ordinal, _ := order.Ordinal(entry.Name)
-			ordinals, values[ordinal] = append(ordinals, ordinal), field(entry)
+			ordinals = append(ordinals, ordinal)
+			values[ordinal] = field(entry)
 		}
-		return commonTemplate(order, ordinals, values, constant)
+		return commonTemplate(order, ordinals, values, allowConstant)
 	}
 	if order.Named() {
-		spec.Workload.StatefulSet = cmp.Or(derive(false, func(e v1alpha1.NodeSpec) string { return e.StatefulSet }), roster.NamePlaceholder)
+		statefulSet := derive(false, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
+		spec.Workload.StatefulSet = cmp.Or(statefulSet, roster.NamePlaceholder)
 	}
-	spec.Chain.RPC = cmp.Or(derive(false, func(e v1alpha1.NodeSpec) string { return e.RPC }), address{roster.NamePlaceholder, defaultRPCPort}.url())
+	rpc := derive(false, func(e v1alpha1.NodeSpec) string { return e.RPC })
+	spec.Chain.RPC = cmp.Or(rpc, address{roster.NamePlaceholder, defaultRPCPort}.url())
 	spec.Keys.Secret = cmp.Or(derive(true, func(e v1alpha1.NodeSpec) string { return e.Secret }), spec.Keys.Secret)
 	if !slices.ContainsFunc(entries, func(e v1alpha1.NodeSpec) bool { return e.ConsensusEntry == spec.Keys.ConsensusEntry }) {
-		spec.Keys.ConsensusEntry = cmp.Or(derive(true, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry }), spec.Keys.ConsensusEntry)
+		consensusEntry := derive(true, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry })
+		spec.Keys.ConsensusEntry = cmp.Or(consensusEntry, spec.Keys.ConsensusEntry)
 	}
 }
 
-// deviations returns an entry without the fields that the name templates yield.
-func (a *adoption) deviations(order roster.Order, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
+// withoutTemplateValues clears the fields of an entry whose values already follow from the name templates.
+func (a *adoption) withoutTemplateValues(order roster.Order, entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 	ordinal, _ := order.Ordinal(entry.Name)
 	if entry.StatefulSet == order.StatefulSet(ordinal) {
 		entry.StatefulSet = ""
 	}
-	// The workload decides what {pod} stands for.
+	// The value of {pod} depends on the entry's workload, so the templates are expanded in a network with that
+	// workload.
 	n := *a.network
-	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{Name: entry.Name, StatefulSet: entry.StatefulSet, Replica: entry.Replica, Deployment: entry.Deployment, Pod: entry.Pod, Selector: entry.Selector}}
+	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{
+		Name:        entry.Name,
+		StatefulSet: entry.StatefulSet,
+		Replica:     entry.Replica,
+		Deployment:  entry.Deployment,
+		Pod:         entry.Pod,
+		Selector:    entry.Selector,
+	}}
 	order = a.orderOf(&n)
-	for value, template := range map[*string]string{&entry.RPC: n.Spec.Chain.RPC, &entry.Secret: n.Spec.Keys.Secret, &entry.ConsensusEntry: n.Spec.Keys.ConsensusEntry} {
+	templates := map[*string]string{
+		&entry.RPC:            n.Spec.Chain.RPC,
+		&entry.Secret:         n.Spec.Keys.Secret,
+		&entry.ConsensusEntry: n.Spec.Keys.ConsensusEntry,
+	}
+	for value, template := range templates {
 		if order.Expand(*value, ordinal) == order.Expand(template, ordinal) {
 			*value = ""
 		}

@@ -27,17 +27,19 @@ func (a *adoption) warn(message string, fix remedy.Advice) {
 }
 
 func (a *adoption) findHazards(ctx context.Context) error {
-	// A user who may not read the account cannot be warned.
-	if _, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{}); apierrors.IsNotFound(err) || len(a.WithoutCRDs) > 0 {
-		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run", remedy.Text("install it: docs/guides/install.md"))
+	// Other errors are ignored, because the user may lack permission to read ServiceAccounts.
+	_, err := a.clients.Kube.CoreV1().ServiceAccounts(a.namespace).Get(ctx, "rollcall", metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || len(a.WithoutCRDs) > 0 {
+		a.warn("Rollcall is not installed in namespace "+a.namespace+", so no operation can run",
+			remedy.Text("install it: docs/guides/install.md"))
 	}
-	if a.outdated != "" {
-		a.warn(a.outdated+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcall())
+	if a.outdatedReason != "" {
+		a.warn(a.outdatedReason+", so nodes without a stake are left out, and only StatefulSets can be restarted", upgradeRollcall())
 	}
 	a.checkRollouts()
 	a.checkFollowers()
 	for _, v := range a.validatorNodes() {
-		if v.absent {
+		if v.future {
 			continue
 		}
 		a.checkWorkload(v)
@@ -46,25 +48,27 @@ func (a *adoption) findHazards(ctx context.Context) error {
 		}
 	}
 	a.checkSharedSet()
-	a.checkEmergencies(ctx)
+	a.checkRecoveryHazards(ctx)
 	a.checkRestarts(ctx)
-	for _, v := range a.with(Validator) {
+	for _, v := range a.nodesWith(Validator) {
 		if v.record.Status != chain.Bonded {
-			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status), remedy.New("after the adoption: %s", remedy.Doctor()))
+			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status),
+				remedy.New("after the adoption: %s", remedy.Doctor()))
 		} else if v.status.VotingPower == 0 && !v.status.CatchingUp {
-			a.warn(v.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators", remedy.New("after the adoption: %s", remedy.Status()))
+			a.warn(v.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators",
+				remedy.New("after the adoption: %s", remedy.Status()))
 		}
 	}
 	return nil
 }
 
-// checkEmergencies reports what would hinder an upgrade or a recovery.
-func (a *adoption) checkEmergencies(ctx context.Context) {
+// checkRecoveryHazards reports what would hinder an upgrade or a recovery.
+func (a *adoption) checkRecoveryHazards(ctx context.Context) {
 	r, err := hazard.OfNetwork(ctx, a.clients, a.network, a.units)
 	if err != nil {
 		r.Unchecked = append(r.Unchecked, Hazard{Message: step.Line(err)})
 	}
-	a.emergencies = r
+	a.recoveryHazards = r
 	for _, f := range r.Findings {
 		a.warn(f.Message, f.Fix)
 	}
@@ -73,7 +77,7 @@ func (a *adoption) checkEmergencies(ctx context.Context) {
 	}
 }
 
-// checkRestarts reports what the restart checks find for the nodes that Rollcall may restart.
+// checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
 func (a *adoption) checkRestarts(ctx context.Context) {
 	u := a.units
 	if u.MayHideCosmovisor(u.Asked()) {
@@ -81,8 +85,9 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
 	for _, r := range a.checker.Report(ctx, restartcheck.Possible(u, u.AskedNodes())) {
-		// doctor lists the other checks that have no answer.
-		if r.Verdict >= restartcheck.Warning || r.Verdict == restartcheck.Unknown && r.Check == restartcheck.Data {
+		// An inconclusive check is reported only if it concerns the node's data. The doctor command lists the others.
+		dataUnknown := r.Verdict == restartcheck.Unknown && r.Check == restartcheck.Data
+		if r.Verdict >= restartcheck.Warning || dataUnknown {
 			a.warn(r.Text(), r.Fix)
 		}
 	}
@@ -90,8 +95,9 @@ func (a *adoption) checkRestarts(ctx context.Context) {
 
 func (a *adoption) checkWorkload(v *node) {
 	ordinal, _ := a.units.Order.Ordinal(v.name)
-	// The restart checks cover a Deployment that Rollcall restarts.
-	if d := v.deployment; d != nil && a.units.Order.WatchOnly(ordinal) && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
+	// checkRestarts covers a Deployment that Rollcall restarts, so this check is for one that it only observes.
+	d := v.deployment
+	if d != nil && a.units.Order.WatchOnly(ordinal) && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
 		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", d.Name),
 			remedy.Text("set strategy.type: Recreate in its manifest or values"))
 	}
@@ -100,7 +106,8 @@ func (a *adoption) checkWorkload(v *node) {
 			remedy.Text("store the node's data directory on a PersistentVolumeClaim"))
 	}
 	if name := v.source.configMap; name != "" {
-		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name), remedy.Text("move the key to a Secret"))
+		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name),
+			remedy.Text("move the key to a Secret"))
 	}
 }
 
@@ -121,21 +128,23 @@ func (a *adoption) checkClaims(ctx context.Context, v *node) error {
 	return nil
 }
 
-// checkSharedSet reports what follows from Rollcall's management of a StatefulSet's replicas.
+// checkSharedSet warns about the consequences if all validators share one StatefulSet, whose replicas Rollcall then
+// sets.
 func (a *adoption) checkSharedSet() {
 	if a.shared == nil {
 		return
 	}
 	if release := a.shared.Annotations[releaseAnnotation]; release != "" && fieldmanager.GitOps(a.shared) == "" {
-		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators", a.shared.Name, release),
+		a.warn(fmt.Sprintf("Rollcall scales StatefulSet %s, and an upgrade of release %s may reset its replicas and stop validators",
+			a.shared.Name, release),
 			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/manifests.md)"))
 	}
 	for _, v := range a.nodes {
 		switch {
-		case a.idles(v):
+		case a.idleInSharedSet(v):
 			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", v.name),
 				remedy.Text("to stake it instead, add --spare "+v.name))
-		case v.role == Spare && !v.absent:
+		case v.role == Spare && !v.future:
 			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", v.name),
 				remedy.New("after the adoption: %s", remedy.ScaleN()))
 		}

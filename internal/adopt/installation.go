@@ -15,15 +15,17 @@ const (
 	olderInstallation = "the installation of Rollcall in this namespace is older than this plugin"
 )
 
-// revisionAnnotation is on the Job templates of every version that knows followers, Deployments and operators' pods.
+// revisionAnnotation is on the CronJobs of every Rollcall version that supports nodes without a stake, Deployments,
+// and pods that a Kubernetes operator owns.
 const revisionAnnotation = "rollcall.dev/crd-revision"
 
 func upgradeRollcall() remedy.Advice {
 	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.CommandAgain)
 }
 
-// findOutdated returns which part of Rollcall would misread the entries of this version; empty if none is known to.
-// All namespaces share the CRDs, so these can be newer than the installation.
+// findOutdated describes the installed part of Rollcall that is too old for the spec that this version writes. It
+// returns an empty string if it finds none. It checks the CRDs and the namespace's installation separately, because
+// all namespaces share the CRDs.
 func (a *adoption) findOutdated(ctx context.Context) string {
 	if a.OlderCRDs {
 		return olderCRDs
@@ -35,7 +37,8 @@ func (a *adoption) findOutdated(ctx context.Context) string {
 			return olderInstallation
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
-			a.warn(fmt.Sprintf("the version of Rollcall in this namespace is unknown: %s", err), remedy.New("check that it matches the plugin: %s", remedy.Doctor()))
+			a.warn(fmt.Sprintf("the version of Rollcall in this namespace is unknown: %s", err),
+				remedy.New("check that it matches the plugin: %s", remedy.Doctor()))
 		}
 	}
 	return ""

@@ -35,19 +35,21 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 		if err := in.read(ctx, a.clients.In(cluster), !slices.Contains(a.WithoutCRDs, cluster)); err != nil {
 			return kube.FailedIn(cluster, err)
 		}
-		if a.inventories[cluster] = in; a.inventory == nil || cluster == a.clients.Cluster {
+		a.inventories[cluster] = in
+		if a.inventory == nil || cluster == a.clients.Cluster {
 			a.inventory = in
 		}
 	}
-	a.outdated = a.findOutdated(ctx)
+	a.outdatedReason = a.findOutdated(ctx)
 	return nil
 }
 
-// allNetworks returns one copy of each network, and prefers that of the clients' own cluster.
+// allNetworks returns the ValidatorNetworks of all clusters. If several clusters store a network, it prefers the
+// copy in the clients' own cluster.
 func (a *adoption) allNetworks() *inventory {
 	all := &inventory{networks: slices.Clone(a.networks)}
 	for _, cluster := range a.Clusters {
-		for _, n := range a.in(cluster).networks {
+		for _, n := range a.inventoryOf(cluster).networks {
 			if all.networkNamed(n.Name) == nil {
 				all.networks = append(all.networks, n)
 			}
@@ -101,20 +103,23 @@ func selects(selector labels.Set, p *corev1.Pod) bool {
 
 const networkResource = "validatornetworks.rollcall.dev"
 
-// missingPermission returns the API server's error in err if RBAC has denied a request; else nil.
+// missingPermission returns the API server's error in err if RBAC has denied a request, and otherwise nil.
 func missingPermission(err error) error {
-	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()).Empty() {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	if ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()).Empty() {
 		return status
 	}
 	return nil
 }
 
-// explain is kube.Explain for requests that a user makes, and not Rollcall's service account.
+// explain adds context and a hint to an API error. Unlike kube.Explain, it assumes that the request was made with
+// the user's credentials, and not with Rollcall's ServiceAccount.
 func explain(err error, verb, resource, namespace, name string) error {
 	status := missingPermission(err)
 	if status == nil {
 		return kube.Explain(err, verb, resource, namespace, name)
 	}
-	return fault.New(fault.Config, "adoption needs permission to %s %s in namespace %s", verb, resource, namespace).Because("%w", status).
+	return fault.New(fault.Config, "adoption needs permission to %s %s in namespace %s", verb, resource, namespace).
+		Because("%w", status).
 		Hint("run the command as an administrator of the namespace; docs/guides/adopt-a-network.md lists the permissions")
 }

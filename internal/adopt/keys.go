@@ -17,11 +17,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// keySource is where a node's consensus key was found. The zero value stands for a key on a volume
+// keySource is where a node's consensus key was found. The zero value means that the key is on a volume
 // or with a remote signer.
 type keySource struct {
 	secret string
-	// entry holds the private key; empty if the Secret has only the public key.
+	// entry is the Secret's entry with the private key. It is empty if the Secret has only the public key.
 	entry     string
 	configMap string
 }
@@ -57,11 +57,12 @@ func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string
 	return a.secrets[id], nil
 }
 
-// findKeys searches the Secrets and ConfigMaps that each pod references for the key that its node
-// reports. It reads nothing of nodes that stay outside the network.
+// findKeys searches the Secrets and ConfigMaps that each pod references for the consensus key that its node
+// reports. It skips nodes that the network does not list as validators, so that their Secrets are not read.
 func (a *adoption) findKeys(ctx context.Context) (err error) {
 	for _, v := range a.nodes {
-		if v.absent || v.role == Follower || v.role == Ignored && !a.idles(v) {
+		leftOut := v.role == Ignored && !a.idleInSharedSet(v)
+		if v.future || v.role == Follower || leftOut {
 			continue
 		}
 		if v.source, err = a.searchSecrets(ctx, v); err != nil {
@@ -88,8 +89,8 @@ func (a *adoption) searchSecrets(ctx context.Context, v *node) (found keySource,
 	return found, denied
 }
 
-// searchConfigMaps returns the ConfigMap with the node's private key. That only explains a hazard,
-// so a ConfigMap that cannot be read is skipped.
+// searchConfigMaps returns the name of a ConfigMap that holds the node's private key, or an empty string. It skips
+// a ConfigMap that cannot be read, because the result mainly serves a warning.
 func (a *adoption) searchConfigMaps(ctx context.Context, v *node) string {
 	for _, name := range configMapsOf(v.pod.Spec) {
 		m, err := a.clients.In(v.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
@@ -125,7 +126,8 @@ func configMapsOf(pod corev1.PodSpec) (names []string) {
 	return names
 }
 
-// loadFutureKey reads the key that a future pod gets by the network's name templates.
+// loadFutureKey reads the consensus key of a pod that does not exist yet. The network's name templates determine
+// its Secret.
 func (a *adoption) loadFutureKey(ctx context.Context, v *node) error {
 	order := a.order()
 	ordinal, _ := order.Ordinal(v.name)
@@ -135,17 +137,19 @@ func (a *adoption) loadFutureKey(ctx context.Context, v *node) error {
 		return err
 	}
 	if v.key, err = keys.ParseConsensus(data[v.source.entry]); err != nil {
-		return fault.New(fault.Config, "spare %s has no pod yet, and Secret %s has no valid consensus key in entry %s", v.name, v.source.secret, v.source.entry).
+		return fault.New(fault.Config, "spare %s has no pod yet, and Secret %s has no valid consensus key in entry %s",
+			v.name, v.source.secret, v.source.entry).
 			Hint("create the key first, in the same way as for the other pods of StatefulSet %s", a.shared.Name)
 	}
 	v.status.Address = keys.Address(v.key)
 	return nil
 }
 
-// checkFutureSpares refuses a spare without a pod whose key is missing or in use.
+// checkFutureSpares checks the nodes that --spare names but that have no pod yet. Their consensus keys must exist,
+// and must not be in use.
 func (a *adoption) checkFutureSpares(ctx context.Context) (err error) {
 	for _, v := range a.nodes {
-		if !v.absent {
+		if !v.future {
 			continue
 		}
 		if err := a.loadFutureKey(ctx, v); err != nil {
@@ -155,7 +159,8 @@ func (a *adoption) checkFutureSpares(ctx context.Context) (err error) {
 			return err
 		}
 		if v.staked() || v.record.Status == chain.Tombstoned {
-			return fault.New(fault.Refused, "the consensus key in Secret %s belongs to validator %s, which is %s, so %s must not start with it", v.source.secret, v.record.Operator, v.record.Status, v.name).
+			return fault.New(fault.Refused, "the consensus key in Secret %s belongs to validator %s, which is %s, so %s must not start with it",
+				v.source.secret, v.record.Operator, v.record.Status, v.name).
 				Hint("give %s its own consensus key", v.name)
 		}
 	}

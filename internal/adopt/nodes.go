@@ -40,7 +40,7 @@ const (
 // findNodes queries every pod that declares an RPC port, and keeps the nodes of one chain.
 func (a *adoption) findNodes(ctx context.Context) error {
 	candidates := a.candidates()
-	var silent []string
+	var unreachable []string
 	for i, err := range forEach(candidates, func(v *node) error { return a.probe(ctx, v) }) {
 		switch v := candidates[i]; {
 		case err == nil:
@@ -52,12 +52,14 @@ func (a *adoption) findNodes(ctx context.Context) error {
 		case errors.Is(err, chain.ErrInvalidResponse) && v.port != defaultRPCPort && a.RPCPort == 0:
 			// Other applications have ports named rpc, too.
 		default:
-			silent = append(silent, fmt.Sprintf("pod %s, port %d: %v", v.podTitle(), v.port, err))
+			unreachable = append(unreachable, fmt.Sprintf("pod %s, port %d: %v", v.podTitle(), v.port, err))
 		}
 	}
-	if silent != nil {
-		return fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").Because("%s", fault.Several(silent)).
-			Hint("%s when the pod is running and reachable, or exclude it with --selector; if its RPC listens only on loopback, set rpc.laddr to tcp://0.0.0.0:PORT, "+
+	if unreachable != nil {
+		return fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").
+			Because("%s", fault.Several(unreachable)).
+			Hint("%s when the pod is running and reachable, or exclude it with --selector; "+
+				"if its RPC listens only on loopback, set rpc.laddr to tcp://0.0.0.0:PORT, "+
 				"and restart one validator at a time, because Rollcall cannot guard that first restart", remedy.CommandAgain)
 	}
 	if err := a.chooseChain(); err != nil {
@@ -70,7 +72,7 @@ func (a *adoption) findNodes(ctx context.Context) error {
 // candidates returns the selected pods that may serve a node's RPC.
 func (a *adoption) candidates() (all []*node) {
 	for _, cluster := range a.clusters() {
-		in := a.in(cluster)
+		in := a.inventoryOf(cluster)
 		for i := range in.pods {
 			p := &in.pods[i]
 			if a.Selector != nil && !a.Selector.Matches(labels.Set(p.Labels)) {
@@ -102,7 +104,9 @@ func (in *inventory) rpcPort(p *corev1.Pod) int32 {
 	}
 	for _, s := range in.services {
 		for _, port := range s.Spec.Ports {
-			if target := kube.TargetPort(p, port.TargetPort); target != 0 && selects(s.Spec.Selector, p) && (port.Port == defaultRPCPort || target == defaultRPCPort || port.Name == rpcPortName) {
+			target := kube.TargetPort(p, port.TargetPort)
+			isRPC := port.Port == defaultRPCPort || target == defaultRPCPort || port.Name == rpcPortName
+			if target != 0 && selects(s.Spec.Selector, p) && isRPC {
 				return target
 			}
 		}
@@ -120,13 +124,13 @@ func containerPorts(p *corev1.Pod) (ports []corev1.ContainerPort) {
 	return ports
 }
 
-// endpoint is the node's RPC as kube.ToPods takes it.
+// endpoint returns the node's RPC URL with the pod's name as host, which kube.ToPods routes through the API server.
 func (v *node) endpoint() chain.Endpoint {
 	return chain.Endpoint("http://" + net.JoinHostPort(v.pod.Name, strconv.Itoa(int(v.port))))
 }
 
-// probe asks a node for its chain and its consensus key. A fault.Config error is not the node's
-// temporary failure.
+// probe queries a node's status and public consensus key. It returns a fault.Config for a problem that a retry
+// cannot fix.
 func (a *adoption) probe(ctx context.Context, v *node) (err error) {
 	switch p := v.pod; {
 	case p.DeletionTimestamp != nil:
@@ -145,7 +149,7 @@ func (a *adoption) probe(ctx context.Context, v *node) (err error) {
 	if err != nil {
 		return err
 	}
-	// The adapter's status has only the address of the key.
+	// The parsed status has only the key's address, so the public key is read from the raw response.
 	status, err := rawStatus(ctx, proxy, v.endpoint())
 	if missingPermission(err) != nil {
 		return explain(err, "get", "pods/proxy", a.namespace, v.pod.Name)
@@ -154,7 +158,8 @@ func (a *adoption) probe(ctx context.Context, v *node) (err error) {
 		return err
 	}
 	if v.key, err = keys.ParsePublic(status); err != nil {
-		return fault.New(fault.Config, "cannot use the consensus key of pod %s", v.pod.Name).Because("%w", err).Hint("exclude the pod with --selector")
+		return fault.New(fault.Config, "cannot use the consensus key of pod %s", v.pod.Name).Because("%w", err).
+			Hint("exclude the pod with --selector")
 	}
 	if keys.Address(v.key) != v.status.Address {
 		return errors.New("the node reported two different consensus keys")
@@ -162,14 +167,14 @@ func (a *adoption) probe(ctx context.Context, v *node) (err error) {
 	return nil
 }
 
-func rawStatus(ctx context.Context, way http.RoundTripper, e chain.Endpoint) ([]byte, error) {
+func rawStatus(ctx context.Context, transport http.RoundTripper, e chain.Endpoint) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, comet.DefaultTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(e)+"/status", http.NoBody)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := way.RoundTrip(request)
+	answer, err := transport.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +185,8 @@ func rawStatus(ctx context.Context, way http.RoundTripper, e chain.Endpoint) ([]
 	return io.ReadAll(io.LimitReader(answer.Body, maxStatus))
 }
 
-// chooseChain keeps the nodes of the chain that the user has named, or of the only one.
+// chooseChain keeps the nodes of the chain that the user has named. Without a name, all nodes must run the same
+// chain.
 func (a *adoption) chooseChain() error {
 	pods := map[string][]string{}
 	for _, v := range a.nodes {
@@ -200,15 +206,17 @@ func (a *adoption) chooseChain() error {
 			Because("no selected pod serves CometBFT's RPC on port %d, or on a port named %s", defaultRPCPort, rpcPortName).
 			Hint("check -n NAMESPACE; for another port, add --selector SELECTOR --rpc-port PORT")
 	case id == "" && len(pods) > 1:
-		return fault.New(fault.Config, "namespace %s has nodes of %d chains", a.namespace, len(pods)).Because("%s", strings.Join(found, "; ")).
+		return fault.New(fault.Config, "namespace %s has nodes of %d chains", a.namespace, len(pods)).
+			Because("%s", strings.Join(found, "; ")).
 			Hint("adopt one chain at a time: add --chain-id ID")
 	case id != "" && pods[id] == nil:
-		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", id, a.namespace).Because("the nodes run %s", strings.Join(found, "; ")).
+		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", id, a.namespace).
+			Because("the nodes run %s", strings.Join(found, "; ")).
 			Hint("correct --chain-id or --network")
 	}
 	for _, v := range a.nodes {
 		if id != "" && v.status.ChainID != id {
-			a.in(v.cluster).findOwner(v)
+			a.inventoryOf(v.cluster).findOwner(v)
 			a.otherChains = append(a.otherChains, v)
 		}
 	}
@@ -223,7 +231,8 @@ func refuseSharedKeys(nodes []*node) error {
 		if other, taken := pods[v.status.Address]; taken {
 			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, v.podTitle(), v.status.Address).
 				Because("two processes with one key double-sign, and the chain then slashes the validator and bans it permanently").
-				Hint("stop one of the pods now; only if both use one remote signer, give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
+				Hint("stop one of the pods now; only if both use one remote signer, " +
+					"give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
 		}
 		pods[v.status.Address] = v.podTitle()
 	}

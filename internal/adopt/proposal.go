@@ -28,7 +28,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Node is what was found out about a chain node.
+// Node describes a chain node that Propose has found.
 type Node struct {
 	Name     string
 	Cluster  string // empty without Options.Clusters
@@ -41,7 +41,7 @@ type Node struct {
 	Power    int64
 	// Operations is nil for a node that stays outside the network, or that has no pod yet.
 	Operations *Operations
-	// Account is that of the operator key; empty if Rollcall has no such key.
+	// Account is the operator key's account address. It is empty if Rollcall has no operator key.
 	Account string
 }
 
@@ -50,7 +50,7 @@ type Proposal struct {
 	Height  int64
 	Nodes   []Node
 	Hazards []Hazard
-	// OtherChains has the pods that are left out because they run another chain, by its ID.
+	// OtherChains lists the pods that are left out because they run another chain, by chain ID.
 	OtherChains map[string][]string
 	// Network is the ValidatorNetwork after the adoption.
 	Network *v1alpha1.ValidatorNetwork
@@ -58,7 +58,7 @@ type Proposal struct {
 	clients         *kube.Clients
 	existing        *v1alpha1.ValidatorNetwork // nil if the network is new
 	clusters        []string
-	copies          map[string]*v1alpha1.ValidatorNetwork // existing, as each cluster stores it
+	copies          map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
 	grant           rbac.Grant
 	services        []*corev1.Service
 	earlierServices []*corev1.Service
@@ -70,28 +70,53 @@ type Proposal struct {
 func (a *adoption) proposal() *Proposal {
 	order := a.order()
 	p := &Proposal{
-		Hazards: a.hazards, Network: a.network, clients: a.clients, existing: a.existing, grant: rbac.ForNetwork(a.network, order),
-		services: a.newServices, earlierServices: a.earlierServices(), secrets: a.newSecrets, edits: a.edits, unpaused: a.unpaused, OtherChains: map[string][]string{},
-		clusters: a.clusters(), copies: map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
+		Hazards:         a.hazards,
+		OtherChains:     map[string][]string{},
+		Network:         a.network,
+		clients:         a.clients,
+		existing:        a.existing,
+		clusters:        a.clusters(),
+		copies:          map[string]*v1alpha1.ValidatorNetwork{"": a.existing},
+		grant:           rbac.ForNetwork(a.network, order),
+		services:        a.newServices,
+		earlierServices: a.earlierServices(),
+		secrets:         a.newSecrets,
+		edits:           a.edits,
+		unpaused:        a.unpaused,
 	}
 	for _, cluster := range a.Clusters {
-		p.copies[cluster] = a.in(cluster).networkNamed(a.Network)
+		p.copies[cluster] = a.inventoryOf(cluster).networkNamed(a.Network)
 	}
 	for _, v := range a.otherChains {
 		p.OtherChains[v.status.ChainID] = append(p.OtherChains[v.status.ChainID], v.podTitle())
 	}
 	for _, v := range a.nodes {
 		found := Node{
-			Name: v.name, Cluster: v.cluster, Role: v.role, Workload: v.workload(), Address: v.status.Address,
-			Operator: v.record.Operator, State: v.record.Status, Power: v.status.VotingPower, Account: v.account, Operations: v.operations,
+			Name:       v.name,
+			Cluster:    v.cluster,
+			Role:       v.role,
+			Workload:   v.workload(),
+			Address:    v.status.Address,
+			Operator:   v.record.Operator,
+			State:      v.record.Status,
+			Power:      v.status.VotingPower,
+			Account:    v.account,
+			Operations: v.operations,
 		}
 		if v.role != Ignored && v.role != Follower {
 			found.Key = v.source.String()
 		}
-		p.Nodes, p.Height = append(p.Nodes, found), max(p.Height, v.status.Height)
-		for _, further := range v.further {
-			found.Name, found.Role, found.Workload, found.Power, found.Operations = further.name, Further, further.workload(), 0, further.operations
-			found.Cluster, found.Account = further.cluster, ""
+		p.Nodes = append(p.Nodes, found)
+		p.Height = max(p.Height, v.status.Height)
+		// Additional nodes behind the same remote signer share the validator's identity, but add no voting power.
+		for _, extra := range v.extraNodes {
+			found.Name = extra.name
+			found.Cluster = extra.cluster
+			found.Role = Further
+			found.Workload = extra.workload()
+			found.Operations = extra.operations
+			found.Power = 0
+			found.Account = ""
 			p.Nodes = append(p.Nodes, found)
 		}
 	}
@@ -102,10 +127,10 @@ func (a *adoption) proposal() *Proposal {
 // describes every node.
 func (p *Proposal) Changes() (lines []string) {
 	for _, s := range p.secrets {
-		lines = append(lines, "create Secret "+s.Name+kube.InCluster(assigned(s))+", with the operator key")
+		lines = append(lines, "create Secret "+s.Name+kube.InCluster(clusterOf(s))+", with the operator key")
 	}
 	for _, s := range p.services {
-		lines = append(lines, "create Service "+s.Name+kube.InCluster(assigned(s))+", for the node's RPC")
+		lines = append(lines, "create Service "+s.Name+kube.InCluster(clusterOf(s))+", for the node's RPC")
 	}
 	if lines == nil && !p.changesNetwork() {
 		return nil
@@ -113,7 +138,8 @@ func (p *Proposal) Changes() (lines []string) {
 	lines = append(lines, "apply Role and RoleBinding "+p.grant.Role.Name)
 	switch spec := p.Network.Spec; {
 	case p.existing == nil:
-		lines = append(lines, fmt.Sprintf("create ValidatorNetwork %s, with a count of %d and the drift policy %s", p.Network.Name, spec.Validators, spec.Drift.Policy))
+		lines = append(lines, fmt.Sprintf("create ValidatorNetwork %s, with a count of %d and the drift policy %s",
+			p.Network.Name, spec.Validators, spec.Drift.Policy))
 	case spec.Wanted != p.existing.Spec.Wanted:
 		lines = append(lines, fmt.Sprintf("extend ValidatorNetwork %s, and raise its count to %d", p.Network.Name, spec.Wanted))
 	case p.changesNetwork():
@@ -127,15 +153,15 @@ func (p *Proposal) Changes() (lines []string) {
 }
 
 func (p *Proposal) changesNetwork() bool {
-	return slices.ContainsFunc(p.clusters, p.outdated)
+	return slices.ContainsFunc(p.clusters, p.needsWrite)
 }
 
-func (p *Proposal) outdated(cluster string) bool {
+func (p *Proposal) needsWrite(cluster string) bool {
 	return p.copies[cluster] == nil || !apiequality.Semantic.DeepEqual(p.existing.Spec, p.Network.Spec)
 }
 
 // Manifests returns all objects of the network for a Git repository. They include neither Secrets
-// nor the fields that only runs write.
+// nor the fields that only Rollcall's operations write.
 func (p *Proposal) Manifests() (all []*unstructured.Unstructured, err error) {
 	objects := []runtime.Object{p.grant.Role, p.grant.Binding}
 	for _, s := range slices.Concat(p.earlierServices, p.services) {
@@ -184,8 +210,8 @@ func manifest(object runtime.Object) (*unstructured.Unstructured, error) {
 // Check asks the API server whether it would accept every change, and changes nothing.
 func (p *Proposal) Check(ctx context.Context) error { return p.write(ctx, []string{metav1.DryRunAll}) }
 
-// Apply makes the changes. The network comes last, because the watcher acts on it immediately. After
-// a failure, a new proposal continues with what is missing.
+// Apply makes the changes. The ValidatorNetwork is written last, because Rollcall's watcher reconciles it
+// immediately. After a failure, a new proposal contains the remaining changes.
 func (p *Proposal) Apply(ctx context.Context) error {
 	err := p.write(ctx, nil)
 	if err == nil && p.Network.Spec.Clusters != nil { // so that a later edit of one copy is recognized as newer
@@ -211,7 +237,7 @@ func (p *Proposal) prepare(ctx context.Context, cluster string, create metav1.Cr
 	c := p.clients.In(cluster)
 	core, ns := c.Kube.CoreV1(), c.Namespace
 	for _, s := range p.secrets {
-		if assigned(s) != cluster {
+		if clusterOf(s) != cluster {
 			continue
 		}
 		if _, err := core.Secrets(ns).Create(ctx, s, create); err != nil {
@@ -219,7 +245,7 @@ func (p *Proposal) prepare(ctx context.Context, cluster string, create metav1.Cr
 		}
 	}
 	for _, s := range p.services {
-		if assigned(s) != cluster {
+		if clusterOf(s) != cluster {
 			continue
 		}
 		if _, err := core.Services(ns).Create(ctx, s, create); err != nil {
@@ -232,23 +258,25 @@ func (p *Proposal) prepare(ctx context.Context, cluster string, create metav1.Cr
 // writeNetwork creates or extends a cluster's copy of the network.
 func (p *Proposal) writeNetwork(ctx context.Context, cluster string, create metav1.CreateOptions) error {
 	networks := p.clients.In(cluster).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
-	// Once the first member has the change, a watcher may copy it to the others.
-	overtaken := func(err error) bool {
-		return cluster != p.clusters[0] && (apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || errors.Is(err, errChanged)) && p.describedIn(ctx, cluster)
+	// Once the first cluster has the change, Rollcall's watcher may copy it to the other clusters before this write
+	// does.
+	alreadyCopied := func(err error) bool {
+		conflict := apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || errors.Is(err, errChanged)
+		return cluster != p.clusters[0] && conflict && p.describedIn(ctx, cluster)
 	}
 	switch stored := p.copies[cluster]; {
 	case stored == nil:
 		n := p.networkManifest()
-		n.Spec = p.Network.Spec // a further copy must agree with the others
+		n.Spec = p.Network.Spec // the complete spec, so that all clusters' copies are equal
 		o, err := manifest(n)
 		if err == nil {
 			_, err = networks.Create(ctx, o, create)
 		}
-		if !overtaken(err) {
+		if !alreadyCopied(err) {
 			return p.explainNetwork(err, "create")
 		}
-	case p.outdated(cluster):
-		if err := p.patchNetwork(ctx, networks, stored, create.DryRun); !overtaken(err) {
+	case p.needsWrite(cluster):
+		if err := p.patchNetwork(ctx, networks, stored, create.DryRun); !alreadyCopied(err) {
 			return p.explainNetwork(err, "patch")
 		}
 	}
@@ -259,25 +287,32 @@ func (p *Proposal) writeNetwork(ctx context.Context, cluster string, create meta
 func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
 	n, err := network.Open(p.clients.In(cluster), p.Network.Name).Get(ctx)
 	want := p.Network.Spec.Workload
-	return err == nil && slices.Equal(n.Spec.Workload.Names, want.Names) && slices.Equal(n.Spec.Workload.Nodes, want.Nodes) &&
+	return err == nil &&
+		slices.Equal(n.Spec.Workload.Names, want.Names) &&
+		slices.Equal(n.Spec.Workload.Nodes, want.Nodes) &&
 		slices.Equal(n.Spec.Workload.Followers, want.Followers)
 }
 
 // patchNetwork writes only the changed fields, and only if the spec is still the one that was read.
 // The status may change meanwhile, so the resource version is read again.
-func (p *Proposal) patchNetwork(ctx context.Context, networks dynamic.ResourceInterface, stored *v1alpha1.ValidatorNetwork, dryRun []string) error {
-	now, err := networks.Get(ctx, p.Network.Name, metav1.GetOptions{})
+func (p *Proposal) patchNetwork(
+	ctx context.Context, networks dynamic.ResourceInterface, stored *v1alpha1.ValidatorNetwork, dryRun []string,
+) error {
+	current, err := networks.Get(ctx, p.Network.Name, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
-	if now.GetUID() != stored.UID || now.GetGeneration() != stored.Generation {
+	if current.GetUID() != stored.UID || current.GetGeneration() != stored.Generation {
 		return errChanged
 	}
 	before, err := json.Marshal(v1alpha1.ValidatorNetwork{Spec: p.existing.Spec})
 	if err != nil {
 		return err
 	}
-	after, err := json.Marshal(v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{ResourceVersion: now.GetResourceVersion()}, Spec: p.Network.Spec})
+	after, err := json.Marshal(v1alpha1.ValidatorNetwork{
+		ObjectMeta: metav1.ObjectMeta{ResourceVersion: current.GetResourceVersion()},
+		Spec:       p.Network.Spec,
+	})
 	if err != nil {
 		return err
 	}
@@ -295,7 +330,8 @@ var errChanged = errors.New("the spec has changed")
 func (p *Proposal) explainNetwork(err error, verb string) error {
 	switch {
 	case errors.Is(err, errChanged), apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
-		return fault.New(fault.Transient, "another client changed ValidatorNetwork %s during the adoption", p.Network.Name).Hint("run the command again")
+		return fault.New(fault.Transient, "another client changed ValidatorNetwork %s during the adoption", p.Network.Name).
+			Hint("run the command again")
 	case apierrors.IsBadRequest(err): // strict decoding
 		return fault.New(fault.Config, "the API server rejects ValidatorNetwork %s", p.Network.Name).Because("%w", err).
 			Hint("if a field is unknown, update the CRDs: %s", remedy.UpdateCRDs())

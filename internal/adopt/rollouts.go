@@ -17,7 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
-// checkRollouts finds the StatefulSets that restart their pods when the template changes.
+// checkRollouts finds the StatefulSets that restart their pods when the pod template changes, which bypasses
+// Rollcall's safety checks. It records those whose rollout can be paused, and warns about the others.
 func (a *adoption) checkRollouts() {
 	var seen []*appsv1.StatefulSet
 	order := a.units.Order
@@ -28,7 +29,7 @@ func (a *adoption) checkRollouts() {
 		seen = append(seen, v.set)
 		ordinal, _ := order.Ordinal(v.name)
 		switch f, found := hazard.Strategy(v.set); {
-		case !found, order.WatchOnly(ordinal) && v.role == Follower:
+		case !found, order.WatchOnly(ordinal) && v.role == Follower: // no risk, or a node without a stake that Rollcall only observes
 		case order.WatchOnly(ordinal) || !hazard.Pausable(v.set):
 			a.warn(f.Message, f.Fix)
 		default:
@@ -52,11 +53,13 @@ func (p *Proposal) Pauses() string {
 	if len(p.unpaused) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("pause the rollouts of %s, so that only roll deploys a new pod template", strings.Join(setsOf(roster.OrderOf(p.Network), p.unpaused), ", "))
+	sets := strings.Join(setsOf(roster.OrderOf(p.Network), p.unpaused), ", ")
+	return fmt.Sprintf("pause the rollouts of %s, so that only roll deploys a new pod template", sets)
 }
 
-// Pause pauses the rollouts of the network's StatefulSets, and restarts no pod. It takes no lock: each write
-// keeps the StatefulSet's token, and applies only to a version that was read before the lock was seen free.
+// Pause pauses the rollouts of the network's StatefulSets, and restarts no pod. It does not take the network's
+// lock. That is safe, because each write keeps the StatefulSet's fencing token, and applies only to a resource
+// version that was read before the lock was found to be free.
 func (p *Proposal) Pause(ctx context.Context) error {
 	order := roster.OrderOf(p.Network)
 	claims, err := workload.Claims(ctx, p.clients, order)
@@ -65,14 +68,16 @@ func (p *Proposal) Pause(ctx context.Context) error {
 	}
 	for _, o := range p.unpaused {
 		change := workload.Change{Token: claims[order.Workload(o)].Token, Check: p.checkIdle}
-		if _, err := workload.New(p.clients, p.Network).Apply(ctx, []workload.SetPlan{{Node: o, Strategy: workload.Pause}}, change); err != nil {
+		plans := []workload.SetPlan{{Node: o, Strategy: workload.Pause}}
+		if _, err := workload.New(p.clients, p.Network).Apply(ctx, plans, change); err != nil {
 			return fault.Wrap(err, "the nodes are adopted, but the rollout of %s may not be paused", order.Workload(o))
 		}
 	}
 	return nil
 }
 
-// checkIdle refuses while a run holds the lock, because that run may depend on the update strategy.
+// checkIdle returns an error while an operation holds the lock, because that operation may depend on the update
+// strategy.
 func (p *Proposal) checkIdle(ctx context.Context) (err error) {
 	spec := p.Network.Spec
 	o := lock.Options{Name: cmp.Or(spec.Lock.Name, p.Network.Name), Clients: p.clients}
@@ -86,9 +91,10 @@ func (p *Proposal) checkIdle(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	standing, err := l.Look(ctx)
-	if err == nil && standing.Busy() {
-		return fault.New(fault.Transient, "a run holds the lock").Hint("wait with %s, and %s", remedy.AwaitLock().Of(p.Network.Namespace, p.Network.Name), remedy.CommandAgain)
+	state, err := l.Look(ctx)
+	if err == nil && state.Busy() {
+		return fault.New(fault.Transient, "a run holds the lock").
+			Hint("wait with %s, and %s", remedy.AwaitLock().Of(p.Network.Namespace, p.Network.Name), remedy.CommandAgain)
 	}
 	return err
 }

@@ -15,13 +15,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
+// Several nodes may report one consensus key if a remote signer, such as Horcrux, serves all of them. One node then
+// represents the validator, and the others are its extra nodes. Without a remote signer, they would double-sign.
+
 // sharingKey returns the other nodes that report a node's consensus key.
 func (a *adoption) sharingKey(v *node) []*node {
-	return slices.DeleteFunc(slices.Clone(a.nodes), func(other *node) bool { return other == v || other.status.Address != v.status.Address })
+	return slices.DeleteFunc(slices.Clone(a.nodes), func(other *node) bool {
+		return other == v || other.status.Address != v.status.Address
+	})
 }
 
-// checkSharedKeys refuses nodes with one consensus key, unless each is known to use a remote signer
-// and none is given the private key.
+// checkSharedKeys returns an error for nodes with the same consensus key, unless each of them is known to use a
+// remote signer and has no access to the private key.
 func (a *adoption) checkSharedKeys(ctx context.Context) error {
 	for _, v := range a.nodes {
 		if others := a.sharingKey(v); len(others) > 0 && !a.signsRemotely(ctx, v) {
@@ -48,7 +53,7 @@ func (a *adoption) groupSharedKeys(context.Context) error {
 			return v.set != nil && other.set == v.set && other.status.Address != v.status.Address
 		})
 	})
-	for _, v := range slices.Concat(a.with(Listed), amongValidators, a.nodes) {
+	for _, v := range slices.Concat(a.nodesWith(Listed), amongValidators, a.nodes) {
 		others := a.sharingKey(v)
 		if len(others) == 0 || !slices.Contains(a.nodes, v) {
 			continue
@@ -56,21 +61,25 @@ func (a *adoption) groupSharedKeys(context.Context) error {
 		if err := a.refuseGroup(v, others); err != nil {
 			return err
 		}
-		v.further, v.siblings = others, append([]*node{v}, others...)
+		v.extraNodes = others
+		v.signerGroup = append([]*node{v}, others...)
 		for _, other := range others {
-			other.siblings = v.siblings
+			other.signerGroup = v.signerGroup
 		}
 		a.nodes = slices.DeleteFunc(a.nodes, func(other *node) bool { return slices.Contains(others, other) })
-		a.warn(fmt.Sprintf("%s get one consensus key from a remote signer, so Rollcall counts one validator", strings.Join(namesOf(v.siblings), ", ")),
+		names := strings.Join(namesOf(v.signerGroup), ", ")
+		a.warn(fmt.Sprintf("%s get one consensus key from a remote signer, so Rollcall counts one validator", names),
 			remedy.Text("make sure that one signer serves all of them; two independent signers would double-sign"))
 	}
 	return nil
 }
 
-// refuseGroup refuses further nodes that the existing network counts as validators.
+// refuseGroup returns an error if the existing network counts one of a validator's extra nodes as a separate
+// validator.
 func (a *adoption) refuseGroup(v *node, others []*node) error {
 	for _, other := range others {
-		refusal := fault.New(fault.Config, "%s and %s share a remote signer, but ValidatorNetwork %s counts each as a validator", v.name, other.name, a.Network)
+		refusal := fault.New(fault.Config, "%s and %s share a remote signer, but ValidatorNetwork %s counts each as a validator",
+			v.name, other.name, a.Network)
 		switch {
 		case a.shared != nil && other.set != nil && other.set.Name == a.shared.Name:
 			return refusal.Hint("run the further nodes in another StatefulSet than %s", a.shared.Name)
@@ -82,28 +91,31 @@ func (a *adoption) refuseGroup(v *node, others []*node) error {
 }
 
 // managedNodes returns the nodes of the proposed network.
-func (a *adoption) managedNodes() []*node { return append(a.validatorNodes(), a.with(Follower)...) }
+func (a *adoption) managedNodes() []*node {
+	return append(a.validatorNodes(), a.nodesWith(Follower)...)
+}
 
-// validatorNodes returns each validator of the proposed network, followed by its further nodes.
+// validatorNodes returns each validator of the proposed network, followed by its extra nodes.
 func (a *adoption) validatorNodes() (all []*node) {
-	for _, v := range a.with(Validator, Spare, Listed) {
-		all = append(append(all, v), v.further...)
+	for _, v := range a.nodesWith(Validator, Spare, Listed) {
+		all = append(append(all, v), v.extraNodes...)
 	}
 	return all
 }
 
-// describeFurtherNodes adds an entry for each further node that the network lacks.
-func (a *adoption) describeFurtherNodes(context.Context) error {
-	for _, v := range a.with(Validator, Spare, Listed) {
-		for _, further := range v.further {
-			if further.described {
+// describeExtraNodes adds an entry for each extra node that the network lacks.
+func (a *adoption) describeExtraNodes(context.Context) error {
+	for _, v := range a.nodesWith(Validator, Spare, Listed) {
+		for _, extra := range v.extraNodes {
+			if extra.listedAsValidator {
 				continue
 			}
-			if _, taken := a.order().Ordinal(further.name); taken {
-				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: the name %s is taken", further.workload(), a.Network, further.name).
+			if _, taken := a.order().Ordinal(extra.name); taken {
+				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: the name %s is taken",
+					extra.workload(), a.Network, extra.name).
 					Hint("add it to spec.workload.nodes under another name, with signsFor: %s", v.name)
 			}
-			entry, err := a.locate(further, v1alpha1.NodeSpec{Name: further.name, SignsFor: v.name})
+			entry, err := a.locate(extra, v1alpha1.NodeSpec{Name: extra.name, SignsFor: v.name})
 			if err != nil {
 				return err
 			}

@@ -42,7 +42,7 @@ func TestNodesBehindOneSignerAreOneValidator(t *testing.T) {
 	require.NoError(t, a.groupSharedKeys(ctx))
 	require.NoError(t, a.assignRoles(ctx))
 	require.NoError(t, a.describe(ctx))
-	require.NoError(t, a.describeFurtherNodes(ctx))
+	require.NoError(t, a.describeExtraNodes(ctx))
 	require.Equal(t, []string{"alice"}, a.network.Spec.Workload.Names)
 	order := a.order()
 	require.Equal(t, []string{"bob"}, order.Names(order.Siblings(0)))

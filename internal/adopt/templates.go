@@ -7,15 +7,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// commonTemplate returns the name template that yields the most of the values, which are given by
-// ordinal; empty if there is none. With constant, a value that several validators share counts too.
-func commonTemplate(order roster.Order, ordinals []int, values map[int]string, constant bool) (best string) {
+// commonTemplate returns the name template, such as "{pod}-keys", that expands to the most of the values. It
+// returns an empty string if no template fits. values holds one name for each validator, by ordinal. If
+// allowConstant is true, a name that several validators share also counts as a template.
+func commonTemplate(order roster.Order, ordinals []int, values map[int]string, allowConstant bool) (best string) {
 	placeholders := []string{"{pod}", "{ordinal}", "{id}"}
-	if order.Named() { // a position in the list may change
+	if order.Named() { // validators are listed by name, so their ordinals may change
 		placeholders = []string{roster.NamePlaceholder}
 	}
-	most, tried := 0, map[string]bool{}
-	try := func(template string, least int) {
+	bestFits, tried := 0, map[string]bool{}
+	try := func(template string, minFits int) {
 		if tried[template] {
 			return
 		}
@@ -23,8 +24,8 @@ func commonTemplate(order roster.Order, ordinals []int, values map[int]string, c
 		fits := len(slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool {
 			return values[o] == "" || order.Expand(template, o) != order.Expand(values[o], o)
 		}))
-		if fits > most && fits >= least {
-			best, most = template, fits
+		if fits > bestFits && fits >= minFits {
+			best, bestFits = template, fits
 		}
 	}
 	for _, o := range ordinals {
@@ -33,22 +34,35 @@ func commonTemplate(order roster.Order, ordinals []int, values map[int]string, c
 				try(template, 1)
 			}
 		}
-		if constant {
+		if allowConstant {
 			try(values[o], 2)
 		}
 	}
 	return best
 }
 
-// substitutions returns text with each occurrence of a word replaced, one at a time. Part of a
-// longer word or number, or of a placeholder, is no occurrence.
-func substitutions(text, word, replacement string) (all []string) {
-	sameKind := func(a, b byte) bool {
-		return a >= '0' && a <= '9' && b >= '0' && b <= '9' || a >= 'a' && a <= 'z' && (b >= 'a' && b <= 'z' || b == '{' || b == '}')
+// continuesToken reports whether a neighboring character belongs to the same number, word or placeholder as c.
+func continuesToken(c, neighbor byte) bool {
+	isDigit := func(b byte) bool { return b >= '0' && b <= '9' }
+	isLetter := func(b byte) bool { return b >= 'a' && b <= 'z' }
+	if isDigit(c) {
+		return isDigit(neighbor)
 	}
+	isBrace := neighbor == '{' || neighbor == '}'
+	return isLetter(c) && (isLetter(neighbor) || isBrace)
+}
+
+// substitutions returns one copy of text for each occurrence of word, with that occurrence replaced. It ignores an
+// occurrence within a longer word, a longer number or a placeholder.
+func substitutions(text, word, replacement string) (all []string) {
 	for start := range len(text) {
 		end := start + len(word)
-		if strings.HasPrefix(text[start:], word) && (start == 0 || !sameKind(word[0], text[start-1])) && (end == len(text) || !sameKind(word[len(word)-1], text[end])) {
+		if !strings.HasPrefix(text[start:], word) {
+			continue
+		}
+		startsToken := start == 0 || !continuesToken(word[0], text[start-1])
+		endsToken := end == len(text) || !continuesToken(word[len(word)-1], text[end])
+		if startsToken && endsToken {
 			all = append(all, text[:start]+replacement+text[end:])
 		}
 	}

@@ -24,11 +24,13 @@ const (
 	instanceLabel     = "app.kubernetes.io/instance"
 )
 
-// identifyWorkloads finds each node's workload, names the nodes, and sorts them by name.
+// identifyWorkloads finds each node's workload, gives each node the first of its possibleNames that is unique, and
+// sorts the nodes by name.
 func (a *adoption) identifyWorkloads() {
-	uses := map[string][]string{} // the pods with each name; separateNames handles a pod name that repeats
+	// uses lists the pods that could have each name. checkNamesAcrossClusters handles pod names that repeat.
+	uses := map[string][]string{}
 	for _, v := range a.nodes {
-		a.in(v.cluster).findOwner(v)
+		a.inventoryOf(v.cluster).findOwner(v)
 		for _, name := range v.possibleNames() {
 			if !slices.Contains(uses[name], v.pod.Name) {
 				uses[name] = append(uses[name], v.pod.Name)
@@ -45,11 +47,16 @@ func (a *adoption) identifyWorkloads() {
 	a.sortNodes()
 }
 
-// sortNodes sorts by name, and names that differ only in a final number by that number.
+// sortNodes sorts the nodes by name. Trailing digits are compared as numbers, so that node-2 precedes node-10.
 func (a *adoption) sortNodes() {
 	stem := func(v *node) string { return strings.TrimRight(v.name, "0123456789") }
 	slices.SortFunc(a.nodes, func(v, w *node) int {
-		return cmp.Or(cmp.Compare(stem(v), stem(w)), cmp.Compare(len(v.name), len(w.name)), cmp.Compare(v.name, w.name), cmp.Compare(v.cluster, w.cluster))
+		return cmp.Or(
+			cmp.Compare(stem(v), stem(w)),
+			cmp.Compare(len(v.name), len(w.name)),
+			cmp.Compare(v.name, w.name),
+			cmp.Compare(v.cluster, w.cluster),
+		)
 	})
 }
 
@@ -65,7 +72,7 @@ func (in *inventory) findOwner(v *node) {
 	}
 }
 
-// possibleNames returns the names of the node's release, workload and pod, without repetitions.
+// possibleNames returns the names of the node's Helm release, workload and pod, without repetitions.
 func (v *node) possibleNames() (names []string) {
 	all := []string{v.pod.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.pod.Name}
 	switch {
@@ -77,7 +84,8 @@ func (v *node) possibleNames() (names []string) {
 		all = []string{v.deployment.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.deployment.Name, v.pod.Name}
 	}
 	for _, name := range all {
-		if name = dnsLabel(name); name != "" && !slices.Contains(names, name) {
+		name = dnsLabel(name)
+		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -95,7 +103,7 @@ func dnsLabel(text string) string {
 	return strings.Trim(text[:min(len(text), validation.DNS1123LabelMaxLength)], "-")
 }
 
-// workload names what runs the node, as kubectl does.
+// workload returns the node's workload in kubectl's format, such as statefulset/alice.
 func (v *node) workload() string {
 	switch {
 	case v.set != nil:
@@ -113,7 +121,7 @@ func (v *node) persistent() bool {
 	})
 }
 
-// image returns the node's image as its workload specifies it. Admission may have rewritten the pod's.
+// image returns the node's image as its workload specifies it. A mutating webhook may have changed the pod's image.
 func (v *node) image() string {
 	t := corev1.PodTemplateSpec{ObjectMeta: v.pod.ObjectMeta, Spec: v.pod.Spec}
 	switch {
@@ -132,7 +140,7 @@ func (v *node) ownsSet() bool {
 	}
 	for replica := range workload.Replicas(v.set) {
 		runs := func(other *node) bool { return other.pod.Name == roster.PodName(v.set.Name, replica) }
-		if !runs(v) && !slices.ContainsFunc(v.siblings, runs) {
+		if !runs(v) && !slices.ContainsFunc(v.signerGroup, runs) {
 			return false
 		}
 	}
@@ -145,43 +153,49 @@ func (v *node) replica() int32 {
 	return int32(ordinal)
 }
 
-// sharedSet returns the StatefulSet that runs all the given nodes and several pods; nil if there is
-// none. Rollcall then manages all of its pods, so each must be a node that was queried.
-func (a *adoption) sharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
+// findSharedSet returns the StatefulSet that runs all the given nodes, if it has several replicas. Otherwise it
+// returns nil. Rollcall manages all pods of such a StatefulSet, so each of its pods must be a node that was
+// queried.
+func (a *adoption) findSharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 	set := nodes[0].set
-	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, func(v *node) bool { return v.set != set || !v.persistent() }) {
+	unsuitable := func(v *node) bool { return v.set != set || !v.persistent() }
+	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, unsuitable) {
 		return nil, nil
 	}
 	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {
 		name := roster.PodName(set.Name, ordinal)
 		switch {
 		case slices.ContainsFunc(a.nodes, func(v *node) bool { return v.set == set && v.pod.Name == name }):
-		case slices.ContainsFunc(a.in(nodes[0].cluster).pods, func(p corev1.Pod) bool { return p.Name == name }):
+			continue
+		case slices.ContainsFunc(a.inventoryOf(nodes[0].cluster).pods, func(p corev1.Pod) bool { return p.Name == name }):
 			return nil, nil
 		default:
 			return nil, fault.New(fault.Transient, "a node is unreachable, so its chain and its consensus key are unknown").
-				Because("StatefulSet %s has no pod %s", set.Name, name).Hint("%s", remedy.Kubectl("describe statefulset %s", set.Name).In(a.namespace))
+				Because("StatefulSet %s has no pod %s", set.Name, name).
+				Hint("%s", remedy.Kubectl("describe statefulset %s", set.Name).In(a.namespace))
 		}
 	}
 	return set, nil
 }
 
-// futureNode returns a pod that a shared StatefulSet does not run yet; nil if the name is not one.
+// futureNode returns a node for a pod that the StatefulSet would create in a scale-up. It returns nil if name is
+// not such a pod.
 func futureNode(set *appsv1.StatefulSet, name string, port int32) *node {
 	ordinal, ok := roster.Ordinal(set.Name, name)
-	if asked := workload.UnitsOf(roster.Order{}, set).Asked(); !ok || len(asked) == 0 || ordinal <= asked[len(asked)-1] {
+	current := workload.UnitsOf(roster.Order{}, set).Asked() // the ordinals of the StatefulSet's replicas
+	if !ok || len(current) == 0 || ordinal <= current[len(current)-1] {
 		return nil
 	}
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: *set.Spec.Template.Spec.DeepCopy()}
 	p.Labels = labels.Merge(set.Spec.Template.Labels, labels.Set{appsv1.StatefulSetPodNameLabel: name})
 	p.Spec.Hostname, p.Spec.Subdomain = name, set.Spec.ServiceName
-	return &node{pod: p, port: port, absent: true, name: name, set: set}
+	return &node{pod: p, port: port, future: true, name: name, set: set}
 }
 
 // identityLabels keep their values when a pod is replaced, unlike versions, revisions and states.
 var identityLabels = []string{instanceLabel, "app.kubernetes.io/name", "app.kubernetes.io/component", "app", "name"}
 
-// selectorOf returns labels that select only the node's pod, and its successors.
+// selectorOf returns labels that select only the node's pod, and the pods that will replace it.
 func (in *inventory) selectorOf(v *node) (labels.Set, error) {
 	selector := labels.Set{}
 	switch {
@@ -193,11 +207,12 @@ func (in *inventory) selectorOf(v *node) (labels.Set, error) {
 			return selector, nil
 		}
 	}
-	// Every identifying label is used, so that a later pod of the same release, such as a hook's, is
-	// less likely to match. Operators label a pod with its name, or with that of their own object.
+	// All identifying labels are used, so that a later pod of the same Helm release, such as a hook's pod, is less
+	// likely to match. Kubernetes operators label a pod with its own name, or with the name of their custom resource.
 	owner := metav1.GetControllerOf(v.pod)
 	for key, value := range v.pod.Labels {
-		if slices.Contains(identityLabels, key) || value == v.pod.Name || owner != nil && value == owner.Name {
+		namesOwner := owner != nil && value == owner.Name
+		if slices.Contains(identityLabels, key) || value == v.pod.Name || namesOwner {
 			selector[key] = value
 		}
 	}

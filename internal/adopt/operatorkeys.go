@@ -21,18 +21,18 @@ import (
 // operatorSecret is the name template of the Secrets with operator keys. No pod mounts them.
 const operatorSecret = "{name}-operator"
 
-// checkOperatorKeys compares the chain options and every operator key, given or stored, with the
-// chain, and adds a Secret for each given key.
+// checkOperatorKeys validates the chain options and the operator keys against the chain. It covers the keys from
+// --operator-key and those in existing Secrets, and proposes a Secret for each new key.
 func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 	if err := a.assignOperatorKeys(); err != nil {
 		return err
 	}
-	if _, err := adapters.Of(a.network.Spec, a.adapter.Endpoints()); err != nil { // the options must fit the layout
+	if _, err := adapters.Of(a.network.Spec, a.adapter.Endpoints()); err != nil { // the adapter must support the proposed spec
 		return err
 	}
 	var ids []chain.Identity
 	owners := map[string]string{}
-	for _, v := range a.with(Validator, Spare, Listed) {
+	for _, v := range a.nodesWith(Validator, Spare, Listed) {
 		k, err := a.keysOf(ctx, v)
 		if err != nil {
 			return err
@@ -45,10 +45,13 @@ func (a *adoption) checkOperatorKeys(ctx context.Context) error {
 			return err
 		}
 		if other, taken := owners[id.Operator]; taken {
-			return fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator", other, v.name, id.Operator).
+			return fault.New(fault.Refused, "%s and %s have the same operator key, for %s: a chain allows one validator per operator",
+				other, v.name, id.Operator).
 				Hint("give each validator its own operator key")
 		}
-		ids, owners[id.Operator], v.account = append(ids, id), v.name, id.Account
+		ids = append(ids, id)
+		owners[id.Operator] = v.name
+		v.account = id.Account
 		if v.record.Operator == "" {
 			if err := a.checkCandidate(ctx, v, k, id); err != nil {
 				return err
@@ -67,11 +70,13 @@ func (a *adoption) assignOperatorKeys() error {
 	for _, name := range slices.Sorted(maps.Keys(a.OperatorKeys)) {
 		switch v := a.find(name); {
 		case v == nil:
-			return a.unknown("--operator-key", name)
+			return a.unknownNodeError("--operator-key", name)
 		case v.role == Ignored, v.role == Follower:
-			return fault.New(fault.Config, "%s has no stake and is not a spare, so it needs no operator key", v.name).Hint("add --spare %s", v.name)
+			return fault.New(fault.Config, "%s has no stake and is not a spare, so it needs no operator key", v.name).
+				Hint("add --spare %s", v.name)
 		case spec.Offline:
-			return fault.New(fault.Config, "ValidatorNetwork %s signs offline, so it uses no operator key", a.Network).Hint("omit --operator-key")
+			return fault.New(fault.Config, "ValidatorNetwork %s signs offline, so it uses no operator key", a.Network).
+				Hint("omit --operator-key")
 		default:
 			v.newOperatorKey = a.OperatorKeys[name]
 		}
@@ -82,13 +87,15 @@ func (a *adoption) assignOperatorKeys() error {
 	return nil
 }
 
-// keysOf returns a node's keys as a run will load them after the adoption.
+// keysOf returns a node's keys as an operation will load them after the adoption. It proposes a Secret for a new
+// operator key.
 func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) {
 	order := a.order()
 	ordinal, _ := order.Ordinal(v.name)
 	k := keys.Validator{Ordinal: ordinal, Consensus: v.key, Operator: v.newOperatorKey, Source: "--operator-key " + v.name}
-	entry, own := order.Expand(a.network.Spec.Keys.OperatorEntry, ordinal), census.OperatorSecretName(a.network, ordinal)
-	for _, name := range []string{v.source.secret, own} {
+	entry := order.Expand(a.network.Spec.Keys.OperatorEntry, ordinal)
+	operatorSecretName := census.OperatorSecretName(a.network, ordinal)
+	for _, name := range []string{v.source.secret, operatorSecretName} {
 		if name == "" || a.network.Spec.Keys.Offline || adapters.Stakeless(a.network.Spec.Chain) {
 			continue
 		}
@@ -97,13 +104,16 @@ func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) 
 			return k, err
 		}
 		content, found := data[entry]
-		if !found && (name != own || data == nil || k.Operator == nil) {
+		// A new key needs a new Secret, so an existing Secret of that name is a conflict even without the entry.
+		nameTaken := name == operatorSecretName && data != nil && k.Operator != nil
+		if !found && !nameTaken {
 			continue
 		}
 		stored, err := keys.ParseOperator(content)
 		switch {
 		case k.Operator != nil && !bytes.Equal(stored, k.Operator):
-			return k, fault.New(fault.Refused, "Secret %s exists and does not hold the given operator key of %s, and adoption never overwrites a Secret", name, v.name).
+			return k, fault.New(fault.Refused,
+				"Secret %s exists and does not hold the given operator key of %s, and adoption never overwrites a Secret", name, v.name).
 				Hint("omit --operator-key for %s, or back up the Secret and correct its entry %s", v.name, entry)
 		case err != nil:
 			return k, fault.New(fault.Config, "entry %s of Secret %s", entry, name).Wrap(err).Hint("correct or remove the entry")
@@ -113,17 +123,17 @@ func (a *adoption) keysOf(ctx context.Context, v *node) (keys.Validator, error) 
 	}
 	if k.Operator != nil {
 		s := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: own, Namespace: a.namespace, Labels: map[string]string{adoptedLabel: a.Network}},
+			ObjectMeta: metav1.ObjectMeta{Name: operatorSecretName, Namespace: a.namespace, Labels: map[string]string{adoptedLabel: a.Network}},
 			Data:       map[string][]byte{entry: k.Operator},
 		}
-		assign(&s.ObjectMeta, v.cluster)
+		setCluster(&s.ObjectMeta, v.cluster)
 		a.newSecrets = append(a.newSecrets, s)
 	}
 	return k, nil
 }
 
-// checkCandidate refuses the operator key of another validator, and reports what would keep a
-// candidate from being staked.
+// checkCandidate checks a node that has no stake yet. It returns an error if the node's operator key belongs to
+// another validator, and warns about anything that would prevent staking it.
 func (a *adoption) checkCandidate(ctx context.Context, v *node, k keys.Validator, id chain.Identity) error {
 	r, err := a.adapter.Record(ctx, id)
 	if err != nil {
@@ -137,7 +147,8 @@ func (a *adoption) checkCandidate(ctx context.Context, v *node, k keys.Validator
 		return nil
 	}
 	if err := a.adapter.Preflight(ctx, chain.StakeRequest{Keys: k, Moniker: v.name, Amount: a.network.Spec.Stake.Amount}); err != nil {
-		a.warn(v.name+" cannot be staked yet: "+step.Line(err), remedy.Text("if "+id.Account+" is not the expected account, check the chain options coinType and operatorIndex"))
+		a.warn(v.name+" cannot be staked yet: "+step.Line(err),
+			remedy.Text("if "+id.Account+" is not the expected account, check the chain options coinType and operatorIndex"))
 	}
 	return nil
 }
