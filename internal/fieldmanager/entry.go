@@ -7,7 +7,8 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// UserHasEntry reports whether a writer other than Rollcall has added the entry with a name to a list.
+// UserHasEntry reports whether a field manager other than Rollcall owns the item with the given name in a list,
+// such as an environment variable. list is the path of that list.
 func UserHasEntry(fields []metav1.ManagedFieldsEntry, name string, list ...string) bool {
 	entry := append(fieldPath(list), fieldpath.PathElement{Key: fieldpath.KeyByFields("name", name)})
 	return slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool {

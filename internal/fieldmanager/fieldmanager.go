@@ -14,50 +14,51 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// Rollcall is the name of its own writes. The admission policy keep-replicas knows them by
-// it.
+// Rollcall is the field manager name of Rollcall's own writes. The admission policy keep-replicas recognizes those
+// writes by this name.
 const Rollcall = "rollcall"
 
-// Writer is who wrote a field.
+// Writer is a field manager that has written a field.
 type Writer struct {
 	Name string
 	Kind WriterKind
 }
 
-// WriterKind specifies what a writer's number means.
+// WriterKind classifies a writer by whether its value shows an intended change.
 type WriterKind int
 
 // The kinds of writers.
 const (
-	Manifest WriterKind = iota // a tool that applies files, and may repeat itself
-	Hand                       // a person or an autoscaler, who means this very change
-	Run                        // Rollcall
+	Manifest WriterKind = iota // a tool that applies files, and may reapply an outdated value
+	Hand                       // a user or an autoscaler that has changed this field on purpose
+	Run                        // an operation of Rollcall
 )
 
-// hands are the managers of commands that change one field on purpose, and of web
-// consoles, which are named after the browser.
-var hands = []string{"kubectl-edit", "kubectl-patch", "Mozilla"}
+// manualManagers are the field managers of commands that change a single field, and of web consoles, which are
+// named after the browser's user agent.
+var manualManagers = []string{"kubectl-edit", "kubectl-patch", "Mozilla"}
 
-// InCluster follows a manager's name where several clusters have their own manifests.
+// InCluster separates a manager's name from a cluster's name. It is used when the managed fields come from one of
+// several clusters.
 const InCluster = " in cluster "
 
-// Of identifies the writer of an entry.
+// Of classifies the manager of a managedFields entry.
 func Of(e metav1.ManagedFieldsEntry) Writer {
-	is := func(name string) bool { return e.Manager == name || strings.HasPrefix(e.Manager, name+InCluster) }
+	managerIs := func(name string) bool { return e.Manager == name || strings.HasPrefix(e.Manager, name+InCluster) }
 	switch {
 	case e.Subresource == "scale":
 		return Writer{e.Manager + " scale", Hand}
-	case slices.ContainsFunc(hands, is):
+	case slices.ContainsFunc(manualManagers, managerIs):
 		return Writer{e.Manager, Hand}
-	case is(Rollcall) && e.Operation == metav1.ManagedFieldsOperationUpdate:
+	case managerIs(Rollcall) && e.Operation == metav1.ManagedFieldsOperationUpdate:
 		return Writer{e.Manager, Run}
-	case is("kubectl-create"): // the first kubectl replace of a file
+	case managerIs("kubectl-create"): // counts as kubectl replace, which later updates the object from the same file
 		return Writer{"kubectl-replace" + Cluster([]metav1.ManagedFieldsEntry{e}), Manifest}
 	}
 	return Writer{e.Manager, Manifest}
 }
 
-// Writers returns the writers of a field of an object, by its managed fields.
+// Writers returns the writers that own the field at path.
 func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) {
 	for _, e := range fields {
 		if w := Of(e); Has(e, path...) && !slices.Contains(out, w) {
@@ -67,14 +68,13 @@ func Writers(fields []metav1.ManagedFieldsEntry, path ...string) (out []Writer) 
 	return out
 }
 
-// LastWithin returns the manager that wrote last among those that own something within a field; empty
-// if there is none.
+// LastWithin returns the most recent manager among those that own a field below path, or an empty string.
 func LastWithin(fields []metav1.ManagedFieldsEntry, path ...string) string {
 	name, _ := LastWrite(fields, path...)
 	return name
 }
 
-// LastWrite is LastWithin with the time of that write, in whole seconds.
+// LastWrite is like LastWithin, and also returns the time of that write, in whole seconds.
 func LastWrite(fields []metav1.ManagedFieldsEntry, path ...string) (name string, last time.Time) {
 	for _, e := range fields {
 		s, ok := fieldSet(e)
@@ -91,10 +91,11 @@ func LastWrite(fields []metav1.ManagedFieldsEntry, path ...string) (name string,
 	return name, last
 }
 
-// Has reports whether a field is in an entry.
+// Has reports whether a managedFields entry owns the field at path.
 func Has(e metav1.ManagedFieldsEntry, path ...string) bool {
 	// Parsing is slow, and most entries do not even mention the field.
-	if raw := e.FieldsV1.GetRawString(); slices.ContainsFunc(path, func(name string) bool { return !strings.Contains(raw, `"f:`+name+`"`) }) {
+	raw := e.FieldsV1.GetRawString()
+	if slices.ContainsFunc(path, func(name string) bool { return !strings.Contains(raw, `"f:`+name+`"`) }) {
 		return false
 	}
 	s, ok := fieldSet(e)
@@ -116,8 +117,8 @@ func fieldPath(names []string) (p fieldpath.Path) {
 	return p
 }
 
-// Without takes a field out of what runs and hands own, and reports whether one owned it.
-// Who applies a manifest without force would meet a conflict with them.
+// Without removes the field at path from the entries of Rollcall and of manual changes, and reports whether any of
+// them owned it. Their ownership would cause a conflict for a server-side apply without force.
 func Without(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	for _, e := range fields {
 		if Of(e).Kind != Manifest && Has(e, path...) {
@@ -133,8 +134,8 @@ func Without(fields []metav1.ManagedFieldsEntry, path ...string) (out []metav1.M
 	return out, changed
 }
 
-// Release removes the fields at and below the paths from what runs own, and reports whether a run
-// owned any of them.
+// Release removes the fields at and below the paths from Rollcall's entries, and reports whether Rollcall owned any
+// of them.
 func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav1.ManagedFieldsEntry, changed bool) {
 	below := fieldpath.NewSet()
 	for _, path := range paths {
@@ -155,7 +156,8 @@ func Release(fields []metav1.ManagedFieldsEntry, paths ...[]string) (out []metav
 	return out, changed
 }
 
-// Cluster is the suffix that names the cluster of the managed fields; empty for the only one.
+// Cluster returns the suffix of the managers' names that identifies their cluster, including InCluster. It is empty
+// if the names have no such suffix.
 func Cluster(fields []metav1.ManagedFieldsEntry) string {
 	if len(fields) == 0 {
 		return ""

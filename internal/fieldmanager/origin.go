@@ -22,8 +22,8 @@ const fluxHelm = "helm-controller"
 
 var toolsByManager = map[string]string{Flux: "Flux", fluxHelm: "Flux", ArgoCD: "Argo CD", "helm": "Helm"}
 
-// marks are the labels and annotations by which tools recognize their objects.
-var marks = []struct{ key, tool string }{
+// trackingKeys are the labels and annotations by which deployment tools recognize their objects.
+var trackingKeys = []struct{ key, tool string }{
 	{"meta.helm.sh/release-name", "Helm"},
 	{"argocd.argoproj.io/tracking-id", "Argo CD"},
 	{"argocd.argoproj.io/instance", "Argo CD"},
@@ -37,7 +37,7 @@ func Owner(o metav1.Object) string {
 	if c := metav1.GetControllerOf(o); c != nil {
 		return c.Kind + " " + c.Name
 	}
-	for _, m := range marks {
+	for _, m := range trackingKeys {
 		if o.GetAnnotations()[m.key] != "" || o.GetLabels()[m.key] != "" {
 			return m.tool
 		}
@@ -50,39 +50,42 @@ func Owner(o metav1.Object) string {
 func Deployer(s *corev1.Secret) string {
 	tool := Owner(s)
 	for _, e := range s.ManagedFields {
-		if deploys(e) {
+		if isDeploymentTool(e) {
 			tool = cmp.Or(tool, toolsByManager[e.Manager], e.Manager)
 		}
 	}
 	return tool
 }
 
-// Deployed reports whether the Secret shows that its Deployer has an entry at its origin.
+// Deployed reports whether the Secret's metadata shows that the source of its Deployer, such as Git, contains an
+// entry.
 func Deployed(s *corev1.Secret, entry string) bool {
 	return Wrote(s, entry) || slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		applied := Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) && lastApplied(s, entry)
-		return deploys(e) && (applied || Has(e, "stringData", entry))
+		return isDeploymentTool(e) && (applied || Has(e, "stringData", entry))
 	})
 }
 
 // Wrote reports whether the Deployer has written the present value of an entry.
 func Wrote(s *corev1.Secret, entry string) bool {
-	return slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return deploys(e) && Has(e, "data", entry) })
+	return slices.ContainsFunc(s.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return isDeploymentTool(e) && Has(e, "data", entry) })
 }
 
-// deploys reports whether a manager of a Secret is a deployment tool.
-func deploys(e metav1.ManagedFieldsEntry) bool {
+// isDeploymentTool reports whether a managedFields entry of a Secret belongs to a tool that would write the Secret
+// again.
+func isDeploymentTool(e metav1.ManagedFieldsEntry) bool {
 	if strings.HasPrefix(e.Manager, "kubectl") || Of(e).Kind != Manifest {
 		return false
 	}
-	for _, m := range marks {
+	for _, m := range trackingKeys {
 		if Has(e, "metadata", "annotations", m.key) || Has(e, "metadata", "labels", m.key) {
 			return true
 		}
 	}
 	owns := func(path ...string) bool { return LastWithin([]metav1.ManagedFieldsEntry{e}, path...) != "" }
-	repeats := e.Operation == metav1.ManagedFieldsOperationApply || owns("metadata", "ownerReferences")
-	return toolsByManager[e.Manager] != "" || repeats && (owns("data") || owns("stringData"))
+	reapplies := e.Operation == metav1.ManagedFieldsOperationApply || owns("metadata", "ownerReferences")
+	ownsData := owns("data") || owns("stringData")
+	return toolsByManager[e.Manager] != "" || reapplies && ownsData
 }
 
 // lastApplied reports whether the manifest of the last client-side apply has an entry.
@@ -95,7 +98,7 @@ func lastApplied(s *corev1.Secret, entry string) bool {
 // GitOps returns "Flux" or "Argo CD" if that tool applies an object, also through a chart; otherwise it is empty.
 func GitOps(o metav1.Object) string {
 	var tools []string
-	for _, m := range marks {
+	for _, m := range trackingKeys {
 		if o.GetAnnotations()[m.key] != "" || o.GetLabels()[m.key] != "" {
 			tools = append(tools, m.tool)
 		}
@@ -111,26 +114,26 @@ func GitOps(o metav1.Object) string {
 	return ""
 }
 
-// ofGitOps reports whether Flux or Argo CD has written an entry.
-func ofGitOps(e metav1.ManagedFieldsEntry) bool {
+// isGitOps reports whether a managedFields entry belongs to Flux or Argo CD.
+func isGitOps(e metav1.ManagedFieldsEntry) bool {
 	return e.Manager == Flux || e.Manager == fluxHelm || e.Manager == ArgoCD
 }
 
 // AppliedAt returns when Flux or Argo CD last changed an object; zero if neither has.
 func AppliedAt(o metav1.Object) (at time.Time) {
 	for _, e := range o.GetManagedFields() {
-		if ofGitOps(e) && e.Time != nil && e.Time.After(at) {
+		if isGitOps(e) && e.Time != nil && e.Time.After(at) {
 			at = e.Time.Time
 		}
 	}
 	return at
 }
 
-// ShareWithGitOps makes Flux or Argo CD a manager of the fields that runs own below a path. A server-side apply
-// removes only its own fields, so no commit could remove them otherwise.
+// ShareWithGitOps makes Flux or Argo CD a co-owner of the fields that Rollcall owns below a path. A server-side
+// apply removes only fields that its manager owns, so a Git commit could not remove those fields otherwise.
 func ShareWithGitOps(fields []metav1.ManagedFieldsEntry, path ...string) []metav1.ManagedFieldsEntry {
 	tool := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool {
-		return ofGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply
+		return isGitOps(e) && e.Operation == metav1.ManagedFieldsOperationApply
 	})
 	run := slices.IndexFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return Of(e).Kind == Run })
 	if tool < 0 || run < 0 {

@@ -20,8 +20,7 @@ type Secret []byte
 
 const redacted = "[redacted]"
 
-// The methods below are all the ways by which printing and encoding ask a value
-// for its text.
+// The following methods cover every interface through which fmt, slog and the encoders format a value.
 
 // String hides the value.
 func (Secret) String() string { return redacted }
@@ -44,13 +43,13 @@ func (Secret) LogValue() slog.Value { return slog.StringValue(redacted) }
 // Validator is the key material of one validator.
 type Validator struct {
 	Ordinal int
-	// Consensus signs blocks; only its public half ever leaves this process.
+	// Consensus is the public part of the key that signs blocks.
 	Consensus ed25519.PublicKey
-	// Remote is set when only that public half is here: a remote signer has the key.
+	// Remote is true if the Secret has only the public key, because a remote signer holds the private key.
 	Remote bool
-	// Operator pays and owns the stake: BIP39 words in lower case with one space
-	// between them, or a private key of 64 hex digits in lower case. What it
-	// means is the adapter's business. It is empty if the key was not loaded.
+	// Operator is the key of the account that owns the stake and pays the fees. It is either a BIP39 mnemonic in
+	// lowercase with single spaces, or a private key in lowercase hex. The chain adapter derives the account from
+	// it. It is empty if the key was not loaded.
 	Operator Secret
 	// OperatorAddress is the operator's address, if it is known without the key.
 	OperatorAddress string

@@ -24,23 +24,23 @@ const (
 
 	addressLen = 20
 
-	// Far above what the entries need (a key file has some 350 bytes).
+	// maxEntry is the size limit of an entry. A key file has about 350 bytes.
 	maxEntry = 64 << 10
 )
 
-// Entries of a validator's Secret.
+// Entries names the entries of a validator's Secret.
 type Entries struct {
-	// Consensus is a CometBFT key file (priv_validator_key.json).
+	// Consensus names the entry with CometBFT's key file (priv_validator_key.json).
 	Consensus string
-	// Public holds the public half instead, where a remote signer has the key. It is read
-	// when there is no Consensus; "" for none.
+	// Public optionally names the entry with the public consensus key, for a validator with a remote signer. It is
+	// used if the Secret lacks Consensus.
 	Public string
-	// Operator is a BIP39 mnemonic or a secp256k1 private key in hex; "" where validators
+	// Operator names the entry with a BIP39 mnemonic or a secp256k1 private key in hex. It is empty if validators
 	// have no operator key.
 	Operator string
 }
 
-// String names the entries that a Secret needs, as a person lists them.
+// String lists the required entries, for an error message.
 func (e Entries) String() string {
 	if e.Operator == "" {
 		return e.Consensus
@@ -49,7 +49,7 @@ func (e Entries) String() string {
 }
 
 // Load reads a validator's keys from a Secret's data. source names the Secret in errors.
-// Every problem is reported at once, as one fault.Config error.
+// All problems are reported together, as one fault.Config error.
 func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (Validator, error) {
 	v := Validator{Ordinal: ordinal, Source: source}
 	var problems []string
@@ -58,9 +58,9 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 			problems = append(problems, err.Error())
 		}
 	}
-	_, here := secretData[e.Consensus]
-	half, public := secretData[e.Public]
-	v.Remote = public && !here
+	_, hasPrivate := secretData[e.Consensus]
+	publicContent, hasPublic := secretData[e.Public]
+	v.Remote = hasPublic && !hasPrivate
 	if v.Remote {
 		read(e.Public, func(b []byte) (err error) {
 			v.Consensus, err = ParsePublic(b)
@@ -69,8 +69,10 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 	} else {
 		read(e.Consensus, func(b []byte) (err error) {
 			v.Consensus, err = ParseConsensus(b)
-			// What isn't a public key may have been there for other purposes.
-			if key, unread := ParsePublic(half); err == nil && public && unread == nil && !v.Consensus.Equal(key) {
+			// The public entry is compared only if it parses as a key, because it may serve another purpose.
+			key, publicErr := ParsePublic(publicContent)
+			hasPublicKey := hasPublic && publicErr == nil
+			if err == nil && hasPublicKey && !v.Consensus.Equal(key) {
 				return fmt.Errorf("holds a different key than entry %s; remove the entry that is not the validator's key", e.Public)
 			}
 			return err
@@ -86,7 +88,7 @@ func Load(secretData map[string][]byte, source string, ordinal int, e Entries) (
 		return v, nil
 	}
 	err := fault.New(fault.Config, "load keys: %s %s", source, strings.Join(problems, "; "))
-	if !here && !public && e.Public != "" {
+	if !hasPrivate && !hasPublic && e.Public != "" {
 		return Validator{}, err.Hint("store the validator's own %s in the Secret; "+
 			"if a remote signer holds the consensus key, use %s instead of %s", e, e.Public, e.Consensus)
 	}
@@ -100,7 +102,8 @@ func LoadOperator(secretData map[string][]byte, source, entry string) (key Secre
 		return err
 	})
 	if err != nil {
-		return nil, fault.New(fault.Config, "load the operator key: %s %w", source, err).Hint("store the operator's mnemonic or private key in that entry")
+		return nil, fault.New(fault.Config, "load the operator key: %s %w", source, err).
+			Hint("store the operator's mnemonic or private key in that entry")
 	}
 	return key, nil
 }
@@ -122,12 +125,11 @@ func readEntry(secretData map[string][]byte, entry string, parse func([]byte) er
 	return nil
 }
 
-// ParseConsensus reads a priv_validator_key.json, or an ed25519 private key of
-// 128 hex digits (seed and public half), and returns its public half, after it
-// has checked that public half, private half and address belong together: a
-// node would sign with the private one.
+// ParseConsensus returns the public key of a priv_validator_key.json, or of an ed25519 private key in hex (128
+// digits: the seed and the public key). It checks that the private key, the public key and the address match,
+// because a node signs with the private key whatever the other fields contain.
 func ParseConsensus(content []byte) (ed25519.PublicKey, error) {
-	const not = "not a CometBFT key file: "
+	const errPrefix = "not a CometBFT key file: "
 	type key struct {
 		Type  string `json:"type"`
 		Value []byte `json:"value"`
@@ -137,56 +139,56 @@ func ParseConsensus(content []byte) (ed25519.PublicKey, error) {
 		Public  key    `json:"pub_key"`
 		Private key    `json:"priv_key"`
 	}
-	if public, ok := parsePocket(content); ok {
+	if public, ok := parseHexKey(content); ok {
 		return public, nil
 	}
-	// The decoder's error may quote what it read.
+	// The decoder's error is not wrapped, because it may quote the key.
 	if err := json.Unmarshal(content, &file); err != nil {
-		return nil, errors.New(not + notJSON(content, err))
+		return nil, errors.New(errPrefix + explainInvalidJSON(content, err))
 	}
 	defer clear(file.Private.Value)
-	for i, is := range []string{file.Public.Type, file.Private.Type} {
-		if slices.Contains(otherTypes, is) {
-			return nil, fmt.Errorf("%s.type is %s, but only ed25519 keys are supported", []string{"pub_key", "priv_key"}[i], is)
+	for i, keyType := range []string{file.Public.Type, file.Private.Type} {
+		if slices.Contains(unsupportedTypes, keyType) {
+			return nil, fmt.Errorf("%s.type is %s, but only ed25519 keys are supported", []string{"pub_key", "priv_key"}[i], keyType)
 		}
 	}
 	switch {
 	case file.Public.Type == "" && file.Private.Type == typePrivate:
-		return nil, errors.New(not + "pub_key.type is missing, as in a node_key.json; the key that signs blocks is in priv_validator_key.json")
+		return nil, errors.New(errPrefix + "pub_key.type is missing, as in a node_key.json; the key that signs blocks is in priv_validator_key.json")
 	case file.Public.Type != typePublic:
-		return nil, errors.New(not + "pub_key.type is not " + typePublic)
+		return nil, errors.New(errPrefix + "pub_key.type is not " + typePublic)
 	case file.Private.Type != typePrivate:
-		return nil, errors.New(not + "priv_key.type is not " + typePrivate)
+		return nil, errors.New(errPrefix + "priv_key.type is not " + typePrivate)
 	case len(file.Public.Value) != ed25519.PublicKeySize:
-		return nil, fmt.Errorf(not+"pub_key.value has %d bytes instead of %d", len(file.Public.Value), ed25519.PublicKeySize)
+		return nil, fmt.Errorf(errPrefix+"pub_key.value has %d bytes instead of %d", len(file.Public.Value), ed25519.PublicKeySize)
 	case len(file.Private.Value) != ed25519.PrivateKeySize:
-		return nil, fmt.Errorf(not+"priv_key.value has %d bytes instead of %d", len(file.Private.Value), ed25519.PrivateKeySize)
+		return nil, fmt.Errorf(errPrefix+"priv_key.value has %d bytes instead of %d", len(file.Private.Value), ed25519.PrivateKeySize)
 	}
 	private := ed25519.NewKeyFromSeed(file.Private.Value[:ed25519.SeedSize])
 	defer clear(private)
 	if !bytes.Equal(private, file.Private.Value) || !bytes.Equal(private[ed25519.SeedSize:], file.Public.Value) {
-		return nil, errors.New(not + "priv_key does not match pub_key")
+		return nil, errors.New(errPrefix + "priv_key does not match pub_key")
 	}
 	if !strings.EqualFold(file.Address, Address(file.Public.Value)) {
-		return nil, errors.New(not + "address does not match pub_key")
+		return nil, errors.New(errPrefix + "address does not match pub_key")
 	}
 	return file.Public.Value, nil
 }
 
-// otherTypes are the keys of CometBFT that validators of some chains have.
-var otherTypes = []string{
+// unsupportedTypes are the CometBFT key types other than ed25519, which some chains use.
+var unsupportedTypes = []string{
 	"tendermint/PubKeySecp256k1", "tendermint/PrivKeySecp256k1", "tendermint/PubKeySr25519", "tendermint/PrivKeySr25519",
 	"cometbft/PubKeySecp256k1eth", "cometbft/PrivKeySecp256k1eth", "cometbft/PubKeyBls12_381", "cometbft/PrivKeyBls12_381",
 	"cometbft/PubKeyMlDsa65", "cometbft/PrivKeyMlDsa65",
 }
 
-// notJSON says why a key file can't be read. The validator's own node reads it as well,
-// so what it wouldn't take isn't mended here.
-func notJSON(content []byte, err error) string {
-	text, saved := plain(content)
-	switch _, hexKey := parsePocket(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x"))); {
-	case saved != "":
-		return fmt.Sprintf("the file is saved as %s, which a node cannot read; save it as UTF-8 without a byte order mark", saved)
+// explainInvalidJSON describes why a key file cannot be parsed. Such a file is rejected rather than repaired,
+// because the validator's node reads the same file and would fail on it.
+func explainInvalidJSON(content []byte, err error) string {
+	text, savedAs := toUTF8(content)
+	switch _, hexKey := parseHexKey(bytes.TrimPrefix(bytes.TrimSpace(text), []byte("0x"))); {
+	case savedAs != "":
+		return fmt.Sprintf("the file is saved as %s, which a node cannot read; save it as UTF-8 without a byte order mark", savedAs)
 	case hexKey:
 		return "the key has a 0x prefix; remove the prefix"
 	case encodedTwice(text):
@@ -204,9 +206,9 @@ func notJSON(content []byte, err error) string {
 	return "the content is not JSON in the expected format"
 }
 
-// parsePocket reads an ed25519 private key of 128 hex digits, seed and public half,
-// which is how Pocket's LocalNet keeps a validator's one key.
-func parsePocket(content []byte) (ed25519.PublicKey, bool) {
+// parseHexKey returns the public key of an ed25519 private key in hex (128 digits: the seed and the public key).
+// Pocket Network's LocalNet stores validator keys in this format.
+func parseHexKey(content []byte) (ed25519.PublicKey, bool) {
 	raw, err := hex.DecodeString(string(bytes.TrimSpace(content)))
 	defer clear(raw)
 	if err != nil || len(raw) != ed25519.PrivateKeySize {
@@ -227,48 +229,49 @@ func Address(pub ed25519.PublicKey) string {
 	return strings.ToUpper(hex.EncodeToString(sum[:addressLen]))
 }
 
-// ParseOperator reads a BIP39 mnemonic of 12, 15, 18, 21 or 24 English words, or a
-// private key of 64 hex digits (0x before it is fine; 128 for an ed25519 key with its
-// public half), and returns it in the form that Validator.Operator has. Both may be
-// written down and saved as people do, see words. It checks a mnemonic's checksum;
-// whether a number is a valid key of the curve is left to who uses it.
+// ParseOperator parses an operator key, and returns it in the format of Validator.Operator. It accepts a BIP39
+// mnemonic of 12, 15, 18, 21 or 24 English words, or a private key in hex with an optional 0x prefix. The hex key
+// has 64 digits, or 128 for an ed25519 key with its public part. Punctuation, numbered words and UTF-16 are
+// tolerated (see splitWords and toUTF8).
+//
+// It verifies a mnemonic's checksum. The caller must check that a hex key is valid for its curve.
 func ParseOperator(content []byte) (Secret, error) {
-	const not = "not an operator key: "
-	raw, _ := plain(content)
+	const errPrefix = "not an operator key: "
+	raw, _ := toUTF8(content)
 	switch text := bytes.TrimSpace(raw); {
 	case !utf8.Valid(text):
-		return nil, errors.New(not + "the content is not UTF-8 text; save it as UTF-8")
+		return nil, errors.New(errPrefix + "the content is not UTF-8 text; save it as UTF-8")
 	case bytes.HasPrefix(text, []byte("-----BEGIN")):
-		return nil, errors.New(not + "the key is encrypted; export it with --unarmored-hex --unsafe")
+		return nil, errors.New(errPrefix + "the key is encrypted; export it with --unarmored-hex --unsafe")
 	case bytes.HasPrefix(text, []byte("{")):
-		return nil, errors.New(not + "the content is JSON; provide only the mnemonic")
+		return nil, errors.New(errPrefix + "the content is JSON; provide only the mnemonic")
 	}
-	list, err := words(string(raw))
+	list, err := splitWords(string(raw))
 	if err != nil {
-		return nil, fmt.Errorf(not+"%w", err)
+		return nil, fmt.Errorf(errPrefix+"%w", err)
 	}
 	if len(list) < 12 && encodedTwice(raw) {
-		return nil, fmt.Errorf(not+"%w", errEncodedTwice)
+		return nil, fmt.Errorf(errPrefix+"%w", errEncodedTwice)
 	}
 	switch len(list) {
 	case 1:
 		digits := strings.TrimPrefix(list[0], "0x")
 		if raw, err := hex.DecodeString(digits); err != nil || len(raw) != 32 && len(raw) != 64 {
-			return nil, errors.New(not + "a single word that is not 64 hex digits; provide a mnemonic or a private key in hex")
+			return nil, errors.New(errPrefix + "a single word that is not 64 hex digits; provide a mnemonic or a private key in hex")
 		}
 		return Secret(digits), nil
 	case 12, 15, 18, 21, 24:
 	default:
-		return nil, fmt.Errorf(not+"%d words; a mnemonic has 12, 15, 18, 21 or 24", len(list))
+		return nil, fmt.Errorf(errPrefix+"%d words; a mnemonic has 12, 15, 18, 21 or 24", len(list))
 	}
 	for i, w := range list {
 		if _, ok := bip39.ReverseWordMap[w]; !ok {
-			return nil, fmt.Errorf(not+"word %d is not in the BIP39 English word list", i+1)
+			return nil, fmt.Errorf(errPrefix+"word %d is not in the BIP39 English word list", i+1)
 		}
 	}
 	phrase := strings.Join(list, " ")
 	if _, err := bip39.MnemonicToByteArray(phrase); err != nil {
-		return nil, errors.New(not + "the mnemonic's checksum is wrong; a word is wrong or two are swapped")
+		return nil, errors.New(errPrefix + "the mnemonic's checksum is wrong; a word is wrong or two are swapped")
 	}
 	return Secret(phrase), nil
 }

@@ -13,8 +13,8 @@ import (
 // typeSDK is the public key's type in the JSON of the Cosmos SDK.
 const typeSDK = "/cosmos.crypto.ed25519.PubKey"
 
-// publicFile is a public key as CometBFT or the Cosmos SDK writes it, alone or inside of
-// what a node's /status answers.
+// publicFile is a public key in the JSON format of CometBFT or the Cosmos SDK. The key may be nested in a node's
+// /status response.
 type publicFile struct {
 	Type    string          `json:"type"`
 	Value   string          `json:"value"`
@@ -27,49 +27,50 @@ type publicFile struct {
 	Public    *publicFile `json:"pub_key"`
 }
 
-// ParsePublic reads the public half of a consensus key whose private half a remote signer
-// has: {"type":"tendermint/PubKeyEd25519","value":"..."} or
-// {"@type":"/cosmos.crypto.ed25519.PubKey","key":"..."}. Bare base64 is refused, also
-// where it would fit: some signers keep private seeds in that form.
+// ParsePublic parses a public consensus key, for a validator with a remote signer. It accepts
+// {"type":"tendermint/PubKeyEd25519","value":"..."} and {"@type":"/cosmos.crypto.ed25519.PubKey","key":"..."}. It
+// rejects bare base64 even if the length is right, because some signers store private seeds in that format.
 func ParsePublic(content []byte) (ed25519.PublicKey, error) {
-	const not = "not a public key: "
-	text, _ := plain(content)
+	const errPrefix = "not a public key: "
+	text, _ := toUTF8(content)
 	f := &publicFile{}
-	// The decoder's error may quote what it read.
+	// The decoder's error is not wrapped, because it may quote a private key.
 	if json.Unmarshal(text, f) != nil {
 		if inner, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text))); err == nil && json.Valid(inner) {
-			return nil, errors.New(not + errEncodedTwice.Error())
+			return nil, errors.New(errPrefix + errEncodedTwice.Error())
 		}
-		return nil, errors.New(not + `provide the JSON from validator_info.pub_key in a node's /status: {"type":"` + typePublic + `","value":"..."}`)
+		return nil, errors.New(errPrefix +
+			`provide the JSON from validator_info.pub_key in a node's /status: {"type":"` + typePublic + `","value":"..."}`)
 	}
 	for f.Type == "" && f.SDKType == "" {
 		if len(f.Private) > 0 {
-			return nil, errors.New(not + "the content includes the private key; keep only the value of pub_key")
+			return nil, errors.New(errPrefix + "the content includes the private key; keep only the value of pub_key")
 		}
-		i := slices.IndexFunc([]*publicFile{f.Result, f.Validator, f.Public}, func(p *publicFile) bool { return p != nil })
+		nested := []*publicFile{f.Result, f.Validator, f.Public}
+		i := slices.IndexFunc(nested, func(p *publicFile) bool { return p != nil })
 		if i < 0 {
-			return nil, errors.New(not + "the type is missing")
+			return nil, errors.New(errPrefix + "the type is missing")
 		}
-		f = []*publicFile{f.Result, f.Validator, f.Public}[i]
+		f = nested[i]
 	}
 	value := f.Value
 	if f.SDKType != "" {
 		value = f.SDKKey
 	}
-	switch is := f.Type + f.SDKType; {
-	case is == typePrivate:
-		return nil, errors.New(not + "the content is a private key; provide the public key")
-	case slices.Contains(otherTypes, is):
-		return nil, fmt.Errorf("the type is %s, but only ed25519 keys are supported", is)
-	case is != typePublic && is != typeSDK:
-		return nil, errors.New(not + "the type is neither " + typePublic + " nor " + typeSDK)
+	switch keyType := f.Type + f.SDKType; {
+	case keyType == typePrivate:
+		return nil, errors.New(errPrefix + "the content is a private key; provide the public key")
+	case slices.Contains(unsupportedTypes, keyType):
+		return nil, fmt.Errorf("the type is %s, but only ed25519 keys are supported", keyType)
+	case keyType != typePublic && keyType != typeSDK:
+		return nil, errors.New(errPrefix + "the type is neither " + typePublic + " nor " + typeSDK)
 	}
 	key, err := base64.StdEncoding.DecodeString(value)
 	if err != nil {
-		return nil, errors.New(not + "the value is not base64")
+		return nil, errors.New(errPrefix + "the value is not base64")
 	}
 	if len(key) != ed25519.PublicKeySize {
-		return nil, fmt.Errorf(not+"the value has %d bytes instead of %d", len(key), ed25519.PublicKeySize)
+		return nil, fmt.Errorf(errPrefix+"the value has %d bytes instead of %d", len(key), ed25519.PublicKeySize)
 	}
 	return key, nil
 }

@@ -12,28 +12,28 @@ import (
 	"unicode/utf8"
 )
 
-// encoding is how a file was saved, where that isn't plain UTF-8.
+// encoding names a text encoding other than plain UTF-8, for an error message.
 type encoding string
 
 const (
-	markedUTF8 encoding = "UTF-8 with a byte order mark"
-	plainUTF16 encoding = "UTF-16"
+	encodingUTF8BOM encoding = "UTF-8 with a byte order mark"
+	encodingUTF16   encoding = "UTF-16"
 )
 
 var byteOrderMark = []byte("\ufeff")
 
 // PlainText converts a file that was saved in UTF-16 or with a byte order mark to plain UTF-8.
 func PlainText(content []byte) []byte {
-	text, _ := plain(content)
+	text, _ := toUTF8(content)
 	return text
 }
 
-// plain returns content as UTF-8 without a byte order mark, and how it was saved; ""
-// when it was so already. Text of a key is ASCII, so every second byte of its UTF-16 is
-// 0, marked or not.
-func plain(content []byte) ([]byte, encoding) {
+// toUTF8 converts content to UTF-8 without a byte order mark. It also returns the original encoding, which is empty
+// if nothing was converted. Keys are ASCII text, so UTF-16 without a byte order mark is recognized by its zero
+// bytes.
+func toUTF8(content []byte) ([]byte, encoding) {
 	if rest, ok := bytes.CutPrefix(content, byteOrderMark); ok {
-		return rest, markedUTF8
+		return rest, encodingUTF8BOM
 	}
 	if len(content) < 2 || len(content)%2 != 0 {
 		return content, ""
@@ -51,11 +51,11 @@ func plain(content []byte) ([]byte, encoding) {
 	for i := range units {
 		units[i] = order.Uint16(content[2*i:])
 	}
-	return bytes.TrimPrefix([]byte(string(utf16.Decode(units))), byteOrderMark), plainUTF16
+	return bytes.TrimPrefix([]byte(string(utf16.Decode(units))), byteOrderMark), encodingUTF16
 }
 
-// encodedTwice reports whether content is itself base64 of readable text, as from a
-// Secret whose data was encoded by hand and then once more by a tool.
+// encodedTwice reports whether content is readable text in base64. That happens if a user encodes a Secret's data
+// manually, and a tool then encodes it again.
 func encodedTwice(content []byte) bool {
 	packed := strings.Join(strings.Fields(string(content)), "")
 	inner, err := base64.StdEncoding.DecodeString(packed)
@@ -67,9 +67,9 @@ func encodedTwice(content []byte) bool {
 
 var errEncodedTwice = errors.New("the content is base64-encoded twice; create the Secret with --from-file, or put the text under stringData")
 
-// words returns the words of a list as people write it down: with commas, quotes,
-// brackets, any blanks, and numbers before the words, which must be in order.
-func words(text string) ([]string, error) {
+// splitWords returns the words of a mnemonic in lowercase. It ignores commas, quotes, brackets and whitespace. It
+// also ignores a numbering of the words, but returns an error if the numbers are not consecutive.
+func splitWords(text string) ([]string, error) {
 	all := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	var out []string
 	var numbers []int

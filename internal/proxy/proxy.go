@@ -20,29 +20,28 @@ import (
 
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
-// Spare adds the cluster's own names, and its API server, to NO_PROXY: for this
-// process, its libraries and the binaries that it starts. Call it before the first
-// request, since Go reads the variable once. Outside of a pod, or without a proxy, it
-// does nothing.
+// Spare adds the cluster's DNS suffixes and its API server to NO_PROXY. That affects this process and the binaries
+// that it starts. Call it before the first request, because Go reads the variable only once. It does nothing
+// outside a pod, or without a proxy.
 func Spare() error {
 	env := os.Getenv
 	server := env("KUBERNETES_SERVICE_HOST")
 	if server == "" || cmp.Or(env("HTTP_PROXY"), env("http_proxy"), env("HTTPS_PROXY"), env("https_proxy")) == "" {
 		return nil
 	}
-	inside := []string{".svc", ".cluster.local", server}
+	inCluster := []string{".svc", ".cluster.local", server}
 	if b, err := os.ReadFile(namespaceFile); err == nil {
-		inside = append(inside, "."+strings.TrimSpace(string(b)))
+		inCluster = append(inCluster, "."+strings.TrimSpace(string(b)))
 	} else if namespace := env("ROLLCALL_NAMESPACE"); namespace != "" { // a pod without a token
-		inside = append(inside, "."+namespace)
+		inCluster = append(inCluster, "."+namespace)
 	}
-	return spare(cmp.Or(env("NO_PROXY"), env("no_proxy")), inside)
+	return extendNoProxy(cmp.Or(env("NO_PROXY"), env("no_proxy")), inCluster)
 }
 
-func spare(before string, inside []string) error {
-	all := strings.Join(inside, ",")
-	if before != "" {
-		all = before + "," + all
+func extendNoProxy(existing string, inCluster []string) error {
+	all := strings.Join(inCluster, ",")
+	if existing != "" {
+		all = existing + "," + all
 	}
 	for _, name := range []string{"NO_PROXY", "no_proxy"} { // binaries differ in which spelling they read
 		if err := os.Setenv(name, all); err != nil {
@@ -52,27 +51,27 @@ func spare(before string, inside []string) error {
 	return nil
 }
 
-// Transport is http.DefaultTransport for requests to nodes: one to a name without a dot
-// goes to no proxy. That is a Service beside the pod, which NO_PROXY has no pattern for.
+// Transport returns a copy of http.DefaultTransport that uses no proxy for a host name without a dot. Such a name
+// is a Service in the pod's namespace, which no NO_PROXY pattern can match.
 func Transport() *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // documented by net/http
-	t.Proxy = choose
+	t.Proxy = proxyFor
 	return t
 }
 
-func choose(r *http.Request) (*url.URL, error) {
-	if short(r.URL) {
+func proxyFor(r *http.Request) (*url.URL, error) {
+	if isShortName(r.URL) {
 		return nil, nil
 	}
 	return http.ProxyFromEnvironment(r)
 }
 
-func short(u *url.URL) bool { return !strings.ContainsAny(u.Hostname(), ".:") }
+func isShortName(u *url.URL) bool { return !strings.ContainsAny(u.Hostname(), ".:") }
 
-// Explain adds to the error of a request to u which proxy it went through, by which
-// variable, and how to leave it out. Without one the error stays as it is.
+// Explain adds a hint to the error of a request that used a proxy. The hint names the proxy and its environment
+// variable, and explains how to bypass the proxy. Any other error is returned unchanged.
 func Explain(f *fault.Error, u *url.URL) *fault.Error {
-	if short(u) {
+	if isShortName(u) {
 		return f
 	}
 	via, err := http.ProxyFromEnvironment(&http.Request{URL: u})

@@ -23,7 +23,7 @@ func TestNamesInsideOfTheClusterGoToNoProxy(t *testing.T) {
 	t.Setenv("HTTP_PROXY", "http://proxy.example:3128")
 	t.Setenv("NO_PROXY", "10.0.0.0/8")
 	t.Setenv("no_proxy", "")
-	require.NoError(t, spare(os.Getenv("NO_PROXY"), []string{".svc", ".cluster.local", "10.96.0.1", ".my-chain"}))
+	require.NoError(t, extendNoProxy(os.Getenv("NO_PROXY"), []string{".svc", ".cluster.local", "10.96.0.1", ".my-chain"}))
 	require.Equal(t, os.Getenv("NO_PROXY"), os.Getenv("no_proxy"))
 	way := httpproxy.FromEnvironment().ProxyFunc()
 	for address, through := range map[string]bool{

@@ -8,12 +8,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// MaxLine is the longest quotation, in bytes: several must fit into a step's termination message.
+// MaxLine is the maximum length of a result of Line, in bytes. Several lines must fit into a container's
+// termination message.
 const MaxLine = 400
 
 var (
 	escapeSequence = regexp.MustCompile(`\x1b\[[0-9;?]*[a-zA-Z]`)
-	// Text keeps these values, because in Rollcall's own logs they are lock tokens and names of Secrets.
+	// assignment matches a credential after a label such as "token=". Only Line removes these values. Text keeps
+	// them, because in Rollcall's own logs they are the lock's fencing tokens and the names of Secrets.
 	assignment = regexp.MustCompile(`(?i)((?:token|secret|pass(?:word|wd|phrase)|(?:api|access|secret|priv|private)[-_]?key)(?: ?= ?|\\?": ?)|` +
 		`--[\w-]*(?:token|secret|password|passphrase|api-key) |[-_](?:token|secret): |authorization: \w+ )(?:\\?"[^"]*"|'[^']*'|\S+)`)
 	// Go prints a key of type []byte as decimal numbers.
@@ -30,5 +32,5 @@ func Line(s string) string {
 		return ' '
 	}, escapeSequence.ReplaceAllString(s, ""))
 	s = byteSlice.ReplaceAllString(assignment.ReplaceAllString(s, "${1}"+Mark), Mark)
-	return fault.Clip(strings.TrimSpace(Text(s)), MaxLine) // last, because a part of a key matches no pattern
+	return fault.Clip(strings.TrimSpace(Text(s)), MaxLine) // clip last, because a truncated key matches no pattern
 }

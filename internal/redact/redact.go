@@ -15,7 +15,8 @@ const Mark = "[redacted]"
 var (
 	urlPattern  = regexp.MustCompile(`[a-zA-Z][a-zA-Z0-9+.-]*://[^\s"]+`)
 	hostPattern = regexp.MustCompile(`^[a-zA-Z0-9.{}:\[\]_-]*`)
-	// A transaction hash has the form of a private key, so only image digests are kept.
+	// A transaction hash cannot be distinguished from a private key, so all long hex strings are removed except
+	// image digests.
 	hexPattern = regexp.MustCompile(`(sha256:)?[0-9a-fA-F]{64,}`)
 	// 43 characters of base64 encode 32 bytes.
 	base64Pattern     = regexp.MustCompile(`[a-zA-Z0-9+/_-]{43,}={0,2}`)
@@ -43,7 +44,7 @@ func Text(s string) string {
 	return withoutMnemonics(s)
 }
 
-// hostOnly removes the user, the path and the query of a URL. Providers put API keys into each.
+// hostOnly removes the user, the path and the query of a URL. Providers put API keys into any of these parts.
 func hostOnly(url string) string {
 	scheme, rest, _ := strings.Cut(url, "://")
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
@@ -81,7 +82,8 @@ func withoutMnemonics(s string) string {
 			if count == 0 {
 				start = at[0]
 			}
-			count, end = count+1, at[1]
+			count++
+			end = at[1]
 		} else if word[0] != '\\' {
 			endRun()
 		}
