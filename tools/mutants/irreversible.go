@@ -24,7 +24,7 @@ var irreversible = map[string][]string{
 	// The deletion of a node's data: the consent, the proof of the new data, and the files.
 	"internal/bootstrap/node": {"blamesData", "verification.observe", "monitor.verifyData"},
 	"internal/bootstrap/resync": {
-		"setAside", "replacement.revertible", "replacement.optional", "replacement.lost", "Volume.clear", "Volume.download", "Volume.MakeRoom", "Volume.filled",
+		"setAside", "replacement.revertible", "replacement.optional", "replacement.lost", "Volume.clear", "Volume.download", "Volume.MakeRoom", "Volume.ranOutOfSpace",
 		"Volume.carryOut", "Volume.Accept", "Volume.Discard", "Volume.removePrevious", "Volume.removeData", "Volume.chainData", "Volume.protected",
 	},
 	"steps/internal/operations/resync": {"jobReplacer.refuseDiscard", "resyncer.request"},

@@ -198,7 +198,7 @@ func (c Config) start(ctx context.Context, old *outdatedError, log *slog.Logger)
 		restoring: restoring,
 		log:       log,
 		progress:  progress{started: time.Now(), usualStartup: settings.working.Startup},
-		verifying: &verification{volume: data, id: request.ID, patience: 2 * c.Wait},
+		verifying: &verification{volume: data, id: request.ID, stallTimeout: 2 * c.Wait},
 	}
 	m.unverified.Store(data.Revertible())
 	return c.runDaemon(ctx, binary, m)

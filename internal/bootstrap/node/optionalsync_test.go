@@ -80,7 +80,7 @@ func TestOnlyTwoBlocksProveAnOptionalStateSync(t *testing.T) {
 			_, err = volume.BeginOptionalStateSync(0)
 			require.NoError(t, err)
 			require.NoError(t, volume.Synced())
-			proof := verification{volume: volume, patience: time.Minute}
+			proof := verification{volume: volume, stallTimeout: time.Minute}
 			proof.afterOptionalSync(first)
 
 			start := time.Unix(0, 0)

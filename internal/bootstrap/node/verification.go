@@ -17,9 +17,9 @@ const (
 	// hash that the node has computed for the first.
 	confirmBlocks = 2
 	// On a halted chain no block can prove new data. The node accepts the data once it has been at its peers'
-	// height for levelTime, and the last block is older than haltAge. The previous data is not deleted then.
-	levelTime = 10 * time.Second
-	haltAge   = 90 * time.Second
+	// height for minSyncedTime, and the last block is older than haltAge. The previous data is not deleted then.
+	minSyncedTime = 10 * time.Second
+	haltAge       = 90 * time.Second
 )
 
 // verification tracks a node after a resync, until the new chain data is proven to work. The previous data, which
@@ -27,8 +27,8 @@ const (
 type verification struct {
 	volume *resync.Volume
 	id     string // ID of the resync request; empty without a request
-	// patience bounds the time without a new block while the peers are ahead.
-	patience time.Duration
+	// stallTimeout limits the time without a new block while the peers are ahead.
+	stallTimeout time.Duration
 
 	first, height int64     // the node's first and latest height on the new data
 	advanced      time.Time // when height last increased
@@ -54,7 +54,7 @@ func (v *verification) observe(s sample, seen symptoms) error {
 	}
 	running := s.own != nil && v.height > 0
 	inSync := running && !s.own.CatchingUp && s.head-v.height <= syncedLag
-	noRecentBlock := inSync && s.at.Sub(v.advanced) > levelTime && s.at.Sub(s.own.BlockTime) > haltAge
+	noRecentBlock := inSync && s.at.Sub(v.advanced) > minSyncedTime && s.at.Sub(s.own.BlockTime) > haltAge
 	farBehind := v.height > 0 && s.head-v.height > maxLag
 	switch {
 	case v.volume.Verifying() && seen.consensusFailed && blamesData(seen):
@@ -66,9 +66,9 @@ func (v *verification) observe(s sample, seen symptoms) error {
 		return nil
 	case noRecentBlock && s.head <= v.height: // the chain is halted
 		return v.volume.Accept()
-	case farBehind && s.at.Sub(v.advanced) > v.patience && !seen.migrating:
+	case farBehind && s.at.Sub(v.advanced) > v.stallTimeout && !seen.migrating:
 		return fault.New(fault.Refused, "the node has not advanced from height %d of the new data for %s, and its peers are at height %d",
-			v.height, v.patience, s.head).
+			v.height, v.stallTimeout, s.head).
 			Hint("use a newer snapshot, or add a peer that has block %d", v.height+1)
 	}
 	return nil

@@ -52,7 +52,7 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 
 		"a halted chain":                 {samples: []sample{first, at(haltAge+1, 100, 100)}, want: accepted},
 		"a slow block":                   {samples: []sample{first, at(haltAge, 100, 100)}, want: unproven},
-		"a halt that it has just joined": {samples: []sample{at(later, 100, 100), at(later+levelTime, 100, 100)}, want: unproven},
+		"a halt that it has just joined": {samples: []sample{at(later, 100, 100), at(later+minSyncedTime, 100, 100)}, want: unproven},
 		"a halt one block ahead":         {samples: []sample{first, at(later, 100, 101)}, want: unproven},
 		"blocks after the halt":          {samples: []sample{first, at(later, 100, 100), at(later+1, 102, 102)}, want: deleted},
 		"it is stuck after the halt":     {samples: []sample{first, at(later, 100, 100), at(2*later, 100, 500)}, want: accepted},
@@ -68,7 +68,7 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 		"it has a halt height":   {samples: []sample{first}, last: symptoms{consensusFailed: true, kind: nodelog.HaltReached}, want: unproven},
 	} {
 		home := t.TempDir()
-		m := &monitor{log: quiet, verifying: &verification{volume: resynced(t, home), patience: patience}}
+		m := &monitor{log: quiet, verifying: &verification{volume: resynced(t, home), stallTimeout: patience}}
 		if c.optional {
 			m.verifying.afterOptionalSync(100)
 		}

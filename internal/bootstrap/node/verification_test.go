@@ -77,7 +77,7 @@ func TestOnlyNewBlocksDeleteThePreviousData(t *testing.T) {
 	} {
 		home := t.TempDir()
 		v := resynced(t, home)
-		m := &monitor{trial: settingsTrial{config: Config{Home: home}}, log: quiet, verifying: &verification{volume: v, id: "x", patience: 2 * time.Minute}}
+		m := &monitor{trial: settingsTrial{config: Config{Home: home}}, log: quiet, verifying: &verification{volume: v, id: "x", stallTimeout: 2 * time.Minute}}
 		m.output.scan(scene.log)
 		for second := int64(0); second < 1800 && m.failure == nil; second++ {
 			m.failure = m.verifyData(sample{at: start.Add(time.Duration(second) * time.Second), own: scene.own(second), head: scene.head(second)}, m.output.symptoms())

@@ -18,8 +18,8 @@ import (
 const (
 	// ReportEvery is the interval between two reports of progress.
 	ReportEvery = 5 * time.Second
-	// reserve is how many bytes must stay free for the journal, the settings and the signing state.
-	reserve = 1 << 20
+	// reservedBytes is how many bytes must stay free for the journal, the settings and the signing state.
+	reservedBytes = 1 << 20
 )
 
 // noRoom returns the error for new data that would fit only if the previous data were deleted.
@@ -128,7 +128,7 @@ func (v *Volume) stage(ctx context.Context, r nodeapi.Resync, expected Chain, re
 		}
 		v.Report(nodeapi.Sync{ID: r.ID, Phase: nodeapi.Downloading, Detail: detail, Bytes: read})
 	}}
-	extracted, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reserve), Most: max(0, free+reclaimable-reserve)})
+	extracted, err := a.Extract(ctx, v.path(stagingDir), join.Room{Free: max(0, free-reservedBytes), Most: max(0, free+reclaimable-reservedBytes)})
 	if err == nil {
 		err = cmp.Or(expected.refuseBackends(extracted.Backends), v.refuseBeside(extracted))
 	}

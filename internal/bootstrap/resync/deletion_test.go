@@ -28,7 +28,7 @@ func volumeWithData(t *testing.T, free func(database int64) int64) *Volume {
 	return v
 }
 
-func roomForBoth(database int64) int64 { return database + reserve }
+func roomForBoth(database int64) int64 { return database + reservedBytes }
 
 // hasPreviousData reports whether the volume has that database, in its place or set aside.
 func hasPreviousData(t *testing.T, v *Volume) bool {
@@ -49,8 +49,8 @@ func TestWhenAStateSyncDeletesThePreviousDataFirst(t *testing.T) {
 		"not if both fit":                   {request: nodeapi.Resync{DeleteFirst: true}, free: roomForBoth, kept: true},
 		"not without consent":               {free: tight, kept: true},
 		"not if it is to be kept":           {request: nodeapi.Resync{DeleteFirst: true, KeepOld: true}, free: tight, kept: true},
-		"not with only the reserve left":    {free: func(int64) int64 { return reserve }, kept: true},
-		"a full volume is refused":          {free: func(int64) int64 { return reserve - 1 }, kept: true, code: fault.Config},
+		"not with only the reserve left":    {free: func(int64) int64 { return reservedBytes }, kept: true},
+		"a full volume is refused":          {free: func(int64) int64 { return reservedBytes - 1 }, kept: true, code: fault.Config},
 	} {
 		v := volumeWithData(t, c.free)
 		c.request.ID = "x"
@@ -69,10 +69,10 @@ func TestWhenAFailureDeletesThePreviousData(t *testing.T) {
 		free            int64
 		synced, deleted bool
 	}{
-		"the volume is full":              {request: consent, failure: crash, free: reserve - 1, deleted: true},
-		"the volume was full":             {request: consent, failure: syscall.ENOSPC, free: reserve, deleted: true},
+		"the volume is full":              {request: consent, failure: crash, free: reservedBytes - 1, deleted: true},
+		"the volume was full":             {request: consent, failure: syscall.ENOSPC, free: reservedBytes, deleted: true},
 		"it is full after the state sync": {request: consent, failure: crash, synced: true, deleted: true},
-		"the volume has room":             {request: consent, failure: crash, free: reserve},
+		"the volume has room":             {request: consent, failure: crash, free: reservedBytes},
 		"the request has no consent":      {request: nodeapi.Resync{ID: "x"}, failure: crash},
 		"the data is to be kept":          {request: nodeapi.Resync{ID: "x", DeleteFirst: true, KeepOld: true}, failure: crash},
 	} {

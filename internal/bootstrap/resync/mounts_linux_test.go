@@ -62,7 +62,7 @@ func TestAnArchiveThatLeavesTheMountIsRefusedBeforeAnyDeletion(t *testing.T) {
 	before := files(t, home+"/data")
 	v, err := Open(home, quiet)
 	require.NoError(t, err)
-	v.free = func(string) (int64, error) { return reserve, nil }
+	v.free = func(string) (int64, error) { return reservedBytes, nil }
 	url, _ := publish(t, fakeHome(t, "a-1", 90, "new"), 0)
 	require.ErrorContains(t, v.FromArchive(t.Context(), nodeapi.Resync{ID: "x", Snapshot: url, DeleteFirst: true}, Chain{ID: "a-1"}), `"wasm" beside data`)
 	require.Equal(t, before, files(t, home+"/data"))

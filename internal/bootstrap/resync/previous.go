@@ -133,7 +133,7 @@ func (v *Volume) undo(id string) error {
 // failed state sync deletes its chunks, which frees space again.
 func (v *Volume) ranOutOfSpace(failure error) bool {
 	free, err := v.free(v.root())
-	return err == nil && free < reserve || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
+	return err == nil && free < reservedBytes || strings.Contains(failure.Error(), syscall.ENOSPC.Error())
 }
 
 // MakeRoom deletes the previous data if the new data has failed on a full volume, and the request

@@ -219,7 +219,7 @@ func TestAnOptionalStateSyncNeedsRoomForBothCopies(t *testing.T) {
 	home := fakeHome(t, "a-1", 60, "old")
 	before := files(t, home)
 	v := open(t, home)
-	v.free = func(string) (int64, error) { return reserve, nil }
+	v.free = func(string) (int64, error) { return reservedBytes, nil }
 	_, err := v.BeginOptionalStateSync(60)
 	require.ErrorContains(t, err, "is free beside the previous data")
 	require.Equal(t, before, files(t, home))

@@ -357,7 +357,7 @@ func (v *Volume) BeginOptionalStateSync(height int64) (chunks string, err error)
 	if err != nil {
 		return "", err
 	}
-	if estimate := v.size(join.AppDB); free < estimate+reserve {
+	if estimate := v.size(join.AppDB); free < estimate+reservedBytes {
 		return "", spaceError(estimate, free)
 	}
 	if err := v.begin(replacement{KeepAs: fmt.Sprint("outdated-", height), Temporary: true}); err != nil {
@@ -393,11 +393,11 @@ func (v *Volume) clear(r nodeapi.Resync, keepAs string) error {
 	}
 	// A snapshot's size is unknown in advance. The application's database is an upper estimate.
 	switch estimate := v.size(join.AppDB); {
-	case r.DeleteFirst && !r.KeepOld && free < estimate+reserve:
+	case r.DeleteFirst && !r.KeepOld && free < estimate+reservedBytes:
 		v.log.Warn("the new data may not fit beside the previous data: deleting the previous data",
 			"free", join.Size(free), "estimate", join.Size(estimate))
 		return v.begin(replacement{ID: r.ID})
-	case free < reserve:
+	case free < reservedBytes:
 		return noRoom(r, spaceError(estimate, free))
 	}
 	return v.begin(setAside(r))

@@ -160,7 +160,7 @@ func TestARefusedRequestChangesNothing(t *testing.T) {
 
 func TestAnArchiveThatFitsOnlyInPlaceOfTheOldData(t *testing.T) {
 	t.Parallel()
-	const capacity = reserve + 3<<19
+	const capacity = reservedBytes + 3<<19
 	consent := nodeapi.Resync{DeleteFirst: true}
 	old, fresh := strings.Repeat("old ", 1<<18), strings.Repeat("new ", 1<<18)
 	for name, scene := range map[string]struct {
