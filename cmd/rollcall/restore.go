@@ -25,7 +25,7 @@ func restoreVolume(args []string) int {
 		err = fault.New(fault.Config, "%s takes the node's home directory, and its request in %s", restorejob.Command, nodeapi.ResyncVariable)
 	}
 	if err == nil {
-		err = proxy.Spare()
+		err = proxy.BypassInCluster()
 	}
 	if err == nil {
 		err = resync.Restore(ctx, args[0], request, step.NewLogger(os.Stderr))

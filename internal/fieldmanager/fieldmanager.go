@@ -30,7 +30,7 @@ type WriterKind int
 // The kinds of writers.
 const (
 	Manifest WriterKind = iota // a tool that applies files, and may reapply an outdated value
-	Hand                       // a user or an autoscaler that has changed this field on purpose
+	Manual                     // a user or an autoscaler that has changed this field on purpose
 	Run                        // an operation of Rollcall
 )
 
@@ -47,9 +47,9 @@ func Of(e metav1.ManagedFieldsEntry) Writer {
 	managerIs := func(name string) bool { return e.Manager == name || strings.HasPrefix(e.Manager, name+InCluster) }
 	switch {
 	case e.Subresource == "scale":
-		return Writer{e.Manager + " scale", Hand}
+		return Writer{e.Manager + " scale", Manual}
 	case slices.ContainsFunc(manualManagers, managerIs):
-		return Writer{e.Manager, Hand}
+		return Writer{e.Manager, Manual}
 	case managerIs(Rollcall) && e.Operation == metav1.ManagedFieldsOperationUpdate:
 		return Writer{e.Manager, Run}
 	case managerIs("kubectl-create"): // counts as kubectl replace, which later updates the object from the same file

@@ -20,10 +20,10 @@ import (
 
 const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
-// Spare adds the cluster's DNS suffixes and its API server to NO_PROXY. That affects this process and the binaries
+// BypassInCluster adds the cluster's DNS suffixes and its API server to NO_PROXY. That affects this process and the binaries
 // that it starts. Call it before the first request, because Go reads the variable only once. It does nothing
 // outside a pod, or without a proxy.
-func Spare() error {
+func BypassInCluster() error {
 	env := os.Getenv
 	server := env("KUBERNETES_SERVICE_HOST")
 	if server == "" || cmp.Or(env("HTTP_PROXY"), env("http_proxy"), env("HTTPS_PROXY"), env("https_proxy")) == "" {

@@ -58,9 +58,9 @@ func TestOutsideOfAPodNothingIsChanged(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("HTTP_PROXY", "http://proxy.example:3128")
 	t.Setenv("NO_PROXY", "mine")
-	require.NoError(t, Spare())
+	require.NoError(t, BypassInCluster())
 	require.Equal(t, "mine", os.Getenv("NO_PROXY"))
 	t.Setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
-	require.NoError(t, Spare())
+	require.NoError(t, BypassInCluster())
 	require.Equal(t, "mine,.svc,.cluster.local,10.96.0.1", os.Getenv("NO_PROXY"))
 }

@@ -81,7 +81,7 @@ func Main(s Step, args []string) int {
 	defer stop()
 	log := NewLogger(os.Stderr)
 	klog.SetSlogLogger(log) // client-go's own messages, in the same form
-	if err := proxy.Spare(); err != nil {
+	if err := proxy.BypassInCluster(); err != nil {
 		log.Warn("requests within the cluster may be sent to the HTTP proxy", "error", err)
 	}
 	shared := spool.FromEnvironment()

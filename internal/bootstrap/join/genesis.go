@@ -139,8 +139,8 @@ func Digest(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Same returns an error unless the genesis has the expected SHA-256 digest.
-func Same(text []byte, digest string) error {
+// CheckDigest returns an error unless the genesis has the expected SHA-256 digest.
+func CheckDigest(text []byte, digest string) error {
 	if actual := Digest(text); actual != digest {
 		return fault.New(fault.Config, "the genesis has SHA-256 %.12s..., expected %.12s...: "+
 			"the genesis has changed since this network's manifest was generated", actual, digest).

@@ -72,8 +72,8 @@ func TestGenesis(t *testing.T) {
 
 func TestTheDigestOfAGenesis(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, Same([]byte("abc"), Digest([]byte("abc"))))
-	err := Same([]byte("abd"), Digest([]byte("abc")))
+	require.NoError(t, CheckDigest([]byte("abc"), Digest([]byte("abc"))))
+	err := CheckDigest([]byte("abd"), Digest([]byte("abc")))
 	require.ErrorContains(t, err, "expected ba7816bf8f01...: the genesis has changed since this network's manifest was generated")
 	require.Equal(t, fault.Config, fault.CodeOf(err))
 }

@@ -106,7 +106,7 @@ func (j Join) genesis(ctx context.Context, home string) ([]byte, error) {
 	if text, err = join.Genesis(ctx, j.Genesis, j.ChainID); err != nil {
 		return nil, err
 	}
-	return text, join.Same(text, j.SHA256)
+	return text, join.CheckDigest(text, j.SHA256)
 }
 
 // makeDefaults runs the chain binary to generate its default configuration files. It adds the settings for a state

@@ -37,7 +37,7 @@ func TestJoiningAChainThatExists(t *testing.T) {
 	code, err := run(t, c)
 	require.NoError(t, err)
 	require.Equal(t, 42, code)
-	require.NoError(t, join.Same(read(t, c.Home, "config", "genesis.json"), c.Join.SHA256))
+	require.NoError(t, join.CheckDigest(read(t, c.Home, "config", "genesis.json"), c.Join.SHA256))
 	saw := settings(t, c.Home, "saw-config.toml")
 	require.Equal(t, map[string]any{
 		"enable": true, "rpc_servers": "http://127.77.9.15:26657,http://127.77.9.16:26657", "temp_dir": c.Home + "/statesync",

@@ -223,7 +223,7 @@ func DesiredFor(n *v1alpha1.ValidatorNetwork, f Facts) Desired {
 		case i >= 0:
 			w.Wanted, w.New = v, &writers[i]
 		default: // whoever it was has hidden it: only a hand does that
-			w.Wanted, w.New = v, &fieldmanager.Writer{Name: "an unknown client", Kind: fieldmanager.Hand}
+			w.Wanted, w.New = v, &fieldmanager.Writer{Name: "an unknown client", Kind: fieldmanager.Manual}
 		}
 	}
 	v := n.Spec.Validators
