@@ -6,6 +6,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/roster"
+	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
 // A full census costs requests for each validator, and permissions that a viewer may lack. This file
@@ -68,6 +69,11 @@ func (f *Facts) explain(v verdict.Validator) census.Finding {
 		return s.Finding(census.Verdict{State: census.Down, Reason: census.ReasonSilent, Message: "the pod's status is unknown"})
 	case v.Standing == verdict.Silent:
 		return s.PodFinding(f.Now)
+	}
+	if e := network.Entry(f.Network, v.Ordinal); e != nil {
+		if key, found := s.KeyFinding(*e); found {
+			return key
+		}
 	}
 	return s.Finding(census.Verdict{State: census.Healthy, Reason: census.ReasonSigning})
 }

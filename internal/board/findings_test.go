@@ -35,3 +35,12 @@ func TestASilentValidatorIsNoRiskBesideAStrongExternalOne(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "validator-0 is not signing. The chain continues unless its external validator fails.", Say(facts(many(1, gone), 10).others(1, all)).Detail)
 }
+
+func TestARecordedForeignKeyIsShownWithoutAFullCensus(t *testing.T) {
+	t.Parallel()
+	f := facts(many(5))
+	f.Network.Status.Roster[2].SecretKey = "OTHER"
+	p := Say(f)
+	require.Equal(t, "All 5 validators are signing, but 1 needs attention", p.Headline)
+	require.Contains(t, p.Advice[0].Why, "holds consensus key OTHER")
+}
