@@ -99,7 +99,7 @@ func TestAResultIsRepeatedOnlyWhileItsRequestExists(t *testing.T) {
 		var log strings.Builder
 		v, err := resync.Open(c.Home, slog.New(slog.NewJSONHandler(&log, nil)))
 		require.NoError(t, err)
-		m := &monitor{trial: trial{c: c}, log: quiet, verifying: &verification{volume: v, id: "x"}}
+		m := &monitor{trial: settingsTrial{config: c}, log: quiet, verifying: &verification{volume: v, id: "x"}}
 		require.NoError(t, m.verifyData(sample{at: time.Now()}, symptoms{}))
 		require.Equal(t, repeated, strings.Contains(log.String(), string(nodeapi.Replaced)), "the current request is %s", current)
 	}
