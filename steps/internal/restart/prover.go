@@ -141,8 +141,8 @@ func (p *prover) followStarts(
 	if err := p.Baselines.CompareData(ctx, u, nodes, started); err != nil {
 		return p.Baselines.Outcome(err)
 	}
-	progress := p.starts.Progress(u, nodes, started) && !p.jailed || time.Now().Before(p.trialEnd) && !p.blind
-	progress = progress || p.Samples(p.left) && !p.blind
+	onTrial := time.Now().Before(p.trialEnd) || p.Samples(p.left)
+	progress := p.starts.Progress(u, nodes, started) && !p.jailed || onTrial && !p.blind
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
