@@ -43,7 +43,8 @@ func TestASampleGetsANewSeedUnlessOneIsGiven(t *testing.T) {
 		require.NoError(t, err)
 		return s.resumeWith
 	}
-	require.NotEqual(t, draw(""), draw(""))
+	first, second := draw(""), draw("")
+	require.NotEqual(t, first, second)
 	require.Contains(t, draw("7"), "SEED=7 ")
 }
 

@@ -76,7 +76,7 @@ func TestTheLimitsOfTheProofOfNewData(t *testing.T) {
 			require.NoError(t, m.verifyData(s, symptoms{}), name)
 		}
 		err := m.verifyData(c.samples[len(c.samples)-1], c.last)
-		_, missing := os.Stat(filepath.Join(home, "old-data/x", previousFile))
+		_, missing := os.Stat(filepath.Join(home, "old-data", "x", previousFile))
 		got := accepted
 		switch {
 		case err != nil:
