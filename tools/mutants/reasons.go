@@ -2,6 +2,8 @@ package main
 
 // reasons explain the survivors in the functions of irreversible.go.
 var reasons = []reason{
+	{"internal/chain", "pendingTx.poll", "> becomes >=", `time.Since(tx.requested) > checksLife`,
+		"it differs only in the nanosecond of the limit, and then adds a check before the broadcast"},
 	{"internal/state/lock", "Lock.take", "is never true", `len(lost) == 0`,
 		"the loop after it finds no error in an empty list, and the function then returns errContended as well"},
 	{"steps/internal/staking", "NextBatch", ">= becomes >", `waited >= settle.Floor`,
