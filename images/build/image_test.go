@@ -344,6 +344,7 @@ func TestIndexGivesEachPlatformItsImageUnderOneDigest(t *testing.T) {
 		want, err := images[i].Digest()
 		require.NoError(t, err)
 		require.Equal(t, want, manifest.Manifests[i].Digest)
+		require.Empty(t, manifest.Manifests[i].ArtifactType, "an older skopeo drops the field, which changes the digest")
 	}
 
 	_, err = build.Index(images[0], images[0])

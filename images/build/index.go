@@ -26,10 +26,17 @@ func Index(images ...v1.Image) (v1.ImageIndex, error) {
 			return nil, fmt.Errorf("join images: two are for %s", platform)
 		}
 		seen[platform.String()] = true
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: img, Descriptor: v1.Descriptor{Platform: platform}})
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: withoutArtifactType{img}, Descriptor: v1.Descriptor{Platform: platform}})
 	}
 	return index, nil
 }
+
+// withoutArtifactType is an image whose descriptor has no artifactType. go-containerregistry derives one by default.
+// An older skopeo drops that field in a copy, which changes the digest of the index.
+type withoutArtifactType struct{ v1.Image }
+
+// ArtifactType overrides the default of partial.Descriptor.
+func (withoutArtifactType) ArtifactType() (string, error) { return "", nil }
 
 // ReadOCI returns the only image of an OCI image layout, which [WriteOCI] wrote into
 // a folder.
