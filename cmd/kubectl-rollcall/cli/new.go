@@ -78,6 +78,7 @@ func (m *manifest) flags(cmd *cobra.Command, validators, accounts int) {
 	f.BoolVar(&m.WithoutReconcile, "without-reconcile", false, "omit the watcher and the reconcile CronJob; nothing then detects or repairs drift")
 	f.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; defaults to the published image of this version")
 	f.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; defaults to Rollcall's image with the suffix -node")
+	f.StringSliceVar(&m.PullSecrets, "image-pull-secret", nil, "`NAME` of a Secret in the network's namespace with which all pods pull their images; can be repeated")
 }
 
 // complete fills what the flags leave out, and refuses what can't work.

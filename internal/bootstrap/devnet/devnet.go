@@ -7,6 +7,7 @@
 package devnet
 
 import (
+	"cmp"
 	_ "embed" // for network.yaml
 	"fmt"
 	"maps"
@@ -52,6 +53,8 @@ type Options struct {
 	// RollcallImage is the image with Rollcall's steps. NodeImage is the image with rollcall-node; it is empty if
 	// the chain's image includes rollcall-node.
 	RollcallImage, NodeImage string
+	// PullSecrets are the names of the Secrets with which all pods pull their images.
+	PullSecrets []string
 }
 
 const (
@@ -131,7 +134,7 @@ func (o *Options) Complete() error {
 	if err != nil {
 		return err
 	}
-	return o.normalizeFund(adapter.AccountPrefix())
+	return cmp.Or(o.normalizeFund(adapter.AccountPrefix()), o.checkPullSecrets())
 }
 
 // normalizeFund validates Fund, and removes the spaces from its entries.
@@ -228,6 +231,7 @@ func (o *Options) network() ([]*yamlnode.Node, error) {
 	all = t.documents(all)
 	workloads := 0
 	for _, d := range all {
+		o.addPullSecrets(d)
 		switch kind(d) {
 		case "StatefulSet":
 			maps.Copy(t.values, o.workload(workloads))

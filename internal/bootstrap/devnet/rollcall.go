@@ -92,6 +92,7 @@ func (o *Options) Rollcall(argo bool) ([]byte, error) {
 			}
 		}
 		o.setImageAndNamespace(object)
+		o.addPullSecrets(d)
 	}
 	role, err := o.role()
 	if err != nil {
