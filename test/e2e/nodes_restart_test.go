@@ -14,7 +14,7 @@ import (
 func nodesPull(t *testing.T, n *network) {
 	before := n.podUIDs(t)
 	n.setImage(t, missingImage)
-	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", "--ready-timeout=60s", "--without-argo"), "cannot pull a new image")
+	require.Contains(t, nodesFailure(t, n, fault.Refused, "roll", "--ready-timeout=60s", "--without-argo"), "cannot pull image "+missingImage)
 	require.Equal(t, before, n.podUIDs(t))
 	require.Empty(t, n.listPods(t, "app.kubernetes.io/component=pull"))
 

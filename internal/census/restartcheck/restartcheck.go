@@ -36,6 +36,7 @@ const (
 	Rollback    Name = "rollback"
 	Liveness    Name = "liveness probe"
 	VolumeOwner Name = "volume ownership"
+	PullPolicy  Name = "pull policy"
 	Digests     Name = "image digests"
 )
 
@@ -57,6 +58,7 @@ var checks = []struct {
 	{Rollback, (*subject).rollback, "nothing prevents a rollback", true},
 	{Liveness, (*subject).liveness, "no probe would interrupt a migration", false},
 	{VolumeOwner, (*subject).volumeOwner, "", false},
+	{PullPolicy, (*subject).pullPolicy, "", false},
 	{Unguarded, (*subject).unguarded, "", false},
 	{Digests, (*subject).digests, "nodes with the same image have the same digest", false},
 }
@@ -213,11 +215,11 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 }
 
 // Warnings returns the lines that a plan prints about its restarts. It omits Scheduling and Admission, which
-// only refuse and need optional permissions, and Unguarded, which concerns other restarts.
+// only refuse and need optional permissions, and Unguarded and PullPolicy, which concern other restarts.
 func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {
-		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Admission, Unguarded})
+		restarts[i].Skip = slices.Concat(restarts[i].Skip, skip, []Name{Scheduling, Admission, Unguarded, PullPolicy})
 	}
 	for _, r := range c.Report(ctx, restarts) {
 		if r.Verdict != OK {

@@ -236,3 +236,13 @@ func TestDigests(t *testing.T) {
 		require.Equal(t, want, verdict(t, c, Digests, Restart{}), id)
 	}
 }
+
+func TestThePolicyAlwaysIsReportedWithItsImage(t *testing.T) {
+	t.Parallel()
+	c, _ := checkerOf(t, "image: 'r.example/chain:v1', imagePullPolicy: Always", "image: 'r.example/chain:v1', imagePullPolicy: IfNotPresent")
+	result, err := c.Check(t.Context(), PullPolicy, Restart{Revision: "old"})
+	require.NoError(t, err)
+	require.Equal(t, Warning, result.Verdict)
+	require.Regexp(t, "pulls r.example/chain:v1 .* outage of r.example$", result.Message)
+	require.Equal(t, OK, verdict(t, c, PullPolicy, Restart{Revision: "new"}))
+}

@@ -29,7 +29,6 @@ func NameFor(validator *corev1.Pod) string {
 // owns it, so it does not outlast the restart even if the run is killed.
 func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *corev1.Pod {
 	small := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
-	all := slices.Concat(template.InitContainers, template.Containers)
 	spec := corev1.PodSpec{
 		NodeName: validator.Spec.NodeName, Tolerations: template.Tolerations, RuntimeClassName: template.RuntimeClassName,
 		ImagePullSecrets: template.ImagePullSecrets, ServiceAccountName: template.ServiceAccountName, // the account may have pull secrets, too
@@ -39,14 +38,11 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 	}
 	for n, image := range images {
 		c := corev1.Container{
-			Name: fmt.Sprint("pull-", n), Image: image, Command: []string{"/rollcall-pull-only"},
+			Name: fmt.Sprint("pull-", n), Image: image, ImagePullPolicy: policyOf(template, image), Command: []string{"/rollcall-pull-only"},
 			Resources: corev1.ResourceRequirements{Requests: small, Limits: small},
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			},
-		}
-		if i := slices.IndexFunc(all, func(c corev1.Container) bool { return c.Image == image }); i >= 0 {
-			c.ImagePullPolicy = all[i].ImagePullPolicy
 		}
 		spec.Containers = append(spec.Containers, c)
 	}
@@ -56,6 +52,16 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 		Annotations:     map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"},
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: validator.Name, UID: validator.UID}},
 	}}
+}
+
+// policyOf returns the pull policy of an image in a template. Always prevails if its containers differ.
+func policyOf(template *corev1.PodSpec, image string) (policy corev1.PullPolicy) {
+	for _, c := range slices.Concat(template.InitContainers, template.Containers) {
+		if c.Image == image && (policy == "" || c.ImagePullPolicy == corev1.PullAlways) {
+			policy = c.ImagePullPolicy
+		}
+	}
+	return policy
 }
 
 // afterPull are the kubelet's reasons for a container that failed after its image was pulled.

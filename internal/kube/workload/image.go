@@ -83,6 +83,20 @@ func ImageID(p *corev1.Pod) string {
 	return strings.TrimPrefix(NodeStatus(p).ImageID, "docker-pullable://")
 }
 
+// WithImage returns a copy of a pod in which an image replaces that of the chain node, in every container.
+// An empty image changes nothing.
+func WithImage(p *corev1.Pod, image string) *corev1.Pod {
+	pod, previous := p.DeepCopy(), NodeContainer(p).Image
+	for _, containers := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
+		for i := range containers {
+			if image != "" && containers[i].Image == previous {
+				containers[i].Image = image
+			}
+		}
+	}
+	return pod
+}
+
 // Digest returns an image ID without its name, which depends on the registry mirror.
 func Digest(imageID string) string { return imageID[strings.LastIndexByte(imageID, '@')+1:] }
 

@@ -71,17 +71,23 @@ func (list podList) prefetch() podList {
 	}
 }
 
-// abridged returns a pod's Kubernetes node and grace period, and its containers: first that of the
-// chain node, and then only the names and images of those with other images.
+// abridged returns a pod's Kubernetes node, grace period and pull secrets, and its containers: first that of the
+// chain node, and then only the names, images and pull policies of those with another image or policy.
 func abridged(p *corev1.Pod) corev1.PodSpec {
 	node := NodeContainer(p)
-	containers := []corev1.Container{{Name: node.Name, Image: node.Image, Command: node.Command, Env: slices.Concat(haltVariables(node), cosmovisorMark(node)), Lifecycle: node.Lifecycle}}
+	containers := []corev1.Container{{
+		Name: node.Name, Image: node.Image, ImagePullPolicy: node.ImagePullPolicy,
+		Command: node.Command, Env: slices.Concat(haltVariables(node), cosmovisorMark(node)), Lifecycle: node.Lifecycle,
+	}}
 	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
-		if c.Image != node.Image {
-			containers = append(containers, corev1.Container{Name: c.Name, Image: c.Image})
+		if c.Image != node.Image || c.ImagePullPolicy != node.ImagePullPolicy {
+			containers = append(containers, corev1.Container{Name: c.Name, Image: c.Image, ImagePullPolicy: c.ImagePullPolicy})
 		}
 	}
-	return corev1.PodSpec{NodeName: p.Spec.NodeName, TerminationGracePeriodSeconds: p.Spec.TerminationGracePeriodSeconds, Containers: containers}
+	return corev1.PodSpec{
+		NodeName: p.Spec.NodeName, TerminationGracePeriodSeconds: p.Spec.TerminationGracePeriodSeconds,
+		ImagePullSecrets: p.Spec.ImagePullSecrets, Containers: containers,
+	}
 }
 
 // Images returns the distinct images of all containers of a pod, sorted.

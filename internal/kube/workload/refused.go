@@ -94,8 +94,7 @@ func RefusalRemedy(refusal string) remedy.Advice {
 // TrySuccessor creates a pod from a template as a dry run, with the identity of the node's pod. A nonempty image replaces the
 // node's. It returns the API server's error unchanged, or nil if the pod is admitted.
 func TrySuccessor(ctx context.Context, c *kube.Clients, u *Units, node int, template *corev1.Pod, image string) error {
-	unit, previous := u.Each[node], NodeContainer(template).Image
-	pod := template.DeepCopy()
+	unit, pod := u.Each[node], WithImage(template, image)
 	if w := u.Order.Workload(node); w.Kind == roster.StatefulSet {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.Name}}
 		for _, claim := range unit.Claims {
@@ -107,13 +106,6 @@ func TrySuccessor(ctx context.Context, c *kube.Clients, u *Units, node int, temp
 	pod.Name, pod.GenerateName, pod.Namespace, pod.OwnerReferences = unit.Pod.Name, "", "", slices.Clone(unit.Pod.OwnerReferences)
 	for i := range pod.OwnerReferences {
 		pod.OwnerReferences[i].BlockOwnerDeletion = nil // it would need a permission for the owner's finalizers
-	}
-	for _, containers := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
-		for i := range containers {
-			if image != "" && containers[i].Image == previous {
-				containers[i].Image = image
-			}
-		}
 	}
 	c = c.In(unit.Cluster)
 	options := metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}}

@@ -22,6 +22,7 @@ const (
 	noStake     = "the validator has left the consensus set, and the chain records that"
 	accepted    = "the plan has accepted the key, and the transition records it"
 	ownRevision = "the operation selects the revision for the height of the halt"
+	noSuccessor = "no new pod is needed"
 	noCensus    = "a halted chain may allow no census"
 )
 
@@ -37,7 +38,7 @@ var Checks = []Check{
 	}},
 	{Of: Replace, Refuse: refuseUnstartable, Waivers: Waivers{
 		Restart: planned, KeyChange: planned, Resync: planned, Upgrade: planned, Recovery: planned, Rollback: bestChance,
-		Surplus: "no new pod is needed",
+		Surplus: noSuccessor,
 	}},
 	{Of: Replace, Refuse: refuseRevision, OnlyInPlan: true, Waivers: Waivers{Upgrade: ownRevision, Recovery: ownRevision}},
 	{Of: Start, Refuse: refuseIntendedKey, OnlyInPlan: true, Waivers: Waivers{
@@ -45,7 +46,7 @@ var Checks = []Check{
 		Scaling:  "load-keys has compared the keys with the chain",
 	}},
 	{Of: Start, Refuse: refuseForeignKey},
-	{Of: Start, Refuse: refuseUnmountedKey, Waivers: Waivers{Rollback: bestChance, Surplus: "no new pod is needed"}},
+	{Of: Start, Refuse: refuseUnmountedKey, Waivers: Waivers{Rollback: bestChance, Surplus: noSuccessor}},
 	{Of: Replace, Refuse: refuseUnusableKey, Waivers: Waivers{
 		Restart: accepted, Resync: accepted, Rollback: bestChance,
 		KeyChange: "the key changes on purpose",
@@ -61,6 +62,16 @@ var Quorum = Waivers{
 	Upgrade:  "the node has halted",
 	Recovery: "the chain is proven to be halted",
 	Surplus:  noStake, Scaling: noStake,
+}
+
+// Images has the waivers of the check that a working node could pull the images of its next pod. It needs
+// a pod of its own, so the gate makes that check for a batch as a whole.
+var Images = Waivers{
+	Redial:    "the node cannot vote",
+	KeyChange: "the plan has made this check, and the node must not keep its previous key",
+	Upgrade:   "the run has made this check before the halt, and the node has halted",
+	Recovery:  "the plan has made this check, and the chain is halted",
+	Move:      noSuccessor, Surplus: noSuccessor, Scaling: noSuccessor,
 }
 
 var dataWaivers = Waivers{

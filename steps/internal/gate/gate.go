@@ -50,11 +50,13 @@ type Gate struct {
 	late    time.Duration // how much longer than DecisionLife the API server has needed
 	// begun has the transitions that this run has recorded, with the fields that an older CRD prunes.
 	begun map[int]*v1alpha1.Transition
+	// pulled has the time at which the images for each replacement were last checked.
+	pulled map[replacement]time.Time
 }
 
 // New returns the gate for a run's own transitions.
 func New(s *step.Session, p readiness.Patience) *Gate {
-	g := &Gate{s: s, Patience: p, begun: map[int]*v1alpha1.Transition{}}
+	g := &Gate{s: s, Patience: p, begun: map[int]*v1alpha1.Transition{}, pulled: map[replacement]time.Time{}}
 	g.Baselines = &Baselines{g: g, returned: map[types.UID]bool{}, continued: map[types.UID]bool{}}
 	return g
 }

@@ -94,10 +94,15 @@ func RefuseKeyRestart(ctx context.Context, s *step.Session, c *census.Census, or
 		action = admission.Start
 	}
 	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
-	return admission.Refuse(ctx, admission.Subject{
+	err := admission.Refuse(ctx, admission.Subject{
 		Session: s, Ordinal: ordinal, Purpose: admission.KeyChange, Action: action, Units: c.Units, Revision: unit.Revision, Intended: t,
 		Plan: &admission.Plan{Restart: restartcheck.Restart{Ordinal: ordinal, Revision: unit.Revision}, NextUpgrade: planned},
 	})
+	if err != nil {
+		return err
+	}
+	_, err = PlanImages(ctx, s, c, RestartOf(ordinal, t))
+	return err
 }
 
 // AdmitRestarts checks the restarts that an upgrade or a recovery plans. intended has their transitions, if they are known.

@@ -79,6 +79,10 @@ func (g *Gate) stopAdmitted(ctx context.Context, r Request, nodes roster.Ordinal
 	if err != nil {
 		return err
 	}
+	nodes, err = g.withImages(ctx, r, u, nodes, refused)
+	if err != nil {
+		return err
+	}
 	d := deletion{g: g, units: u, purpose: r.Purpose, recheck: recheckOf(r)}
 	if !r.Decided.IsZero() && !control.Disabled("outdated-restart") {
 		d.deadline = r.Decided.Add(DecisionLife + g.late)

@@ -46,6 +46,8 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	case len(ordinals.Without(g.unscheduled)) == 0:
 		return remedy.New("make a Kubernetes node available for the pod, for example with %s; %s",
 			remedy.Kubectl("uncordon NODE"), remedy.Wait.As("reconcile then completes the restart"))
+	case workload.FailedPull(unit.Pod) != "":
+		return remedy.New("%s; then run: %s%s", workload.PullRemedy(workload.FailedPull(unit.Pod)), remedy.Roll(names...), g.unjailHint(ordinals))
 	case census.ExitedDiverged(unit.Pod): // no restart undoes that
 		return remedy.New("its app hash differs from the chain's; check its binary and settings, then replace its data: %s",
 			remedy.Resync(g.s.Order.Name(first)))

@@ -217,6 +217,15 @@ func TestTheRemedyOfAFailedRestart(t *testing.T) {
 		v.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "node", ImageID: "chain@sha256:bb"}}
 		require.Contains(t, runnerOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil).String(), "set image statefulset/validator node=chain@sha256:aa")
 	})
+	steptest.Run(t, "a failed pull", func(t *testing.T, f *steptest.Fake) {
+		f.Restarted(0)
+		f.Validators[0].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+			Name: "node", Image: "registry.example.com:5000/chain:v1", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
+		}}
+		advice := runnerOn(t, f).remedy(t.Context(), roster.Ordinals{0}, nil).String()
+		require.Contains(t, advice, "registry registry.example.com:5000 responds")
+		require.NotContains(t, advice, "resync")
+	})
 	steptest.Run(t, "a jailing", func(t *testing.T, f *steptest.Fake) {
 		f.Restarted(0).JailHeight, f.Validators[0].Status = steptest.Height+30, chain.Jailed
 		err := runnerOn(t, f).stallRollback(t.Context(), roster.Ordinals{0}, nil, errors.New("a crash"), errors.New("a crash"))

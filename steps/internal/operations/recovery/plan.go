@@ -71,10 +71,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 	if r.Warnings, err = admit(ctx, s, u, batch, image); err != nil {
 		return step.Result{}, err
 	}
-	if s.Held != nil { // the nodes keep serving queries if the image is wrong
-		if err := imagepull.BeforeHalt(ctx, s, u, ordinals, image, opts.Patience.ReadyTimeout); err != nil {
-			return step.Result{}, err
-		}
+	// The nodes keep serving queries if an image cannot be pulled.
+	if err := imagepull.BeforeHalt(ctx, s, u, ordinals, image, opts.Patience.ReadyTimeout); err != nil {
+		return step.Result{}, err
 	}
 	return planning.Accept(ctx, s, plan.MakeRecovery(s.Network, u, ordinals, height, r))
 }

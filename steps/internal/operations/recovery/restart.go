@@ -294,8 +294,7 @@ func (r *recovery) proveGroup(ctx context.Context, batch roster.Ordinals) error 
 			return err
 		}
 		return r.Stall(ctx, left, fault.New(fault.TimedOut, "the chain has resumed, but %s %s", r.Names(left), r.Symptom(left, cause)).Wrap(cause).
-			Hint("%s and run %s, or replace its data: %s",
-				remedy.FixNode.As("fix the pod"), remedy.Roll(r.s.Order.Name(left[0])), remedy.Resync(r.s.Order.Name(left[0]))))
+			Hint("%s", r.stragglerHint(left[0])))
 	}
 	stalled := fault.New(fault.TimedOut, "the chain did not resume, and nothing was rolled back").Wrap(cause).Hint("find the cause with: %s", remedy.Doctor())
 	if d, err := r.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
@@ -346,4 +345,15 @@ func (r *recovery) awaitsRetry() bool {
 		exit := workload.LastExit(pod)
 		return !workload.Ready(pod) && (exit == nil || fault.Code(exit.ExitCode) != fault.Transient)
 	})
+}
+
+// stragglerHint is the remedy for a node that does not work although the chain has resumed.
+func (r *recovery) stragglerHint(ordinal int) remedy.Advice {
+	name := r.s.Order.Name(ordinal)
+	if r.Last != nil {
+		if image := workload.FailedPull(r.Last.Units.Each[ordinal].Pod); image != "" {
+			return remedy.New("%s; then run: %s", workload.PullRemedy(image), remedy.Roll(name))
+		}
+	}
+	return remedy.New("%s and run %s, or replace its data: %s", remedy.FixNode.As("fix the pod"), remedy.Roll(name), remedy.Resync(name))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
+	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/chain/adapters"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -11,6 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 	"github.com/rollcall-dev/rollcall/steps/internal/planning"
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
@@ -63,12 +65,22 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 		r.Pause, err = plan.ResyncPauses(c, *v, plan.RefuseResync(s.Network, c, v, mayMiss), s.MayPause())
 	}
 	if err == nil {
-		_, err = rs.planTransition(ctx, c, *v, request)
+		err = rs.admit(ctx, c, *v, request)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
 	return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
+}
+
+// admit refuses a resync whose transition the gate would refuse.
+func (rs *resyncer) admit(ctx context.Context, c *census.Census, v census.Validator, request v1alpha1.ResyncRequest) error {
+	t, err := rs.planTransition(ctx, c, v, request)
+	if err != nil {
+		return err
+	}
+	_, err = gate.PlanImages(ctx, rs.s, c, gate.RestartOf(v.Ordinal, t))
+	return err
 }
 
 // checkRequest refuses invalid parameters before the run has any effect.

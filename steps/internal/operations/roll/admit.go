@@ -71,7 +71,7 @@ func refuseFailedMigration(s *step.Session, c *census.Census, r plan.Rolling, le
 	return nil
 }
 
-// preview adds the warnings and the trial to a plan. A dry run also gets the check that a run makes
+// preview adds the warnings and the trial to a plan. A dry run also gets the checks that a run makes
 // right before its first restart.
 func preview(ctx context.Context, pace *pace, g *restart.Runner, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
 	s := pace.s
@@ -97,5 +97,12 @@ func preview(ctx context.Context, pace *pace, g *restart.Runner, c *census.Censu
 	if err := pace.preview(ctx, c, p, transitions); err != nil || s.Held != nil {
 		return err
 	}
-	return g.PreviewJailRisk(ctx, c, *c.Get(first), t)
+	if err := g.PreviewJailRisk(ctx, c, *c.Get(first), t); err != nil {
+		return err
+	}
+	unchecked, err := gate.PlanImages(ctx, s, c, restarts...)
+	if !s.HasRunAccount() { // the plugin prints no log
+		p.Warnings = append(p.Warnings, unchecked...)
+	}
+	return err
 }

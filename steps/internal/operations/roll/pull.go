@@ -6,40 +6,40 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
-	"github.com/rollcall-dev/rollcall/internal/fault"
-	"github.com/rollcall-dev/rollcall/internal/kube/workload"
-	"github.com/rollcall-dev/rollcall/internal/remedy"
+	"github.com/rollcall-dev/rollcall/internal/census/restartcheck"
+	"github.com/rollcall-dev/rollcall/internal/plan/rollout"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
+	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// pullImages makes the Kubernetes nodes of a roll's validators pull the new images of their templates,
-// so that no validator misses blocks during a pull. It does so once, before the first batch with a ready
-// pod, and refuses the roll if a pull fails. If it has waited, the batch must be chosen again.
-func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transition) (waited bool, err error) {
-	u := r.gate.Last.Units
-	if r.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), func(o int) bool { return workload.Ready(u.Each[o].Pod) }) {
+// pullImages makes the Kubernetes nodes pull the images of the whole roll, so that no validator misses blocks
+// during a download. It does so once, before the first batch with a working node, and refuses the roll if a
+// pull fails. If it has waited, the batch must be chosen again.
+func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transition) (waited bool, _ error) {
+	c := r.gate.Last
+	works := func(o int) bool { return gate.Works(c, c.Units, o) }
+	if r.pulled || !slices.ContainsFunc(slices.Collect(maps.Keys(batch)), works) {
 		return false, nil
 	}
 	r.pulled = true
-	failed, cause, waited, err := imagepull.Pull(ctx, r.s, u, r.Ordinals, r.gate.Patience.ReadyTimeout, func(unit workload.Unit) []string {
-		if !unit.Old || !workload.Ready(unit.Pod) {
-			return nil
+	facts := rollout.Of(r.s.Network, c.Units)
+	var restarts []restartcheck.Restart
+	for _, o := range r.Left(c) {
+		target := facts.Target(o, rollout.Request{Fresh: r.Fresh, NoRollback: r.NoRollback})
+		t := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: target.From, ToRevision: target.Run, NoRollback: target.NoRollback}
+		restarts = append(restarts, gate.RestartOf(o, t))
+	}
+	result, err := r.gate.PullImages(ctx, c.Units, restarts, imagepull.AllImages, r.gate.Patience.ReadyTimeout)
+	failure := result.Failure
+	if err != nil || failure == nil {
+		return result.Waited, err
+	}
+	if failure.OfTemplate { // reconcile must not roll it out again
+		template := c.Units.Each[failure.Ordinal].Template
+		if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, template) }); err != nil {
+			return false, err
 		}
-		return slices.Clone(unit.Images)
-	})
-	if err == nil && cause != "" {
-		err = r.refusePull(ctx, u, failed, cause)
 	}
-	return waited, err
-}
-
-// refusePull records the template as failed, so that reconcile does not roll it out again.
-func (r *roller) refusePull(ctx context.Context, u *workload.Units, ordinal int, cause string) error {
-	unit := u.Each[ordinal]
-	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, unit.Template) }); err != nil {
-		return err
-	}
-	return fault.New(fault.Refused, "Kubernetes node %s cannot pull a new image of %s, so no ready validator was restarted", unit.Pod.Spec.NodeName, u.Order.Title(ordinal)).
-		Because("%s", cause).Hint("%s in %s, then run: %s", remedy.FixTemplate.As("fix the image or its pull secret"), u.Order.Workload(ordinal), remedy.Roll())
+	return false, failure.Refusal(c.Units)
 }

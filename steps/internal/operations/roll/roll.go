@@ -63,7 +63,7 @@ type roller struct {
 	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
 	signed   roster.Ordinals // those that this run has seen sign
 	jailed   []string        // restarted validators that cannot sign until they are unjailed
-	pulled   bool            // the new images were pulled in advance
+	pulled   bool            // the images were pulled in advance
 	halted   bool            // the last batch was chosen on a halted chain
 
 	confirmed map[types.UID]bool // the pods whose node has confirmed its halt height
@@ -87,7 +87,7 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 		if len(batch) == 0 {
 			break
 		}
-		if r.Fresh && !r.halted {
+		if !r.halted {
 			if waited, err := r.pullImages(ctx, batch); err != nil {
 				return step.Result{}, err
 			} else if waited {

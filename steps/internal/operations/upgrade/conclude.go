@@ -75,6 +75,8 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 		hint = remedy.New("when that cluster responds, reconcile upgrades its nodes, or run: %s", remedy.Upgrade())
 	case t.AwaitsRelease() && t.Stalled != "":
 		hint = remedy.New("its node has no signer until its handover continues: %s", network.Advice(d.s.Network, t.Stalled))
+	case workload.FailedPull(pod) != "":
+		hint = remedy.New("%s; reconcile then completes the upgrade, or run: %s", workload.PullRemedy(workload.FailedPull(pod)), remedy.Upgrade())
 	case last.stuck.Has(first):
 		hint = cmp.Or(d.cutOffHint(ctx),
 			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s",

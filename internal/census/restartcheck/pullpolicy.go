@@ -1,0 +1,40 @@
+package restartcheck
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
+	"github.com/rollcall-dev/rollcall/internal/remedy"
+)
+
+// pullPolicy warns of a pod that cannot start without its registry. A run tests the pull before it stops a
+// node, but an eviction or a crash does not.
+func (s *subject) pullPolicy(ctx context.Context) (Result, error) {
+	pod := s.unit.Pod // unlike its revision, it has the changes of admission
+	if pod == nil || s.Revision != s.unit.Revision {
+		template, err := s.Template(ctx, s.Ordinal, s.Revision)
+		if err != nil {
+			return Result{}, err
+		}
+		pod = template
+	}
+	images := workload.AlwaysPulled(&pod.Spec)
+	if len(images) == 0 {
+		return Result{}, nil
+	}
+	var registries []string
+	for _, image := range images {
+		registries = append(registries, workload.Registry(image))
+	}
+	slices.Sort(registries)
+	return Result{
+		Verdict: Warning,
+		Message: "the kubelet pulls " + strings.Join(images, " and ") + " at each start, so the node cannot return during an outage of " +
+			strings.Join(slices.Compact(registries), " or "),
+		Fix: remedy.New("set imagePullPolicy: IfNotPresent with a fixed tag or a digest in the pod template; to test the pulls now, run: %s",
+			remedy.Roll().With(operation.ParamDryRun, true)),
+	}, nil
+}

@@ -1,0 +1,57 @@
+package steptest
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
+)
+
+// AddRevision stores the ControllerRevision of a pod template.
+func (f *Fake) AddRevision(t *testing.T, name string, spec corev1.PodSpec) {
+	t.Helper()
+	raw, err := json.Marshal(appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}})
+	require.NoError(t, err)
+	meta := metav1.ObjectMeta{Namespace: f.Network.Namespace, Name: name}
+	require.NoError(t, f.Kube.Tracker().Add(&appsv1.ControllerRevision{ObjectMeta: meta, Data: runtime.RawExtension{Raw: raw}}))
+}
+
+// RunPods gives Revision and all pods a spec, and places the pods on the Kubernetes node "worker".
+func (f *Fake) RunPods(t *testing.T, spec corev1.PodSpec) {
+	t.Helper()
+	f.AddRevision(t, Revision, spec)
+	for _, v := range f.Validators {
+		v.Pod.Spec = *spec.DeepCopy()
+		v.Pod.Spec.NodeName = "worker"
+	}
+}
+
+// PullHangs is the answer of a registry that never responds.
+const PullHangs = "hangs"
+
+// Pulls installs a fake kubelet for the pods that a step creates. registry returns the error of a container's pull,
+// or "" for a success.
+func (f *Fake) Pulls(registry func(*corev1.Pod, corev1.Container) string) {
+	f.Kube.PrependReactor("create", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
+		create, _ := action.(clienttesting.CreateAction)
+		pod, _ := create.GetObject().(*corev1.Pod)
+		for _, c := range pod.Spec.Containers {
+			waiting := &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: registry(pod, c)}
+			switch waiting.Message {
+			case "":
+				waiting.Reason = "RunContainerError"
+			case PullHangs:
+				waiting.Reason = "ContainerCreating"
+			}
+			pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses,
+				corev1.ContainerStatus{Name: c.Name, Image: c.Image, State: corev1.ContainerState{Waiting: waiting}})
+		}
+		pod.Namespace = action.GetNamespace()
+		return true, pod, f.Kube.Tracker().Create(action.GetResource(), pod, pod.Namespace)
+	})
+}
