@@ -73,6 +73,8 @@ type examination struct {
 	usesArgo  bool              // the namespace has WorkflowTemplates of Rollcall
 	shapes    []shape           // the pods of the templates
 	checks    []Check
+	// awaitsGenesis is true until the genesis Job of a new network has generated the keys.
+	awaitsGenesis bool
 }
 
 func (x *examination) add(check string, result Result, fix remedy.Advice, format string, args ...any) {

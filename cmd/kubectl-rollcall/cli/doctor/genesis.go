@@ -31,6 +31,7 @@ func (x *examination) genesisJob(state storedgenesis.State) {
 	const check = "keys and genesis"
 	last := state.Pods[len(state.Pods)-1]
 	succeeded := last.Status.Phase == corev1.PodSucceeded
+	x.awaitsGenesis = !succeeded && state.StoredAt.IsZero() && len(x.n.Status.Roster) == 0
 	switch why := cmp.Or(ending(&last), workload.Trouble(&last)); {
 	case succeeded && state.StoredAt.IsZero():
 		x.note(check, Unknown, "pod %s has succeeded, but ConfigMap %s is missing or cannot be read", last.Name, genesis.ConfigMap)

@@ -7,10 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rollcall-dev/rollcall/internal/rbac"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
@@ -53,53 +51,4 @@ func (x *examination) volumes(ctx context.Context) {
 		do = remedy.New("%s, or set storageClassName in volumeClaimTemplates", remedy.Kubectl("annotate storageclass %s storageclass.kubernetes.io/is-default-class=true", names[0]))
 	}
 	x.add(check, result, do, "no StorageClass is the default, so %s stays Pending; %s", open, there)
-}
-
-// image looks whether the image can be pulled, by all accounts.
-func (x *examination) image(ctx context.Context) {
-	const check = "image pulls"
-	ns := x.d.Clients.Namespace
-	fix := remedy.New("load the image onto the Kubernetes nodes or push it to a registry; if the registry requires credentials: %s && %s",
-		x.kubectl("create secret docker-registry registry --docker-server=... --docker-username=... --docker-password=..."),
-		x.kubectl(`patch serviceaccount %s -p '{"imagePullSecrets":[{"name":"registry"}]}'`, strings.Join(rbac.Accounts, " ")))
-	pods, err := x.d.Clients.Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
-	if err != nil {
-		x.note(check, Unknown, "cannot list pods: %v", err)
-		return
-	}
-	var problems []string
-	for _, p := range pods.Items {
-		if !slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) {
-			continue // not Rollcall's
-		}
-		for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-			if w := s.State.Waiting; w != nil && slices.Contains([]string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"}, w.Reason) {
-				problems = append(problems, fmt.Sprintf("pod %s cannot pull %s: %s", p.Name, s.Image, w.Message))
-				break
-			}
-		}
-	}
-	secrets := map[string]string{} // of each account that is there
-	for _, name := range rbac.Accounts {
-		a, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(ns).Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			continue
-		}
-		var names []string
-		for _, s := range a.ImagePullSecrets {
-			names = append(names, s.Name)
-			if _, err := x.d.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, s.Name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
-				problems = append(problems, fmt.Sprintf("ServiceAccount %s references the pull secret %s, which does not exist", name, s.Name))
-			}
-		}
-		secrets[name] = strings.Join(names, ", ")
-	}
-	// OpenShift gives each account a secret of its own for the cluster's registry.
-	for name, has := range secrets {
-		if has == "" && slices.ContainsFunc(rbac.Accounts, func(other string) bool { return secrets[other] != "" }) {
-			problems = append(problems, fmt.Sprintf("ServiceAccount %s has no pull secret, unlike the others", name))
-		}
-	}
-	slices.Sort(problems)
-	x.addProblems(check, "no pod is waiting for an image", fix, problems)
 }

@@ -35,6 +35,10 @@ func (x *examination) load(ctx context.Context, ordinal int) (keys.Validator, er
 
 func (x *examination) keys(ctx context.Context) {
 	const check = "keys"
+	if x.awaitsGenesis {
+		x.note(check, Unknown, "the genesis Job has not generated them yet")
+		return
+	}
 	var problems []string
 	var loaded []keys.Validator
 	signers := 0

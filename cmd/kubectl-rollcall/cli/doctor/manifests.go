@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -48,7 +49,7 @@ func (x *examination) manifests(ctx context.Context) {
 	}
 	var by []string
 	for _, w := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
-		if w.Kind == fieldmanager.Manifest && fieldmanager.GitOps(set) == "" { // the field's owner shows nothing about those tools' settings
+		if w.Kind == fieldmanager.Manifest && !ownsOnlyDefault(w, set) && fieldmanager.GitOps(set) == "" { // the field's owner shows nothing about those tools' settings
 			by = append(by, w.Name)
 		}
 	}
@@ -70,6 +71,14 @@ func (x *examination) manifests(ctx context.Context) {
 			remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
 	}
+}
+
+// ownsOnlyDefault reports whether kubectl apply owns spec.replicas although its manifest omits the field. The
+// creator of an object also owns its defaults.
+func ownsOnlyDefault(w fieldmanager.Writer, set *appsv1.StatefulSet) bool {
+	var applied appsv1.StatefulSet
+	err := json.Unmarshal([]byte(set.Annotations[corev1.LastAppliedConfigAnnotation]), &applied)
+	return w.Name == "kubectl-client-side-apply" && err == nil && applied.Spec.Replicas == nil
 }
 
 // kept asks the API server, without changing anything, whether it keeps the replicas
