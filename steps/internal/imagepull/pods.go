@@ -74,7 +74,7 @@ func (p *puller) pull(ctx context.Context, restarts []restartcheck.Restart, scop
 	case forbidden:
 		p.warn(remedy.New("images are not pulled in advance: permission to create pods is missing; an administrator can grant it with: %s", remedy.ApplyRBAC()))
 	case err != nil:
-		p.warn(remedy.New("images are not pulled in advance: %s", step.Line(err)))
+		p.warn(remedy.New("images are not pulled in advance: %s", step.Tolerated(err)))
 	}
 	if len(started) == 0 {
 		return nil
@@ -172,7 +172,7 @@ func (p *puller) await(ctx context.Context, started []*pull) error {
 		p.Failure = &Failure{Ordinal: left[i].ordinal, Image: left[i].always[0], Cause: "the pull has not ended within " + p.limit.Round(time.Second).String()}
 	}
 	if p.Failure == nil {
-		p.warn(remedy.New("the run continues although not all images are pulled: %s", step.Line(err)))
+		p.warn(remedy.New("the run continues although not all images are pulled: %s", step.Tolerated(err)))
 	}
 	return nil
 }
