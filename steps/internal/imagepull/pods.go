@@ -167,8 +167,9 @@ func (p *puller) await(ctx context.Context, started []*pull) error {
 	for _, pull := range left {
 		p.Failure = cmp.Or(p.Failure, pull.failure)
 	}
-	// The next pod would wait for the same pull, and so would a rollback.
-	if i := slices.IndexFunc(left, func(pull *pull) bool { return len(pull.always) > 0 }); i >= 0 && p.Failure == nil {
+	// The next pod would wait for the same pull, and so would a rollback. A wait that a near upgrade cuts short proves nothing.
+	i := slices.IndexFunc(left, func(pull *pull) bool { return len(pull.always) > 0 })
+	if p.Failure == nil && i >= 0 && p.limit >= kubeletLimit {
 		p.Failure = &Failure{Ordinal: left[i].ordinal, Image: left[i].always[0], Cause: "the pull has not ended within " + p.limit.Round(time.Second).String()}
 	}
 	if p.Failure == nil {
