@@ -171,6 +171,9 @@ func adoptionScenarios() []scenario.Group {
 		on(oneNode, unstarted(options{name: "chart"}), row("released-chart-and-plugin", extended, "adopt install", releasedChartAndPlugin)),
 		on(oneNode, unstarted(options{name: "trial"}), row("image-trial-input", extended, "adopt upgrade", imageTrialInput)),
 		on(oneNode, unstarted(options{name: "dist"}), row("devnet-from-dist-files", extended, "adopt install devnet", devnetFromDistFiles)),
+		on(emptyCluster, unstarted(options{name: "registry"}),
+			row("private-registry", extended, "install devnet roll", privateRegistry).
+				Needs(debianPackages("docker-registry", "docker-registry"), debianPackages("skopeo", "skopeo"), debianPackages("htpasswd", "apache2-utils"))),
 
 		on(oneNode, scriptedChart(scriptedOptions{name: "spec"}),
 			row("wrong-probe", extended, "mistakes roll", wrongProbe),
