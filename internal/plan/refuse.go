@@ -17,14 +17,20 @@ import (
 // RefuseStake explains with numbers why power may not join now.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
-	hint := remedy.New("%s, %s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.Wait.As("wait until the chain has jailed them"),
-		remedy.Field("lower", "spec.stake.amount"))
+	action, reduce := "staking", remedy.New("%s to that power", remedy.Field("lower", "spec.stake.amount"))
+	alone := remedy.New("%s, then %s", reduce, remedy.Again)
+	// The amount in the spec applies only to a new stake.
+	if v := c.Get(ordinal); v != nil && v.Record.Status == chain.Jailed {
+		action, reduce = "unjailing", remedy.Text("undelegate from the validator with the chain's CLI until it has that power")
+		alone = remedy.New("%s, then %s; or replace the validator: %s", reduce, remedy.Again, remedy.Replace(c.Units.Order.Name(ordinal)))
+	}
+	hint := remedy.New("%s, %s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.Wait.As("wait until the chain has jailed them"), reduce)
 	if p.Live == p.Total {
-		hint = remedy.New("%s to that power, then %s", remedy.Field("lower", "spec.stake.amount"), remedy.Again)
+		hint = alone
 	}
 	return fault.New(fault.Refused,
-		"staking %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
-		c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
+		"%s %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
+		action, c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
 		Hint("%s", hint)
 }
 

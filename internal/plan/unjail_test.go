@@ -48,3 +48,18 @@ func TestAJailingDuringTheProofIsAFailedJoin(t *testing.T) {
 	joins, _ := plan.FailedJoins(n, f.Census, f.Get(1))
 	require.Equal(t, 3, joins)
 }
+
+func TestARefusedUnjailAdvisesWhatCanChangeItsPower(t *testing.T) {
+	for name, c := range map[string]struct {
+		network facts
+		advice  string
+	}{
+		"a silent validator": {running(4).silent(2).holds(4, chain.Jailed, power), "fix the validators that are not signing"},
+		"a large stake":      {running(4).holds(4, chain.Jailed, 2*power), "kubectl rollcall replace validator-4"},
+	} {
+		_, err := plan.MakeUnjail(c.network.Census, first(t, 5), 4)
+		require.ErrorContains(t, err, "unjailing validator-4", name)
+		require.ErrorContains(t, err, c.advice, name)
+		require.NotContains(t, err.Error(), "spec.stake.amount", name)
+	}
+}
