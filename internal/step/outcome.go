@@ -19,6 +19,14 @@ type Outcome struct {
 	Refusal error
 	// Failure ends the wait, which returns it whatever its code.
 	Failure error
+	// Progress starts the time limit of the wait again, up to its ceiling. It also counts if the poll returns an error.
+	Progress bool
+}
+
+// WithProgress returns the outcome with Progress set, if the subject of the wait has advanced.
+func (o Outcome) WithProgress(advanced bool) Outcome {
+	o.Progress = o.Progress || advanced
+	return o
 }
 
 // Poll checks once whether a wait is over.

@@ -21,6 +21,10 @@ const progressEvery = 10 * time.Second
 // An API server that is starting answers requests before it has loaded the RBAC rules.
 const denialGrace = time.Minute
 
+// progressCeiling is the time after which progress no longer extends a wait. It is not a number of blocks, because a
+// paused chain has none, and it leaves time for a rollback before the deadline of a run, which is one day.
+const progressCeiling = 20 * time.Hour
+
 // errWaiting is the retryable "not yet".
 var errWaiting = errors.New("not yet")
 
@@ -78,6 +82,14 @@ func (w wait) pause(waited time.Duration) time.Duration {
 	return every
 }
 
+// over reports whether the time is up. idle is the time since the last progress.
+func (w wait) over(waited, idle time.Duration) bool {
+	if waited < progressCeiling {
+		waited = min(waited, idle)
+	}
+	return w.limit.Over(waited, w.pulse)
+}
+
 // waitState is what the polls of a wait have found.
 type waitState struct {
 	outcome  Outcome   // of the last poll whose requests succeeded
@@ -85,23 +97,17 @@ type waitState struct {
 	deniedAt time.Time // since when each poll has ended with a tolerated denial; otherwise zero
 	missing  string    // according to the last poll
 	commands []remedy.Command
-	extended time.Time // when a poll last called Extend
-}
-
-type waitKey struct{}
-
-// Extend starts the time limit of a wait again, because its subject has made progress. ctx is that of a poll.
-func Extend(ctx context.Context) {
-	if w, polling := ctx.Value(waitKey{}).(*waitState); polling {
-		w.extended = time.Now()
-	}
+	advanced time.Time // when a poll last reported progress
 }
 
 // update polls once. It returns errWaiting if the wait continues, and otherwise the result of the wait.
 func (w *waitState) update(ctx context.Context, poll Poll, now func() time.Time) error {
 	var q quoted
 	polling, wasAllowed := kube.TraceDenials(context.WithValue(ctx, quotedKey{}, &q))
-	outcome, err := poll(context.WithValue(polling, waitKey{}, w))
+	outcome, err := poll(polling)
+	if outcome.Progress {
+		w.advanced = time.Now()
+	}
 	deniedAt := cmp.Or(w.deniedAt, now())
 	w.err, w.deniedAt = err, time.Time{}
 	switch {
@@ -132,7 +138,7 @@ func (s *Session) wait(ctx context.Context, w wait, poll Poll) error {
 	waited := func() time.Duration { return s.Now().Sub(start) }
 	// The pause precedes a poll, because an event cannot shorten the pause of a backoff.
 	untilLimit := retry.BackoffFunc(func() (time.Duration, bool) {
-		return 1, w.limit.Over(min(waited(), time.Since(state.extended)), w.pulse)
+		return 1, w.over(waited(), time.Since(state.advanced))
 	})
 	err := retry.Do(ctx, untilLimit, func(ctx context.Context) error {
 		if !first {
@@ -175,6 +181,9 @@ func (w wait) timeout(waited time.Duration, last waitState) error {
 		return last.outcome.Refusal
 	}
 	after, halted, note := w.limit.Floor, false, ""
+	if waited >= progressCeiling {
+		after = waited.Round(time.Second)
+	}
 	if w.limit.Blocks > 0 {
 		switch after, halted = waited.Round(time.Second), w.pulse.HaltSuspected(); {
 		case halted:

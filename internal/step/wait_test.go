@@ -172,3 +172,24 @@ func TestWhatEndsAWait(t *testing.T) {
 		})
 	}
 }
+
+func TestProgressExtendsAWaitUpToItsCeiling(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		advances, took time.Duration
+		err            error
+	}{
+		"progress that ends":          {advances: 3 * time.Hour, took: 4 * time.Hour},
+		"progress with a failed poll": {advances: 3 * time.Hour, took: 4 * time.Hour, err: fault.New(fault.Transient, "no response")},
+		"progress without an end":     {advances: 48 * time.Hour, took: 20 * time.Hour},
+	} {
+		inFakeTime(t, func(t *testing.T, s *step.Session, _ *bytes.Buffer) {
+			start := time.Now()
+			err := s.Wait(t.Context(), "a node", time.Hour, time.Minute, func(context.Context) (step.Outcome, error) {
+				return step.Waiting("its start").WithProgress(time.Since(start) < c.advances), c.err
+			})
+			require.True(t, step.Expired(err, "a node"), name)
+			require.Equal(t, c.took, time.Since(start).Round(time.Hour), name)
+		})
+	}
+}

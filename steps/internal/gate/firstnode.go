@@ -72,9 +72,10 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
 				return step.Done(), nil
 			}
-			failure := cmp.Or(pods.Follow(ctx, u, one),
+			failure := cmp.Or(pods.Watch(ctx, u, one),
 				pods.KeepsCrashing(ctx, unit.Pod, b.g.Patience.TroubleAfter), restartcheck.Unreachable(unit.Pod, s.Now()))
-			return step.Outcome{Failure: failure, Waiting: cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data")}, nil
+			missing := cmp.Or(pods.Trouble(ordinal), name+" to start with its chain data")
+			return step.Outcome{Failure: failure, Waiting: missing, Progress: pods.Advances(one)}, nil
 		})
 	if !fault.Is(err, fault.TimedOut) || !b.Remedy(err).Empty() {
 		return resumed, err

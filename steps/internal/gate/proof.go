@@ -75,15 +75,6 @@ func (p *Proof) Advances(ordinals roster.Ordinals) bool {
 // Phase is what the slow start of a watched pod is doing; empty if that is unknown.
 func (p *Proof) Phase(ordinal int) string { return p.watcherOf(ordinal).Phase(ordinal) }
 
-// Follow is Watch that also extends the current wait while one of the pods advances.
-func (p *Proof) Follow(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
-	err := p.Watch(ctx, u, ordinals)
-	if p.Advances(ordinals) {
-		step.Extend(ctx)
-	}
-	return err
-}
-
 // Missing returns what the proof of a validator still lacks; empty when it is complete. replaced
 // is the UID of the previous pod, and only signatures above height count. A jailed validator is
 // proven once its node is synced: only another run can unjail it.

@@ -28,6 +28,10 @@ const (
 	leastGain = 10 * time.Second
 )
 
+// workLimit is for how long the use of CPU or disk counts as progress. It has no measurable end, and a process that
+// spins looks the same.
+func workLimit(p Patience) time.Duration { return max(time.Hour, 6*p.ReadyTimeout) }
+
 // slowStart is what is known about the start of one pod.
 type slowStart struct {
 	pod      types.UID
@@ -37,6 +41,8 @@ type slowStart struct {
 	advanced bool      // at the last measurement
 	// reportsWork is true while rollcall-node reports the work of the chain binary, so that no progress means a hang.
 	reportsWork bool
+	// workUntil is when that work stops counting as progress.
+	workUntil time.Time
 
 	marks    map[string]string // the last measurement of each kind
 	restarts int32             // at the first of them
@@ -79,8 +85,13 @@ func (s *slowStart) noteLog(p *corev1.Pod, log string) {
 	if r := reports.Sync; r != nil && r.Phase == nodeapi.Downloading {
 		s.note(p, "archive", fmt.Sprint(r.Bytes), r.Detail)
 	}
-	if s.reportsWork = reports.Work != nil; s.reportsWork {
+	s.reportsWork = reports.Work != nil
+	switch {
+	case !s.reportsWork:
+	case s.advanced || time.Now().Before(s.workUntil):
 		s.note(p, "work", fmt.Sprint(reports.Work.BusySeconds), reports.Work.Phase)
+	default:
+		s.phase = reports.Work.Phase + ", for so long that it no longer counts as progress (a longer readyTimeout allows more)"
 	}
 }
 
@@ -88,6 +99,7 @@ func (s *slowStart) noteLog(p *corev1.Pod, log string) {
 type slowStarts struct {
 	s        *step.Session
 	ordinary time.Duration
+	work     time.Duration // see workLimit
 	pods     map[int]*slowStart
 }
 
@@ -100,7 +112,7 @@ func (x *slowStarts) see(ctx context.Context, u *workload.Units, ordinals roster
 		case p == nil || p.DeletionTimestamp != nil:
 			delete(x.pods, o)
 		case start == nil || start.pod != p.UID:
-			x.pods[o] = &slowStart{pod: p.UID, due: now.Add(x.ordinary)}
+			x.pods[o] = &slowStart{pod: p.UID, due: now.Add(x.ordinary), workUntil: now.Add(x.work)}
 		case !start.finished && !now.Before(start.due):
 			start.due, start.phase, start.advanced, start.reportsWork = now.Add(probeEvery), "", false, false
 			if workload.NodeStatus(p).State.Running != nil && !workload.NodeLost(p) {

@@ -63,7 +63,7 @@ func TestAStartAdvancesWhileItsLogShowsNewWork(t *testing.T) {
 	work := func(seconds int) string {
 		return fmt.Sprintf(`{"msg":%q,"work":{"phase":"migrating","busySeconds":%d}}`, nodeapi.WorkMessage, seconds)
 	}
-	var s slowStart
+	s := slowStart{workUntil: time.Now().Add(time.Hour)}
 	for _, c := range []struct {
 		log, phase string
 		restarts   int32
@@ -82,4 +82,16 @@ func TestAStartAdvancesWhileItsLogShowsNewWork(t *testing.T) {
 		require.Equal(t, c.advances, s.advanced, c.log)
 		require.Equal(t, c.phase, s.phase)
 	}
+}
+
+func TestWorkWithoutAMeasurableEndCountsOnlyForALimitedTime(t *testing.T) {
+	t.Parallel()
+	s := slowStart{workUntil: time.Now().Add(-time.Second)}
+	s.noteLog(&corev1.Pod{}, fmt.Sprintf(`{"msg":%q,"work":{"phase":"migrating","busySeconds":3600}}`, nodeapi.WorkMessage))
+	require.False(t, s.advanced)
+	require.True(t, s.reportsWork, "the node gets no further time as an unmeasured process")
+	require.Contains(t, s.phase, "no longer counts as progress")
+
+	s.noteLog(&corev1.Pod{}, "INF Applied snapshot chunk to ABCI app chunk=6 format=3 total=260")
+	require.True(t, s.advanced, "the chunks of a snapshot have an end")
 }

@@ -142,7 +142,7 @@ func NewWatcher(s *step.Session, p Patience) *Watcher {
 		troubles:  newTroubles(p.TroubleAfter, s.Order, preparing),
 		explainer: &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart},
 		absent:    absences{clients: s.Clients, order: s.Order},
-		starts:    slowStarts{s: s, ordinary: min(ordinaryStart, p.ReadyTimeout/4), pods: map[int]*slowStart{}},
+		starts:    slowStarts{s: s, ordinary: min(ordinaryStart, p.ReadyTimeout/4), work: workLimit(p), pods: map[int]*slowStart{}},
 	}
 }
 

@@ -120,18 +120,18 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects
 	}
 	if c == nil {
 		if cause := cmp.Or(p.troubles(), starts.Waiting); cause != "" {
-			return step.Waiting(cause), nil
+			return step.Waiting(cause).WithProgress(starts.Progress), nil
 		}
-		return step.Outcome{}, censusErr
+		return step.Outcome{Progress: starts.Progress}, censusErr
 	}
 	signatures, err := p.checkSignatures(ctx, c)
 	if starts.Waiting != "" {
 		signatures.Waiting += "; " + starts.Waiting
 	}
-	return signatures, err
+	return signatures.WithProgress(starts.Progress), err
 }
 
-// followStarts extends the wait for nodes that are starting, finds nodes that are cut off or stuck, and
+// followStarts reports the progress of nodes that are starting, finds nodes that are cut off or stuck, and
 // diagnoses a halt. It returns what users should know about these. c is nil without a census.
 func (p *prover) followStarts(
 	ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects,
@@ -148,16 +148,13 @@ func (p *prover) followStarts(
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
 		outcome.Waiting = p.Reconnect(ctx, u, p.left, halted, then)
 	}
-	if p.busy = progress || p.links.active; p.busy {
-		step.Extend(ctx)
-	}
+	p.busy = progress || p.links.active
 	// A failed query must not begin the wait again, or a paused chain would never get its rollback.
 	responding = responding || p.paused && p.starts.Responded(u, p.left)
 	diagnosis, idle := p.halt.follow(ctx, p.Runner, pulse.HaltSuspected(), !responding || p.busy)
 	switch {
 	case p.findStuck(ctx, u, then):
 		p.busy, p.halt.idle = true, time.Now()
-		step.Extend(ctx)
 	case p.options.Abort != nil:
 	case p.paused && idle > p.pausePatience():
 		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
@@ -165,7 +162,7 @@ func (p *prover) followStarts(
 		outcome.Failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
 	}
 	outcome.Waiting = cmp.Or(outcome.Waiting, diagnosis)
-	return outcome, nil
+	return outcome.WithProgress(p.busy), nil
 }
 
 // checkSignatures removes the proven validators from those that are left, and returns what the others lack.

@@ -60,14 +60,15 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 			}
 			v := c.Get(m.Ordinal)
 			id = v.Identity
-			if stuck := pods.Follow(ctx, c.Units, roster.Ordinals{m.Ordinal}); stuck != nil {
+			one := roster.Ordinals{m.Ordinal}
+			if stuck := pods.Watch(ctx, c.Units, one); stuck != nil {
 				return step.Failed(stuck), nil
 			}
 			synced, why := c.Synced(v)
 			if synced && !workload.Ready(v.Pod) {
-				return step.Waitingf("pod %s to be ready", v.Pod.Name), nil
+				return step.Waitingf("pod %s to be ready", v.Pod.Name).WithProgress(pods.Advances(one)), nil
 			}
-			return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)), nil
+			return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)).WithProgress(pods.Advances(one)), nil
 		})
 	if fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
 		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).

@@ -118,19 +118,17 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 				then.HeldBack = units
 			}
 			known.Observe(ctx, units, localMembers(s))
-			if slices.ContainsFunc(localMembers(s), known.Advances) {
-				step.Extend(ctx)
-			}
+			advances := slices.ContainsFunc(localMembers(s), known.Advances)
 			missing = podsMissing(units, localMembers(s), known)
 			if !enough(missing, joining) || hasGap(units, localMembers(s)) {
 				if stuck := known.Failed(); stuck != nil {
 					return step.Failed(stuck), nil
 				}
-				return step.Waiting(several(missing)), nil
+				return step.Waiting(several(missing)).WithProgress(advances), nil
 			}
 			err = nodesMissing(ctx, s, missing)
 			late = slices.Sorted(maps.Keys(missing))
-			return step.DoneIf(enough(missing, joining), several(missing)), err
+			return step.DoneIf(enough(missing, joining), several(missing)).WithProgress(advances), err
 		}))
 	var stuck *readiness.StuckError
 	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.Is(err, fault.TimedOut) {

@@ -61,10 +61,10 @@ func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) 
 				return step.Outcome{}, err
 			}
 			then.HeldBack = u
-			if stuck := pods.Follow(ctx, u, started); stuck != nil {
+			if stuck := pods.Watch(ctx, u, started); stuck != nil {
 				return step.Failed(stuck), nil
 			}
 			_, err = r.Census(ctx)
-			return step.Done(), err
+			return step.Done().WithProgress(pods.Advances(started)), err
 		}))
 }

@@ -245,14 +245,13 @@ func (r *roller) hasTime(c *census.Census) bool {
 // no validator was chosen.
 func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator, refusal error) (_ step.Outcome, err error) {
 	if v := t.mayResume(c, chosen); v != nil && !pulse.Idle() {
-		step.Extend(ctx)
-		return step.Waiting(c.Title(v.Ordinal) + " to sign again after the previous restart"), nil
+		return step.Waiting(c.Title(v.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
 	}
 	dependent := plan.Redial(t.s.Network, c, refusal, t.redialed, t.maxRedials(c))
 	switch t.redials = dependent != nil; {
 	case t.redials && restart.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
-		step.Extend(ctx)
-		return step.Waiting("DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers"), nil
+		missing := "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers"
+		return step.Waiting(missing).WithProgress(true), nil
 	case t.redials:
 		chosen, refusal = []census.Validator{*dependent}, nil
 		t.batch, err = t.keepRevision(ctx, c, *dependent)

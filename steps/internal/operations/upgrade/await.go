@@ -137,13 +137,12 @@ func (w *waiter) pollAfterStart(ctx context.Context, f *Facts, changed bool) (_ 
 	if w.proof.Advances(starting) { // the next measurement may be minutes away
 		w.deadline = time.Now().Add(w.gate.StartLimit())
 	}
-	if w.starts.Progress(f.Units, f.Nodes, starting) || w.gate.Reconnecting() {
-		step.Extend(ctx)
-		if extended := time.Now().Add(time.Minute); extended.After(w.deadline) {
-			w.deadline = extended
-		}
+	advances := w.starts.Progress(f.Units, f.Nodes, starting) || w.gate.Reconnecting()
+	if extended := time.Now().Add(time.Minute); advances && extended.After(w.deadline) {
+		w.deadline = extended
 	}
-	return w.prove(ctx, f, behind)
+	proof, err := w.prove(ctx, f, behind)
+	return proof.WithProgress(advances), err
 }
 
 // haltedForNext reports whether the chain has reached a later upgrade, which needs the lock.
