@@ -6,13 +6,15 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
 // isCandidate reports whether the roster shows that a validator has never had a stake in this network.
 // A roster without any member was lost or is new, and shows nothing.
 func isCandidate(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	staked := func(e v1alpha1.RosterEntry) bool {
-		return e.JoinedHeight > 0 || e.Transition != nil || chain.Status(e.State).Staked()
+		changesKey := e.Transition != nil && transition.Of(e.Transition).ChangesKey // a pod without a stake is restarted too
+		return e.JoinedHeight > 0 || changesKey || chain.Status(e.State).Staked()
 	}
 	own := func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == ordinal && staked(e) }
 	return slices.ContainsFunc(n.Status.Roster, staked) && !slices.ContainsFunc(n.Status.Roster, own)
