@@ -92,6 +92,11 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return ""
 	}
+	// A failing node may be the only link between the groups. A restart on one side of a link renews it, so the
+	// largest group is spared until that node is fixed.
+	if halted && len(groups) > 1 && hasFailingNode(pods, m) {
+		groups = groups[:len(groups)-1]
+	}
 	victim, group, note := g.chooseRedial(ctx, u, m, groups, g.mayRedial(u, restarted, halted))
 	if r.active = group != nil; !r.active {
 		return note
@@ -112,6 +117,16 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 			g.s.Order.Name(victim)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note
+}
+
+// hasFailingNode reports whether a node keeps crashing, and does not respond.
+func hasFailingNode(pods map[int]*corev1.Pod, m mesh.Mesh) bool {
+	for o, pod := range pods {
+		if _, responds := m[o]; !responds && workload.RestartCount(pod) > 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsLastSentry reports whether a restarted sentry does not respond, so that the validators behind it have no peer to dial.
