@@ -655,6 +655,11 @@ type ValidatorNetworkStatus struct {
 	// +listType=atomic
 	// +optional
 	Remedies []Remedy `json:"remedies,omitempty"`
+	// Attempts count the runs that have failed or have not helped, newest first. Reconcile decides by them when to retry.
+	// +kubebuilder:validation:MaxItems=8
+	// +listType=atomic
+	// +optional
+	Attempts []Attempt `json:"attempts,omitempty"`
 }
 
 // Condition types of a ValidatorNetwork. They follow the kstatus conventions.

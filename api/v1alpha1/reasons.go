@@ -25,6 +25,7 @@ const (
 	ReasonOperation         = "Operation" // a run is in progress
 	ReasonRetrying          = "Retrying"
 	ReasonRolloutPending    = "RolloutPending"
+	ReasonRepairStalled     = "RepairStalled"
 	ReasonRolloutBlocked    = "RolloutBlocked"
 	ReasonSucceeded         = "Succeeded"
 	ReasonTransitionStalled = "TransitionStalled"

@@ -166,7 +166,12 @@ func (a as) In(ctx context.Context, run *Session) (Result, error) {
 
 func (d Definition[C]) do(ctx context.Context, s *Session, c C) (Result, error) {
 	res, err := s.within(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, s, c) })
-	if err = s.CompleteHints(err); err != nil {
+	err = s.CompleteHints(err)
+	switch {
+	case err == nil:
+	case d.needs.depth == looking:
+		s.noteFailureBeforeLock(ctx, err)
+	default:
 		s.noteFailure(ctx, err)
 	}
 	return res, err

@@ -82,6 +82,24 @@ func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
 	return line
 }
 
+// noteFailureBeforeLock counts the failure of a repair that has no lock yet. No user reads its exit code.
+func (s *Session) noteFailureBeforeLock(ctx context.Context, err error) {
+	code := fault.CodeOf(err)
+	overtaken := code == fault.LockBusy || code == fault.LockLost
+	if !s.Common.Repair || s.Common.DryRun || s.Network == nil || overtaken || ctx.Err() != nil {
+		return
+	}
+	message := s.failureMessage(ctx, err)
+	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	defer cancel()
+	_, err = s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
+		return network.FailBeforeLock(n, string(s.Common.Operation), code, message, s.Now())
+	})
+	if err != nil && !fault.Is(err, fault.LockLost) {
+		s.Log.Warn("cannot record the failure", "error", err)
+	}
+}
+
 // noteFailure records in the network that this run's step failed, if the run
 // still holds the lock; whoever took over writes its own story. The lock is given back
 // when the run ends with that: when another try wouldn't help, or when ctx, the process'
@@ -100,6 +118,7 @@ func (s *Session) noteFailure(ctx context.Context, err error) {
 		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
 		if changed {
 			network.Classify(n, fault.SubjectOf(err))
+			network.CountFailure(n, code, s.Now())
 		}
 		if changed && !over && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails
 			network.ExpectRetry(n)

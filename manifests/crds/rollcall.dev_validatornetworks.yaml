@@ -784,6 +784,50 @@ spec:
           status:
             description: ValidatorNetworkStatus is the observed state of a network.
             properties:
+              attempts:
+                description: Attempts count the runs that have failed or have not
+                  helped, newest first. Reconcile decides by them when to retry.
+                items:
+                  description: Attempt counts the runs of an operation that began
+                    with the same inputs, and have not removed the need for it.
+                  properties:
+                    count:
+                      description: Count is the number of runs that have ended.
+                      format: int32
+                      type: integer
+                    finishedAt:
+                      description: FinishedAt is the time at which the last run ended.
+                      format: date-time
+                      type: string
+                    inputs:
+                      description: Inputs is a digest of the spec and of the observed
+                        state. It is absent until reconcile repeats the operation.
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: Message is the error of the last run.
+                      maxLength: 1024
+                      type: string
+                    operation:
+                      description: Operation is the type of the runs, for example
+                        scale-up.
+                      maxLength: 64
+                      type: string
+                    reason:
+                      description: Reason is the name of the last run's exit code,
+                        or Succeeded.
+                      maxLength: 64
+                      type: string
+                    waited:
+                      description: Waited is true if the last run has timed out, or
+                        has held the lock for 30 seconds.
+                      type: boolean
+                  required:
+                  - operation
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
               block:
                 description: Block is a block shortly below that height. A chain without
                   it was reset or rolled back.

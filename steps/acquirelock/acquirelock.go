@@ -86,6 +86,9 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		} else {
 			network.Begin(n, op, s.Now())
 		}
+		if !c.Repair {
+			network.ResetAttempts(n)
+		}
 		// If this run dies before its own plan, reconcile continues the inherited one.
 		if !c.Resume && !c.NoRollback && givesUpRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan

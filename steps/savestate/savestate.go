@@ -49,6 +49,9 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 		if s.Common.Repair || s.Common.Resume {
 			network.KeepStall(n)
 		}
+		if s.Common.Repair {
+			network.CountSuccess(n, s.Now())
+		}
 		return true
 	})
 	if err != nil {

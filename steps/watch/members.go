@@ -29,7 +29,7 @@ func (w *watcher) firstRead(ctx context.Context) (*v1alpha1.ValidatorNetwork, er
 			return n, err
 		}
 		w.s.Log.Warn("waiting: for the member clusters", "for", "a majority", "error", err)
-		if !pause(ctx, urgentPause) {
+		if !pause(ctx, maxPause) {
 			return nil, err
 		}
 	}

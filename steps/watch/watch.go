@@ -4,7 +4,7 @@
 // Events that arrive during a repair are coalesced into one reconciliation. The watcher is
 // level-triggered, so a restart or a relist causes no action by itself. It uses leader election
 // and tolerates API server outages. A failed repair is retried with exponential backoff, or
-// immediately if new drift appears. An upgrade or a pending transition is retried within ten
+// immediately if its inputs change. An upgrade or a pending transition is retried within ten
 // seconds. If no network exists yet, the watcher waits for one.
 //
 // A periodic resync detects changes that produce no event, such as jailing. The CronJob
@@ -34,7 +34,6 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/board"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
-	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 	"github.com/rollcall-dev/rollcall/internal/step"
@@ -109,17 +108,18 @@ func (w *watcher) await(ctx context.Context) error {
 }
 
 type watcher struct {
-	c         Config
-	s         *step.Session
-	reconcile func(context.Context, reconciler.Options) (reconciler.Outcome, error) // looks once
-	metrics   *metrics
-	trigger   chan struct{} // holds at most one: something has changed
-	stopped   chan struct{} // the same: a pod has stopped
-	ready     atomic.Bool
-	network   atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
-	recorded  reconciler.Recorded
-	shown     string // the last differences that were logged
-	lacks     string // the last reason why node drains aren't guarded that was logged
+	c          Config
+	s          *step.Session
+	reconcile  func(context.Context, reconciler.Options) (reconciler.Outcome, error) // looks once
+	metrics    *metrics
+	trigger    chan struct{} // holds at most one: something has changed
+	stopped    chan struct{} // the same: a pod has stopped
+	ready      atomic.Bool
+	network    atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
+	recorded   reconciler.Recorded
+	errorPause time.Duration // after the last reconciliation, if that has failed
+	shown      string        // the last differences that were logged
+	lacks      string        // the last reason why node drains aren't guarded that was logged
 }
 
 func newWatcher(s *step.Session, c Config, look func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
@@ -232,7 +232,6 @@ func (w *watcher) work(ctx context.Context) error {
 // react looks at once, after each event and, without one, every so often, until ctx ends.
 func (w *watcher) react(ctx context.Context) {
 	w.touch()
-	var again retrying
 	timer := time.NewTimer(w.c.Resync)
 	defer timer.Stop()
 	for {
@@ -249,7 +248,12 @@ func (w *watcher) react(ctx context.Context) {
 		case <-w.trigger:
 		default:
 		}
-		timer.Reset(w.look(ctx, &again))
+		r := w.once(ctx)
+		timer.Reset(w.done(ctx, r))
+		// The outage that has ended a repair may also have prevented the record of that attempt.
+		if fault.Is(r.Failure, fault.Transient) && !pause(ctx, firstPause) {
+			return
+		}
 	}
 }
 
@@ -262,15 +266,6 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// look reconciles once and returns when to look again without an event.
-func (w *watcher) look(ctx context.Context, again *retrying) time.Duration {
-	if wait := again.left(time.Now()); wait > 0 {
-		// Only something new is worth a try before the pause is over.
-		return w.done(ctx, again, w.once(ctx, again.failed), wait)
-	}
-	return w.done(ctx, again, w.once(ctx, ""), w.c.Resync)
-}
-
 // result is one look.
 type result struct {
 	reconciler.Outcome
@@ -279,10 +274,10 @@ type result struct {
 	returned   bool // the condition KeyReturned
 }
 
-// once looks; a repair of the drift that failed before is left out.
-func (w *watcher) once(ctx context.Context, failed string) (r result) {
+// once runs one reconciliation.
+func (w *watcher) once(ctx context.Context) (r result) {
 	start := time.Now()
-	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Skip: failed, Show: w.show, Recorded: &w.recorded, Watching: true})
+	r.Outcome, r.err = w.reconcile(ctx, reconciler.Options{Settings: w.c.Settings, Show: w.show, Recorded: &w.recorded, Watching: true})
 	if n := w.s.Network; n != nil {
 		w.network.Store(n.DeepCopy())
 		r.returned = network.KeyReturned(n) != ""
@@ -300,35 +295,38 @@ const busyPause = 5 * time.Second
 // that a validator signs again, or may be unjailed.
 const reportedPause = 10 * time.Second
 
-func (w *watcher) done(ctx context.Context, again *retrying, r result, next time.Duration) time.Duration {
-	log := w.s.Log.With("drift", len(r.Report.Differences))
+// The pause after a reconciliation that has failed doubles within these bounds. They are short, because no node may
+// respond when the chain has halted for an upgrade. The backoff of a repair is in the status.
+const (
+	firstPause = 2 * time.Second
+	maxPause   = 10 * time.Second
+)
+
+// done logs a result, and returns when to reconcile again without an event.
+func (w *watcher) done(ctx context.Context, r result) time.Duration {
+	log, next := w.s.Log.With("drift", len(r.Report.Differences)), w.c.Resync
+	previous := w.errorPause
+	w.errorPause = 0
 	switch {
 	case ctx.Err() != nil:
 		return next
 	case r.err != nil:
-		// No node may answer because the chain has halted for an upgrade.
-		next = again.fail("", urgentPause, time.Now())
+		next = min(max(2*previous, firstPause), maxPause)
+		w.errorPause = next
 		log.Warn("reconciliation failed", "error", r.err, "again", next.String())
 	case r.Ending == reconciler.Failed:
-		limit := maxPause
-		if urgent(r.Report.Repair) {
-			limit = urgentPause
-		}
-		pause := again.fail(r.Report.Summary(), limit, time.Now())
-		log.Warn(r.Message, "again", pause.String())
-		next = min(pause, reportedPause) // only the repair pauses: no event announces an upgrade's height
-	case r.Ending == reconciler.Reported && urgent(r.Report.Repair) && again.left(time.Now()) > urgentPause:
-		again.clear() // the pause is that of another repair, for the same differences
-		w.touch()
+		next = firstPause
+		log.Warn(r.Message)
+	case r.Report.Backoff > 0:
+		next = min(r.Report.Backoff, reportedPause) // only the repair pauses: no event announces an upgrade's height
+		log.Debug(r.Message, "again", r.Report.Backoff.String())
 	case r.Ending == reconciler.Busy:
 		next = min(next, busyPause)
 		log.Debug(r.Message)
 	case r.Ending == reconciler.AsWanted:
-		again.clear()
 		w.shown = ""
 		log.Debug(r.Message)
 	case r.Ending == reconciler.Repaired:
-		again.clear()
 		w.touch() // is it as wanted now?
 		log.Info(r.Message)
 	default:
@@ -352,43 +350,6 @@ func (w *watcher) unguarded(err error) {
 		w.s.Log.Warn("node drains are not guarded", "error", now)
 	}
 	w.lacks = now
-}
-
-// retrying is the pause after failures: it doubles, up to a limit.
-type retrying struct {
-	failed string // the drift whose repair failed; empty when looking failed
-	pause  time.Duration
-	until  time.Time
-}
-
-const (
-	firstPause = 2 * time.Second
-	// urgentPause is the limit where a delay can keep the chain halted or have a validator jailed.
-	urgentPause = 10 * time.Second
-	maxPause    = 5 * time.Minute
-)
-
-// urgent reports whether a repair deploys an upgrade, or completes or reverts unfinished work.
-func urgent(r *drift.Repair) bool {
-	return r != nil && (r.Resume || operation.Of(r.Operation).WaitsForHeight)
-}
-
-func (r *retrying) fail(what string, limit time.Duration, now time.Time) time.Duration {
-	if what != r.failed {
-		r.pause = 0
-	}
-	r.failed, r.pause = what, min(max(2*r.pause, firstPause), limit)
-	r.until = now.Add(r.pause)
-	return r.pause
-}
-
-func (r *retrying) clear() { *r = retrying{} }
-
-func (r *retrying) left(now time.Time) time.Duration {
-	if r.failed == "" {
-		return 0
-	}
-	return r.until.Sub(now)
 }
 
 // serve answers /metrics, /healthz and /readyz until stop is called.

@@ -4,42 +4,30 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/step"
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// seen is one look: when it began, and which drift it had to leave alone.
-type seen struct {
-	At   time.Duration
-	Skip string
-}
-
 // looks runs the watcher for a time of the test's own clock. Each look takes what answer
 // says, and events tells the watcher of changes.
-func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Outcome, error), events ...time.Duration) []seen {
+func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Outcome, error), events ...time.Duration) []time.Duration {
 	t.Helper()
-	var all []seen
+	var all []time.Duration
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), lasts)
 		defer cancel()
 		start := time.Now()
 		w := newWatcher(&step.Session{Log: slog.New(slog.DiscardHandler)}, Config{Debounce: 200 * time.Millisecond, Resync: 20 * time.Second},
-			func(_ context.Context, o reconciler.Options) (reconciler.Outcome, error) {
-				all = append(all, seen{time.Since(start), o.Skip})
-				out, err := answer(len(all))
-				if o.Skip != "" && o.Skip == out.Report.Summary() {
-					out.Ending = reconciler.Reported
-				}
-				return out, err
+			func(context.Context, reconciler.Options) (reconciler.Outcome, error) {
+				all = append(all, time.Since(start))
+				return answer(len(all))
 			})
 		for _, at := range events {
 			time.AfterFunc(at, w.touch)
@@ -47,13 +35,6 @@ func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Out
 		w.react(ctx)
 	})
 	return all
-}
-
-func times(all []seen) (at []time.Duration) {
-	for _, one := range all {
-		at = append(at, one.At)
-	}
-	return at
 }
 
 func always(ending reconciler.Ending) func(int) (reconciler.Outcome, error) {
@@ -105,85 +86,19 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, times(looks(t, c.lasts, c.answer, c.events...)))
+			require.Equal(t, c.want, looks(t, c.lasts, c.answer, c.events...))
 		})
 	}
 }
 
-func failed(subject string) reconciler.Outcome {
-	return reconciler.Outcome{Ending: reconciler.Failed, Report: drift.Report{Differences: []drift.Difference{{Kind: drift.Unstaked, Subject: subject, Found: "has no stake"}}}}
-}
-
-func TestAFailedRepairIsTriedAgainAfterItsPauseOnly(t *testing.T) {
+func TestTheWatcherReconcilesWhenABackoffEnds(t *testing.T) {
 	t.Parallel()
-	one := failed("validator-4").Report.Summary()
-	all := looks(t, 8*time.Second, func(n int) (reconciler.Outcome, error) {
-		if n == 2 { // the event changes nothing: the same drift is left out
-			return reconciler.Outcome{Ending: reconciler.Reported}, nil
-		}
-		return failed("validator-4"), nil
-	}, time.Second)
-	require.Equal(t, []seen{{200 * ms, ""}, {1200 * ms, one}, {2200 * ms, ""}, {6200 * ms, ""}}, all)
-}
-
-func TestAnotherDriftDoesntWaitForTheFailedOne(t *testing.T) {
-	t.Parallel()
-	all := looks(t, 4*time.Second, func(n int) (reconciler.Outcome, error) {
-		if n == 1 {
-			return failed("validator-4"), nil
-		}
-		return failed("validator-5"), nil // whose pauses begin anew
-	}, time.Second)
-	one := failed("validator-4").Report.Summary()
-	require.Equal(t, []seen{{200 * ms, ""}, {1200 * ms, one}, {3200 * ms, ""}}, all)
-}
-
-// tries are the reconciliations that were allowed to repair.
-func tries(all []seen) []seen {
-	return slices.DeleteFunc(slices.Clone(all), func(s seen) bool { return s.Skip != "" })
-}
-
-func longestGap(all []seen) (gap time.Duration) {
-	for i := 1; i < len(all); i++ {
-		gap = max(gap, all[i].At-all[i-1].At)
+	outcomes := []reconciler.Outcome{
+		{Ending: reconciler.Failed},
+		{Ending: reconciler.Reported, Report: drift.Report{Backoff: 13 * time.Second}},
+		{Ending: reconciler.Reported, Report: drift.Report{Backoff: 3 * time.Second}},
+		{Ending: reconciler.AsWanted},
 	}
-	return gap
-}
-
-func TestPausesAfterFailuresAreBounded(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		repair drift.Repair
-		pause  time.Duration
-	}{
-		"a scale-up":           {drift.Repair{Operation: operation.ScaleUp}, 5 * time.Minute},
-		"an upgrade":           {drift.Repair{Operation: operation.Upgrade}, 10 * time.Second},
-		"a pending transition": {drift.Repair{Operation: operation.Roll, Resume: true}, 10 * time.Second},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			all := looks(t, 2*time.Hour, func(int) (reconciler.Outcome, error) {
-				o := failed("validator-4")
-				o.Report.Repair = &c.repair
-				return o, nil
-			})
-			require.Equal(t, c.pause, longestGap(tries(all)))
-			require.Equal(t, 10*time.Second, longestGap(all), "the network is checked during the pause")
-		})
-	}
-}
-
-func TestAnUpgradeDoesNotWaitForThePauseOfAnotherRepair(t *testing.T) {
-	t.Parallel()
-	const due = 40 // the reconciliation that finds the upgrade's height near, during a long pause
-	all := looks(t, time.Hour, func(n int) (reconciler.Outcome, error) {
-		o := failed("validator-4")
-		o.Report.Repair = &drift.Repair{Operation: operation.ScaleUp}
-		if n >= due {
-			o.Report.Repair.Operation = operation.Upgrade
-		}
-		return o, nil
-	})
-	require.NotEmpty(t, all[due-1].Skip)
-	require.Equal(t, seen{At: all[due-1].At + 200*ms}, all[due])
+	got := looks(t, 30*time.Second, func(n int) (reconciler.Outcome, error) { return outcomes[n-1], nil })
+	require.Equal(t, []time.Duration{200 * ms, 2200 * ms, 12_200 * ms, 15_200 * ms}, got)
 }

@@ -35,7 +35,7 @@ func (w *world) settle() {
 	w.do(w.stopNoise)
 	w.endPartitions()
 	w.tracef("> reconcile until the network has settled")
-	w.settling = true
+	w.settling, w.repeats = true, repeats{}
 	defer func() { w.settling = false }()
 	deadline, failures, timeouts, repairs := time.Now().Add(settleLimit+w.slowness()), 0, 0, 0
 	for pause := 3 * time.Second; w.Violation == nil; pause = min(pause+time.Second, 15*time.Second) {

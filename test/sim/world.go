@@ -82,6 +82,7 @@ type world struct {
 	installed bool
 	// settling is true while reconcile runs again and again.
 	settling bool
+	repeats  repeats
 
 	clusters []*member
 	// cluster is the user's current context.
@@ -333,6 +334,9 @@ func (w *world) changed(m *member, c cluster.Change) {
 	case *eventsv1.Event:
 		w.tracef("event %s: %s", o.Reason, o.Note)
 		w.readEvent(o)
+		if o.Reason == "Repairing" {
+			w.checkRepeat(o.Note)
+		}
 		w.checkReportedPods(o.Note)
 	case *unstructured.Unstructured:
 		if c.Resource == cluster.Networks && w.writer != nil && w.leads(m) {

@@ -77,6 +77,8 @@ type Options struct {
 	Now      time.Time
 	// Units are the workloads if no census could be taken; nil if they are unknown.
 	Units *workload.Units
+	// Watching is true for the watcher, which must back off between the runs of a repair.
+	Watching bool
 }
 
 // finder makes one report.
@@ -97,6 +99,8 @@ type finder struct {
 	stops []remedy.Advice
 	// stalled is true when a transition waits for a user.
 	stalled bool
+	// inputs is the digest of the facts; nil until a repair needs it.
+	inputs []byte
 }
 
 // Find compares the network with the facts. The caller has made sure that no run
@@ -135,6 +139,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f.restarts()
 	f.template()
 	f.upgradeDue()
+	f.schedule()
 	if f.Repair != nil {
 		f.Rollout.Other = "reconcile is starting the " + f.Repair.String()
 	} else if o.Upgrades.Trying != "" {
@@ -146,8 +151,8 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 func (f *finder) upgradeDue() {
 	if u := f.o.Upgrades; u.Due {
 		answer := remedy.Text("repair: deploy the upgrade when the nodes halt")
-		if f.defersUpgrade() {
-			answer = retryNote
+		if f.defers(f.resume(operation.Upgrade)) {
+			answer = deferralNote
 		}
 		f.add(UpgradePending, u.Planned, "is due soon", answer)
 	}
@@ -240,6 +245,7 @@ func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 		f.Repair = cmp.Or(f.scaledAway(), f.Repair)
 	}
 	f.upgradeDue()
+	f.schedule()
 	return f.Report, f.Repair != nil
 }
 
@@ -261,6 +267,7 @@ func (f *finder) decide() {
 	if op := f.n.Status.LastOperation; resumes(op) && f.mayFinish(op) {
 		// First: its plan is lost once another operation begins.
 		f.Repair = rest(op)
+		f.defers(f.Repair) // only for the record: the run of a dead holder is always taken over
 		return
 	}
 	r := &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(f.up)}
@@ -279,10 +286,10 @@ func (f *finder) decide() {
 		f.Blocked = f.needsUser(r)
 	case f.onlyNeedsBlocks(r):
 		f.Blocked = remedy.New("no transaction is sent to a halted chain: find the cause with %s", remedy.Doctor())
-	case f.defersMembers(r):
-		f.Blocked = retryNote
 	case r.Changes > f.o.Budget:
 		f.Blocked = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
+	case f.defers(r):
+		f.Blocked = deferralNote
 	default:
 		f.Repair = r
 	}

@@ -3,8 +3,11 @@ package drift
 import (
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/control"
+	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
@@ -40,28 +43,46 @@ type Upgrades struct {
 // run that continues it. Such work is finished under every drift policy.
 func (f *finder) accepted() (next *Repair) {
 	u, next := f.o.Upgrades, f.transitions()
+	roll, upgrade := f.resume(operation.Roll), f.resume(operation.Upgrade)
 	mayRoll := next == nil && f.awaitedCluster() == ""
 	if u.Remaining != "" {
 		answer := remedy.Text("not repaired: check that node and its pod template")
-		if f.defersCompletion() {
-			answer, u.Actionable = retryNote, false
+		if u.Actionable && f.defers(upgrade) {
+			answer, u.Actionable = deferralNote, false
 		} else if u.Actionable {
 			answer = remedy.Text("repair: complete the upgrade")
 		}
 		f.add(UpgradeIncomplete, u.Started, "is incomplete: "+u.Remaining, answer)
 	}
 	urgent, repairable := f.haltHeight()
-	if repairable && mayRoll {
-		next = f.resume(operation.Roll)
+	if repairable && mayRoll && !f.defers(roll) {
+		next = roll
 	}
 	// An upgrade would hold the lock that the roll needs.
-	if u.Due && !urgent && !f.defersUpgrade() || u.Actionable {
-		return f.resume(operation.Upgrade)
+	if u.Due && !urgent && !f.defers(upgrade) || u.Actionable {
+		return upgrade
 	}
-	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) && mayRoll {
-		next = f.resume(operation.Roll)
+	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) && mayRoll && !f.defers(roll) {
+		next = roll
 	}
 	return next
+}
+
+// precedes reports whether accepted work comes before the repair of the members. A halted chain may need
+// its pods back before anything can be proven. Work that was refused takes turns with that repair, which
+// may restore the margin that it lacks.
+func (f *finder) precedes(accepted *Repair) bool {
+	if f.Repair == nil || operation.Of(accepted.Operation).WaitsForHeight {
+		return true
+	}
+	yields := f.lastFailed(accepted.Operation, fault.Refused) && f.backoff(f.Repair) == 0
+	return !f.halted() && !yields
+}
+
+// lastFailed reports whether the last operation is of a type, and has failed with a code.
+func (f *finder) lastFailed(name string, code fault.Code) bool {
+	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
+	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed && stalled != nil && stalled.Reason == code.String()
 }
 
 // transitions reports the pending transitions, and returns the run that continues the first one that can continue.
@@ -79,8 +100,8 @@ func (f *finder) transitions() (next *Repair) {
 				f.stops = append(f.stops, remedy.Text(order.Name(o)+" "+found))
 			}
 			f.stalled = f.stalled || !roster.IsFollower(o)
-		case f.defersTransition(o, t):
-			f.add(TransitionPending, order.Name(o), found, retryNote)
+		case f.defers(f.resume(transition.Of(t).Finisher)):
+			f.add(TransitionPending, order.Name(o), found, deferralNote)
 			f.stalled = f.stalled || !roster.IsFollower(o)
 		case transition.Of(t).Trial && f.upgradeAwaitsUser():
 			f.add(TransitionPending, order.Name(o), found, remedy.Text("deferred until "+f.o.Upgrades.Started+" is applied"))

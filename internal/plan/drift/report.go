@@ -60,6 +60,13 @@ type Report struct {
 	Differences []Difference
 	// Repair is nil when there is nothing to repair or it may not be.
 	Repair *Repair
+	// Work identifies Repair in status.attempts, and Backoff is how long the watcher must wait before it.
+	Work    network.Work
+	Backoff time.Duration
+	// Needed are the operations that reconcile starts now or later.
+	Needed []string
+	// Stalled is the message of such an operation if two runs with the same inputs have not helped.
+	Stalled remedy.Advice
 	// Others is how many validators of others are in consensus, if that was reported before:
 	// it is no drift then.
 	Others int

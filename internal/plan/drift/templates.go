@@ -106,6 +106,8 @@ func (f *finder) delay(waiting roster.Ordinals) (network.RolloutState, remedy.Ad
 			remedy.New("not repaired: a restart would pause the chain; run %s", f.roll(waiting).With(operation.ParamAllowPause, true))
 	case slices.ContainsFunc(waiting, justApplied):
 		return network.RolloutArriving, remedy.Text("deferred until the whole commit is applied")
+	case f.defers(&Repair{Operation: operation.Roll, Wanted: f.Target, Changes: len(waiting)}):
+		return network.RolloutPending, deferralNote
 	}
 	return network.RolloutPending, remedy.None
 }

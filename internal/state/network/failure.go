@@ -29,13 +29,6 @@ func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	return op.Failure
 }
 
-// FailedAlike reports whether two failed operations have failed for the same reason. Without their
-// records, only the step is known.
-func FailedAlike(a, b v1alpha1.Operation) bool {
-	x, y := failureOf(a), failureOf(b)
-	return a.Step == b.Step && (x == nil || y == nil || x.Reason == y.Reason && x.Awaited == y.Awaited && slices.Equal(x.Validators, y.Validators))
-}
-
 // FailedFor reports whether an operation has failed because of a validator. Without a record, only the
 // message has the validator, by its title.
 func FailedFor(op v1alpha1.Operation, name, title string) bool {

@@ -60,21 +60,14 @@ func TestACRDThatPrunesRemediesKeepsTheMessageAndCausesNoWrite(t *testing.T) {
 	require.Equal(t, "run: kubectl rollcall upgrade", network.Advice(n, n.Status.Conditions[0].Message).String())
 }
 
-func TestFailuresAreComparedByTheirReason(t *testing.T) {
+func TestAFailureBelongsToItsOwnOperation(t *testing.T) {
 	t.Parallel()
 	timeout := func(seconds int, awaited, name string) v1alpha1.Operation {
 		return *failedWith(remedy.New("timed out after %ds", seconds), fault.Subject{Awaited: awaited, Validators: []string{name}}).Status.LastOperation
 	}
 	first, other := timeout(61, "signatures", "a"), timeout(61, "a pod", "a")
-	require.True(t, network.FailedAlike(first, timeout(62, "signatures", "a")))
-	require.False(t, network.FailedAlike(first, timeout(61, "signatures", "b")))
-	require.False(t, network.FailedAlike(first, other))
 	require.True(t, network.FailedFor(first, "a", "validator a"))
 
 	other.Token++ // an older release has replaced the operation, and has left the field that it does not know
 	require.False(t, network.FailedFor(other, "a", "validator a"))
-	other.Failure = nil
-	require.True(t, network.FailedAlike(first, other))
-	other.Step = "plan"
-	require.False(t, network.FailedAlike(first, other))
 }

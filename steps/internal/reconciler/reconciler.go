@@ -32,12 +32,16 @@ type Options struct {
 	Settings
 	// Show receives the differences before they are repaired.
 	Show func(drift.Report) error
-	// Skip is the summary of a drift whose repair has just failed: it is not tried.
+	// Skip is the summary of a drift whose repair is not tried, for a caller with a backoff of its own.
 	Skip string
 	// Recorded is kept between the reconciliations of a watcher; nil for a single one.
 	Recorded *Recorded
 	// Watching is true for the frequent reconciliations of a watcher, which read only some Secrets.
 	Watching bool
+}
+
+func (c Options) driftOptions(s *step.Session, is lock.Standing, upgrades drift.Upgrades) drift.Options {
+	return drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades, Now: s.Now(), Watching: c.Watching}
 }
 
 // Ending is how a reconciliation ended.
@@ -79,6 +83,7 @@ func Once(ctx context.Context, s *step.Session, c Options, operate Operate) (Out
 	switch {
 	case err != nil:
 	case repairs:
+		recordAttempt(ctx, s, o.Report.Work)
 		err = repair(ctx, s, c.Settings, operate, &o)
 	case o.Ending == Busy:
 		err = checkKeys(ctx, s, true)
@@ -137,7 +142,9 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	if after.Busy() || after.Info.Token != before.Info.Token || after.Info.Held != before.Info.Held {
 		return busy(after.Line()), nil
 	}
-	o.Report = drift.Find(s.Network, o.found, drift.Options{Budget: c.Budget, Dead: after.Over, Token: after.Info.Token, Upgrades: upgrades, Restarts: restarts, Now: s.Now()})
+	options := c.driftOptions(s, after, upgrades)
+	options.Restarts = restarts
+	o.Report = drift.Find(s.Network, o.found, options)
 	record := func() error { return recordDrift(ctx, s, o.found, o.Report, after.Info.Token) }
 	if err := c.Recorded.unlessRepeated(s, partialView(o.found, o.Report), record); err != nil {
 		if fault.Is(err, fault.LockLost) {
@@ -189,7 +196,7 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 		return o, err
 	}
 	switch {
-	case c.Skip != "" && r.Summary() == c.Skip:
+	case r.Backoff > 0, c.Skip != "" && r.Summary() == c.Skip:
 		o.Ending, o.Message = Reported, "the repair has just failed and is retried later: "+r.Summary()
 		return o, nil
 	case r.Repair == nil:
@@ -221,7 +228,7 @@ func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, i
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", err)
 	}
-	options := drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades, Now: s.Now()}
+	options := c.driftOptions(s, is, upgrades)
 	if unlisted == nil && errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
 		options.Units = units
 	}

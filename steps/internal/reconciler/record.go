@@ -26,8 +26,12 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	review := func(n *v1alpha1.ValidatorNetwork) bool { // of Reconciling and Stalled
 		gaveUp := network.GiveUpRetry(n, s.Now())
 		withdrawn := upgrade.ClearWithdrawn(n, found)
+		reviewed := network.ReviewAttempts(n, r.Needed, r.Stalled)
+		if r.Repair != nil && r.Backoff == 0 { // this saves the write of recordAttempt
+			network.BeginAttempt(n, r.Work)
+		}
 		keys := network.SetKeyMismatch(n, found.KeyFindings(n))
-		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp || keys
+		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp || keys || reviewed
 	}
 	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
 		!network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
@@ -58,6 +62,18 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 		s.Event(ctx, network.Normal, "AsWanted", r.Summary())
 	}
 	return nil
+}
+
+// recordAttempt stores the inputs of a repair that repeats an operation. A failed write must not delay the repair.
+func recordAttempt(ctx context.Context, s *step.Session, w network.Work) {
+	begin := func(n *v1alpha1.ValidatorNetwork) bool { return network.BeginAttempt(n, w) }
+	if !begin(s.Network.DeepCopy()) {
+		return
+	}
+	_, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), begin)
+	if err != nil && !fault.Is(err, fault.LockLost) {
+		s.Log.Warn("cannot record the attempt", "error", err)
+	}
 }
 
 // recordUnreachable makes Ready false when a census has failed because of the chain's nodes: none
