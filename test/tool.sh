@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tool.sh helm3|helm4|actionlint|govulncheck|argocd|tilt|busybox: prints the path of that tool, and installs it into the cache
+# tool.sh helm3|helm4|actionlint|govulncheck|argocd|tilt|prometheus|busybox: prints the path of that tool, and installs it into the cache
 # the first time. With micromamba, Helm and actionlint come from conda-forge. Otherwise a tool is built from its Go module,
 # which takes some minutes. busybox is Debian's static build, for images.
 set -euo pipefail
@@ -11,8 +11,9 @@ actionlint) binary=actionlint version=1.7.12 conda=actionlint module=github.com/
 govulncheck) binary=govulncheck version=1.11.0 conda='' module=golang.org/x/vuln/cmd/govulncheck ;;
 argocd) binary=argocd version=3.4.3 conda=argocd-cli module='' ;;
 tilt) binary=tilt version=0.36.3 conda=tilt module='' ;;
+prometheus) binary=prometheus version=2.34.0 conda=prometheus module='' ;;
 busybox) binary=busybox version=static conda='' module='' ;;
-*) echo "usage: test/tool.sh helm3|helm4|actionlint|govulncheck|argocd|tilt|busybox" >&2; exit 2 ;;
+*) echo "usage: test/tool.sh helm3|helm4|actionlint|govulncheck|argocd|tilt|prometheus|busybox" >&2; exit 2 ;;
 esac
 
 # The cache belongs to the user, so apt's own user could not write to it.

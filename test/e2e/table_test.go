@@ -240,6 +240,9 @@ func publicChainScenarios() []scenario.Group {
 		on(oneNode, publicChain(liveOptions{name: "frozen", jailAfter: 270}),
 			row("frozen-sole-validator", extended, "public-chain alerts transcripts", frozenSoleValidator)),
 		on(noCluster, noNetwork, row("alert-rules", landing, "alerts", alertRules)),
+		on(oneNode, devnet(options{name: "alerts", jailAfter: 72}),
+			row("prometheus-alerts", extended, "alerts", prometheusAlerts).
+				Needs(prometheusBuild, debianPackages("prometheus-alertmanager", "prometheus-alertmanager")).Final()).Alone(),
 	}
 }
 
