@@ -363,7 +363,7 @@ func (o *Options) genesisYAML() (string, error) {
 	return string(text), nil
 }
 
-// overlay merges from into into recursively, and overwrites existing values.
+// overlay merges the second map into the first recursively, and overwrites existing values.
 func overlay(into, from map[string]any) {
 	for k, v := range from {
 		existing, isObject := into[k].(map[string]any)

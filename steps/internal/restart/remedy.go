@@ -56,14 +56,21 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 	case gate.MovedTag(t, unit.Pod) != "":
 		return remedy.New("%s; %s, then run: %s", gate.MovedTag(t, unit.Pod), restoreImage(g.s, first, t, unit.Pod), remedy.Roll(names...))
 	}
-	fix := remedy.FixNode.As("fix the cause").Advice()
-	if worked := transition.Of(t).Returns || t.FromRevision == t.ToRevision; worked && unit.Revision == t.ToRevision && unit.Pod != nil {
-		fix = remedy.New("%s%s", fix, settingsOf(ctx, g.s, u, first))
-	} else if transition.Of(t).Returns {
-		fix = remedy.FixTemplate.As("fix the pod template").Advice()
-	}
 	return remedy.New("if the chain data is damaged, run %s; otherwise %s, then run: %s%s",
-		remedy.Resync(g.s.Order.Name(first)), fix, remedy.Roll(names...), g.unjailHint(ordinals))
+		remedy.Resync(g.s.Order.Name(first)), g.likelyFix(ctx, u, first, unit), remedy.Roll(names...), g.unjailHint(ordinals))
+}
+
+// likelyFix is the repair for a node whose failure has no known cause.
+func (g *Runner) likelyFix(ctx context.Context, u *workload.Units, ordinal int, unit workload.Unit) remedy.Advice {
+	t, fix := g.Pending(ordinal), remedy.FixNode.As("fix the cause").Advice()
+	ranBefore := transition.Of(t).Returns || t.FromRevision == t.ToRevision
+	switch {
+	case ranBefore && unit.Revision == t.ToRevision && unit.Pod != nil:
+		return remedy.New("%s%s", fix, settingsOf(ctx, g.s, u, ordinal))
+	case transition.Of(t).Returns:
+		return remedy.FixTemplate.As("fix the pod template").Advice()
+	}
+	return fix
 }
 
 // restoreImage returns the advice that gives a node the image from before its restart.
