@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/census"
 	"github.com/rollcall-dev/rollcall/internal/fault"
@@ -49,7 +50,9 @@ func (p *proof) poll(ctx context.Context, pulse *step.Pulse) (step.Outcome, erro
 	if p.complete = len(waiting) == 0 && c.Height == p.first; p.complete {
 		waiting = append(waiting, fmt.Sprintf("a block after %d", c.Height))
 	}
-	return step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", c.Height, fault.Several(waiting), c.Takes(blocksLeft))), nil
+	outcome := step.DoneIf(len(waiting) == 0, fmt.Sprintf("at height %d: %s%s", c.Height, fault.Several(waiting), c.Takes(blocksLeft)))
+	samples := slices.ContainsFunc(p.late, func(o int) bool { return p.trials[o] != nil && p.trials[o].Samples() })
+	return outcome.WithProgress(samples && !pulse.HaltSuspected() && !pulse.Idle()), nil
 }
 
 // observeNewMembers compares the validators that have just joined the set with the other members.

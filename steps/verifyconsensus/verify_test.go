@@ -69,3 +69,17 @@ func TestWhatTheVerificationRequires(t *testing.T) {
 		})
 	}
 }
+
+func TestTheTrialOfANewValidatorOutlastsTheTimeLimit(t *testing.T) {
+	t.Parallel()
+	steptest.Run(t, "among late votes", func(t *testing.T, f *steptest.Fake) {
+		justStaked(f, 4)
+		for o, v := range f.Validators {
+			v.Signs = func(height int64) bool { return height%5 != int64(o) && (o < 4 || height >= steptest.Height) }
+		}
+		s := f.Session(t)
+		s.Common.Operation = operation.ScaleUp
+		_, err := verify(t.Context(), s, Config{VerifyTimeout: step.Limit{Floor: 6 * time.Second}, VerifyPoll: time.Second})
+		require.NoError(t, err)
+	})
+}

@@ -117,7 +117,8 @@ func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit
 			return step.Done(), nil
 		}
 		proof = fmt.Sprintf("signed %s up to height %d", c.DescribeStreak(need), c.Height-1)
-		return step.DoneIf(lacks == "", title+" "+lacks), nil
+		samples := trial.Samples() && !pulse.HaltSuspected() && !pulse.Idle()
+		return step.DoneIf(lacks == "", title+" "+lacks).WithProgress(samples), nil
 	})
 	if step.Expired(err, what) {
 		err = s.AskForSigners(err, []int{ordinal})
