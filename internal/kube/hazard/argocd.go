@@ -74,6 +74,32 @@ func applicationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string)
 	return all
 }
 
+// syncOptionsAnnotation has the sync options of one object, separated by commas.
+const syncOptionsAnnotation = "argocd.argoproj.io/sync-options"
+
+// destructiveOptions are the sync options that bypass an apply, and with it the ignored fields.
+var destructiveOptions = []struct{ option, consequence string }{
+	{"Replace=true", "replaces StatefulSet %s, which resumes its rollout and removes Rollcall's annotations"},
+	{"Force=true", "can delete and recreate StatefulSet %s, which stops all of its pods"},
+}
+
+// syncOptions reports the destructive options of a node's StatefulSet and of its Application. object may be nil.
+func (s *search) syncOptions(m manager, object *managerObject, n Node) {
+	ofSet := strings.Split(strings.ReplaceAll(n.Set.Annotations[syncOptionsAnnotation], " ", ""), ",")
+	for _, d := range destructiveOptions {
+		report := func(place string) {
+			message := m.String() + " " + fmt.Sprintf(d.consequence, n.Set.Name)
+			s.add(Finding{Kind: SelfHeal, StopsMembers: !n.Follower, Message: message, Fix: remedy.New("remove %s from %s", d.option, place)})
+		}
+		if slices.Contains(ofSet, d.option) {
+			report("the annotation " + syncOptionsAnnotation + " in the StatefulSet's manifest")
+		}
+		if object != nil && slices.Contains(object.Spec.SyncPolicy.SyncOptions, d.option) {
+			report("its syncPolicy.syncOptions")
+		}
+	}
+}
+
 // argoHealth checks the health checks of the installation that has an Application.
 func (s *search) argoHealth(ctx context.Context, m manager) {
 	object := s.readManager(ctx, m)

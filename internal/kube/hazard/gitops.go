@@ -92,7 +92,11 @@ func (s *search) gitOps(ctx context.Context, n Node) {
 		})
 		return
 	}
-	if s.needsGuard = true; object == nil {
+	s.needsGuard = true
+	if m.managerKind == &application {
+		s.syncOptions(m, object, n)
+	}
+	if object == nil {
 		return
 	}
 	paths := []string{replicasPath, strategyPath}

@@ -114,3 +114,22 @@ func TestAnUnreadableToolIsNoFinding(t *testing.T) {
 	require.Empty(t, r.Findings)
 	require.Len(t, r.Unchecked, 2)
 }
+
+func TestSyncOptionsThatBypassAnApplyAreNamed(t *testing.T) {
+	t.Parallel()
+	set := parallelSet(t, "{containers: [{name: node}]}")
+	set.Annotations = map[string]string{"argocd.argoproj.io/tracking-id": "chain:apps/StatefulSet:ns/x", syncOptionsAnnotation: "Prune=false, Force=true"}
+	clients := fakeCluster(nil)
+	clients.Dynamic = dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), parse[unstructured.Unstructured](t,
+		"{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: chain}, spec: {syncPolicy: {syncOptions: [Replace=true]}}}"))
+	var fixes []string
+	for _, f := range Find(t.Context(), clients, nodesOf(set)).Findings {
+		if f.StopsMembers {
+			fixes = append(fixes, f.Fix.String())
+		}
+	}
+	require.Subset(t, fixes, []string{
+		"remove Replace=true from its syncPolicy.syncOptions",
+		"remove Force=true from the annotation argocd.argoproj.io/sync-options in the StatefulSet's manifest",
+	})
+}

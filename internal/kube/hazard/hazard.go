@@ -85,10 +85,10 @@ func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Findin
 	if release := claim.Annotations["meta.helm.sh/release-name"]; release != "" && !keptByHelm(claim) {
 		return deletes("helm uninstall "+release, retain)
 	}
-	const argoOptions, fluxPrune = "argocd.argoproj.io/sync-options", "kustomize.toolkit.fluxcd.io/prune"
-	if options := claim.Annotations[argoOptions]; claim.Annotations["argocd.argoproj.io/tracking-id"] != "" &&
+	const fluxPrune = "kustomize.toolkit.fluxcd.io/prune"
+	if options := claim.Annotations[syncOptionsAnnotation]; claim.Annotations["argocd.argoproj.io/tracking-id"] != "" &&
 		!strings.Contains(options, "Delete=false") && claim.Annotations[helmPolicy] != "keep" {
-		return deletes("deleting the Argo CD application", annotate(argoOptions+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
+		return deletes("deleting the Argo CD application", annotate(syncOptionsAnnotation+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
 	}
 	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled" {
 		return deletes("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))

@@ -12,7 +12,7 @@ spec:
   matchConditions:
   - expression: has(oldObject.metadata.annotations) && 'rollcall.dev/token' in oldObject.metadata.annotations
     name: managed
-  - expression: has(request.options.fieldManager) && request.options.fieldManager in ['kustomize-controller', 'helm-controller', 'argocd-controller']
+  - expression: 'request.operation == ''DELETE'' ? request.userInfo.username.matches(''argocd-(application-controller|manager)$'') && has(request.options.propagationPolicy) && request.options.propagationPolicy == ''Background'' : has(request.options.fieldManager) ? request.options.fieldManager in [''kustomize-controller'', ''helm-controller'', ''argocd-controller''] : request.userInfo.username.matches(''argocd-(application-controller|manager)$'') || has(object.metadata.annotations) && ''argocd.argoproj.io/tracking-id'' in object.metadata.annotations && !(''rollcall.dev/token'' in object.metadata.annotations)'
     name: gitops-tool
   - expression: '!(has(request.dryRun) && request.dryRun)'
     name: no-dry-run
@@ -24,22 +24,41 @@ spec:
       - v1
       operations:
       - UPDATE
+      - DELETE
       resources:
       - statefulsets
   validations:
-  - expression: '!(''rollcall.dev/hold'' in variables.marks || variables.override == ''restart'') || object.spec == oldObject.spec'
+  - expression: request.operation != 'DELETE'
+    message: recreating this StatefulSet would stop all of its pods; sync without Force=true, or delete it with kubectl if that is intended
+    reason: Forbidden
+  - expression: has(variables.next.metadata.annotations) && 'rollcall.dev/token' in variables.next.metadata.annotations
+    messageExpression: '''replacing this StatefulSet would remove the annotations that protect it; sync without Replace=true, or upgrade without force'' + variables.ifDeleted + '' rollcall.dev/token-'''
+    reason: Forbidden
+  - expression: '!(''rollcall.dev/hold'' in variables.marks || variables.override == ''restart'') || variables.next.spec == oldObject.spec'
     messageExpression: '''Rollcall is replacing a pod of this StatefulSet; the change is accepted afterwards'' + variables.ifDeleted'
     reason: Forbidden
-  - expression: '!(''rollcall.dev/scaled-by'' in variables.marks) || object.spec.replicas >= oldObject.spec.replicas'
-    messageExpression: '''lowering the replicas from '' + string(oldObject.spec.replicas) + '' to '' + string(object.spec.replicas) + '' would stop validators that are in consensus; commit '' + string(oldObject.spec.replicas) + '' replicas, or lower spec.validators of ValidatorNetwork '' + variables.marks[''rollcall.dev/scaled-by''] + variables.ifDeleted'
+  - expression: '!(''rollcall.dev/scaled-by'' in variables.marks) || variables.next.spec.replicas >= oldObject.spec.replicas'
+    messageExpression: '''lowering the replicas from '' + string(oldObject.spec.replicas) + '' to '' + string(variables.next.spec.replicas) + '' would stop validators that are in consensus; commit '' + string(oldObject.spec.replicas) + '' replicas, or lower spec.validators of ValidatorNetwork '' + variables.marks[''rollcall.dev/scaled-by''] + variables.ifDeleted'
     reason: Forbidden
-  - expression: object.spec.updateStrategy.type == oldObject.spec.updateStrategy.type
+  - expression: variables.next.spec.updateStrategy.type == oldObject.spec.updateStrategy.type
     message: Rollcall manages spec.updateStrategy.type; make the tool ignore the field, or change it with kubectl first
     reason: Forbidden
-  - expression: object.spec.template.spec.containers.all(c, !(c.image in variables.outdated) || oldObject.spec.template.spec.containers.exists(old, old.image == c.image))
+  - expression: variables.partitions[1] >= variables.partitions[0] || variables.partitions[1] > 0 && variables.partitions[1] >= variables.next.spec.replicas
+    messageExpression: '''lowering the partition from '' + string(variables.partitions[0]) + '' to '' + string(variables.partitions[1]) + '' would let Kubernetes restart pods without a quorum check; commit the partition '' + string(variables.partitions[0]) + '', make the tool ignore spec.updateStrategy, or change it with kubectl first'''
+    reason: Forbidden
+  - expression: variables.starts[1] == variables.starts[0]
+    messageExpression: '''another spec.ordinals.start would delete pods of this StatefulSet; commit '' + string(variables.starts[0]) + '', or change it with kubectl first'''
+    reason: Forbidden
+  - expression: variables.next.spec.template.spec.containers.all(c, !(c.image in variables.outdated) || oldObject.spec.template.spec.containers.exists(old, old.image == c.image))
     message: a lost pod would get an image that predates the last upgrade of the chain; commit the image of that upgrade
     reason: Forbidden
   variables:
+  - expression: 'request.operation == ''DELETE'' ? oldObject : object'
+    name: next
+  - expression: '[oldObject.spec.updateStrategy, variables.next.spec.updateStrategy].map(s, has(s.rollingUpdate) && has(s.rollingUpdate.partition) ? s.rollingUpdate.partition : 0)'
+    name: partitions
+  - expression: '[oldObject.spec, variables.next.spec].map(s, has(s.ordinals) && has(s.ordinals.start) ? s.ordinals.start : 0)'
+    name: starts
   - expression: oldObject.metadata.annotations
     name: marks
   - expression: '''rollcall.dev/on-delete'' in variables.marks ? variables.marks[''rollcall.dev/on-delete''] : '''''
