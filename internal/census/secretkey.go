@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
@@ -64,12 +65,15 @@ func awaitsArrival(e v1alpha1.RosterEntry) bool {
 }
 
 // signersRecorded reports whether a run has passed the step load-keys. Until then, the roster names no remote signer.
+// A roll or an upgrade proves nothing, because reconcile runs them without that step.
 func signersRecorded(n *v1alpha1.ValidatorNetwork) bool {
 	passed := func(op v1alpha1.Operation) bool {
-		return !slices.Contains([]string{"", "await-height", "acquire-lock", "load-keys"}, op.Step)
+		return !operation.Of(op.Type).Resumes && !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
 	}
-	last := n.Status.LastOperation
-	return last != nil && passed(*last) || slices.ContainsFunc(n.Status.History, passed)
+	if last := n.Status.LastOperation; last != nil && passed(*last) {
+		return true
+	}
+	return slices.ContainsFunc(n.Status.History, passed) || roster.HasAcceptedPlan(n)
 }
 
 // entryOf returns a validator's roster entry, updated by the census.

@@ -20,6 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/kube/pdb"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
+	"github.com/rollcall-dev/rollcall/internal/operation"
 	"github.com/rollcall-dev/rollcall/internal/plan"
 	"github.com/rollcall-dev/rollcall/internal/plan/drift"
 	"github.com/rollcall-dev/rollcall/internal/state/network"
@@ -80,7 +81,7 @@ func TestWhichSecretStallsTheNetwork(t *testing.T) {
 		}, "^$"},
 		"no run has recorded the signers": {func(f *steptest.Fake) {
 			publicOnly(f)
-			f.Network.Status.History = nil
+			f.Network.Status.History[0].Type = operation.Roll
 		}, "^$"},
 		"a pending rotation": {func(f *steptest.Fake) {
 			otherKey(f)
@@ -98,7 +99,7 @@ func TestWhichSecretStallsTheNetwork(t *testing.T) {
 		}, "^$"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			f.Network.Status.History = []v1alpha1.Operation{{Step: "save-state"}}
+			f.Network.Status.History = []v1alpha1.Operation{{Type: operation.Unjail, Step: "save-state"}}
 			c.change(f)
 			s := f.Session(t)
 			observeKeys(t, s, Options{})
