@@ -31,7 +31,7 @@ var irreversible = map[string][]string{
 
 	// A write that needs a majority of the member clusters.
 	"internal/kube":          {"Majority"},
-	"internal/state/lock":    {"Held.majority", "Lock.enough", "Lock.take", "terms.outvoted"},
+	"internal/state/lock":    {"Held.majority", "Lock.requireQuorum", "Lock.take", "requirements.coversOlderLists"},
 	"internal/state/network": {"Store.checkMajority", "Store.conclude", "record.durable", "record.unshared"},
 }
 

@@ -1,5 +1,6 @@
-// Package laggard remembers which member clusters did not respond in time, so that a lost cluster
-// delays one request of the lock or the store instead of all. It never affects what counts as a majority.
+// Package laggard tracks the member clusters that did not respond in time. An unreachable cluster then delays
+// only the first request for the lock or the ValidatorNetwork, not every request. It never affects what counts
+// as a majority.
 package laggard
 
 import (
@@ -14,13 +15,14 @@ import (
 // Set is the member clusters that are still queried, but not waited for. The zero value is empty.
 type Set struct{ late sync.Map }
 
-// Has reports whether a cluster has missed a response, and has given none in time since.
+// Has reports whether a cluster was late, and has not responded in time since.
 func (s *Set) Has(cluster string) bool {
 	_, late := s.late.Load(cluster)
 	return late
 }
 
-// Gather is kube.Gather that does not spend the grace period from enough on the set's clusters.
+// Gather calls ask for all clusters concurrently, like kube.Gather. Once the responses suffice, enough returns
+// a grace period for the rest. Gather skips that period if only clusters in s are pending, and updates s.
 func Gather[T any](ctx context.Context, s *Set, limit time.Duration, clusters []string, ask func(context.Context, string) T, enough func([]T) <-chan time.Time) (got []T) {
 	type answer struct {
 		cluster string

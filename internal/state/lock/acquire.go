@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// How a holding may end; the values are the CRD's.
+// The ways in which a hold of the lock can end. The CRD defines these values.
 const (
 	endReleased = "Released"
 	endExpired  = "Expired"
@@ -27,25 +27,22 @@ const (
 	endForced   = "Forced"
 )
 
-// reportEvery is how often a waiter says whom it waits for.
+// reportEvery is how often a waiting run logs the lock's holder.
 const reportEvery = 15 * time.Second
 
-// patience is how many tries a lost race or an API in trouble is worth beyond wait.
-const patience = 5
+// maxQuickRetries is how often Acquire retries a lost race or a transient API error, even if its wait is over.
+const maxQuickRetries = 5
 
-// errContended is a race for a free lock that another run won.
+// errContended means that another run won the race for a free lock.
 var errContended = errors.New("another run acquired the lock first")
 
-// Acquire takes the lock. With wait zero it tries once; else it waits that long
-// for the holder to end, and says regularly whom it waits for. Lost races and
-// short API troubles are tried again in both cases.
+// Acquire takes the lock for this run (a Workflow, Job or Pod). If another run holds it, Acquire waits for at
+// most wait, and logs the holder regularly. Lost races and transient API errors are retried even if wait is
+// zero. If this run already holds the lock, Acquire returns the existing hold.
 //
-// For a run that holds the lock already, it returns that holding.
-//
-// Errors are fault.LockBusy with a *BusyError that tells all about the holder,
-// fault.Transient when too few clusters answer, and fault.Config when a retry
-// can't help (a right is missing, the namespace is being deleted, the member
-// list is not the one in force).
+// The error is fault.LockBusy with a *BusyError that describes the holder, fault.Transient if too few clusters
+// respond, or fault.Config if a retry cannot help: a permission is missing, the namespace is being deleted, or
+// this run's list of member clusters is outdated.
 func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "acquire lock %s: this run has no UID", l.name)
@@ -53,7 +50,8 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 	start := l.clock.Now()
 	w := l.newWaiter(ctx)
 	defer w.stop()
-	tries := retry.WithMaxRetries(patience, retry.WithJitterPercent(50, retry.WithCappedDuration(time.Second, retry.NewExponential(50*time.Millisecond))))
+	backoff := retry.WithCappedDuration(time.Second, retry.NewExponential(50*time.Millisecond))
+	tries := retry.WithMaxRetries(maxQuickRetries, retry.WithJitterPercent(50, backoff))
 	var busy *Info
 	for {
 		held, info, err := l.try(ctx)
@@ -69,7 +67,7 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 		case err != nil && !errors.Is(err, errContended) && !fault.Is(err, fault.Transient):
 			return nil, err
 		case err != nil:
-			// A race or a trouble, not a holder: worth a few quick tries of its own.
+			// A lost race or a transient error has its own retry budget, independent of wait.
 			if d, stop := tries.Next(); !stop {
 				pause = d
 				break
@@ -92,13 +90,13 @@ func (l *Lock) Acquire(ctx context.Context, wait time.Duration) (*Held, error) {
 	}
 }
 
-// gaveUp explains a try that ended in trouble or in one lost race too many.
+// gaveUp returns the error of an Acquire that has used up its retries. busy is the last holder seen, if any.
 func (l *Lock) gaveUp(ctx context.Context, busy *Info, waited time.Duration, err error) error {
 	if errors.Is(err, errContended) {
 		if info, ierr := l.Inspect(ctx); ierr == nil && info.Held {
 			return l.refusal(&info, waited)
 		}
-		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, patience).Hint("%s", remedy.CommandAgain)
+		return fault.New(fault.LockBusy, "acquire lock %s: %w, %d times in a row", l.name, err, maxQuickRetries).Hint("%s", remedy.CommandAgain)
 	}
 	if busy != nil {
 		return fmt.Errorf("acquire lock %s: %w; last seen: %s", l.name, err, busy.line())
@@ -113,17 +111,17 @@ func (l *Lock) interrupted(busy *Info, err error) error {
 	return fmt.Errorf("acquire lock %s: %w", l.name, err)
 }
 
-// claim is what a contender may do with one cluster's lock.
+// claim is the decision whether this run may take the lock in one cluster.
 type claim struct {
 	view
-	take   bool   // free, ours, or its holder is over
-	ours   bool   // our run's, whatever the token
-	ending string // how the holding ended that a take ends
-	why    string
+	take   bool   // the lock is free, belongs to this run, or its hold has ended
+	ours   bool   // this run holds the lock, with any token
+	ending string // how the previous hold ended, if taking the lock is a takeover
+	why    string // the reason for the takeover, for the log and the lock's history
 }
 
-// claimOn decides about one answer. It asks for the holder's run last, because
-// that is a request.
+// claimOn decides whether this run may take one cluster's lock. It checks last whether the holder's run still
+// exists, because that needs a request. runs caches those results by UID.
 func (l *Lock) claimOn(ctx context.Context, v view, runs map[string]runState) claim {
 	c := claim{view: v}
 	switch {
@@ -134,9 +132,9 @@ func (l *Lock) claimOn(ctx context.Context, v view, runs map[string]runState) cl
 		c.take, c.ours = true, true
 	case v.leftover:
 		c.take, c.ending, c.why = true, v.endedAs, "other member clusters show that the holding has ended"
-	case v.still >= ttlOf(v.lock):
+	case v.unchangedFor >= ttlOf(v.lock):
 		c.take, c.ending = true, endExpired
-		c.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s", span(v.still), span(ttlOf(v.lock)))
+		c.why = fmt.Sprintf("the lock was not renewed for %s; its TTL is %s", formatDuration(v.unchangedFor), formatDuration(ttlOf(v.lock)))
 	default:
 		uid := v.lock.Spec.Holder.Run.UID
 		r, asked := runs[uid]
@@ -155,14 +153,14 @@ func ttlOf(o *v1alpha1.DeploymentLock) time.Duration {
 	return time.Duration(o.Spec.TTLSeconds) * time.Second
 }
 
-// try makes one attempt. It returns a Held, or an Info about who is in the way,
-// or an error.
+// try makes one attempt to acquire the lock. It returns the new hold, a description of the run that holds the
+// lock, or an error.
 func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
 	views := l.readAll(ctx, l.members)
-	if err := l.enough(views); err != nil {
+	if err := l.requireQuorum(views); err != nil {
 		return nil, nil, err
 	}
-	required, err := l.termsFor(ctx, views)
+	required, err := l.requirementsFor(ctx, views)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -183,11 +181,13 @@ func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
 	for _, v := range required.retired {
 		retired = append(retired, l.claimOn(ctx, v, runs))
 	}
-	switch free := required.outvoted(slices.Concat(claims, retired)); {
-	case takeable < required.need, !free && len(answered(required.retired)) == len(required.retired):
+	olderListsFree := required.coversOlderLists(slices.Concat(claims, retired))
+	allRetiredAnswered := len(answered(required.retired)) == len(required.retired)
+	switch {
+	case takeable < required.need, !olderListsFree && allRetiredAnswered:
 		info := l.info(slices.Concat(views, required.retired))
 		return nil, &info, nil
-	case !free:
+	case !olderListsFree:
 		return nil, nil, l.unanswered("clusters leaving the member list", required.retired, "a majority of the previous list must respond once")
 	}
 	token, err := l.nextToken(ctx, slices.Concat(views, required.retired))
@@ -198,8 +198,8 @@ func (l *Lock) try(ctx context.Context) (*Held, *Info, error) {
 	return h, nil, err
 }
 
-// enough reports the clusters that gave no answer when they are too many.
-func (l *Lock) enough(views []view) error {
+// requireQuorum returns an error unless a majority of distinct member clusters has responded.
+func (l *Lock) requireQuorum(views []view) error {
 	if err := l.distinct(); err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (l *Lock) enough(views []view) error {
 	return l.unanswered("member clusters", views, fmt.Sprintf("%d are required", l.quorum()))
 }
 
-// unanswered names every cluster that gave no answer, and why.
+// unanswered returns an error that lists each cluster that did not respond, with the cause.
 func (l *Lock) unanswered(what string, views []view, need string) error {
 	var errs []error
 	code := fault.Transient
@@ -222,13 +222,13 @@ func (l *Lock) unanswered(what string, views []view, need string) error {
 			errs = append(errs, v.err)
 		}
 		if v.err != nil && !fault.Is(v.err, fault.Transient) {
-			code = fault.CodeOf(v.err) // no use in trying again
+			code = fault.CodeOf(v.err) // a retry cannot help
 		}
 	}
 	return fault.New(code, "%d of %d %s did not respond, %s", len(errs), len(views), what, need).Wrap(errors.Join(errs...))
 }
 
-// nextToken is above every token that any reached cluster or the network knows.
+// nextToken returns a fencing token above those in the responding clusters and in the ValidatorNetwork.
 func (l *Lock) nextToken(ctx context.Context, views []view) (int64, error) {
 	var top int64
 	for _, v := range answered(views) {
@@ -246,20 +246,21 @@ func (l *Lock) nextToken(ctx context.Context, views []view) (int64, error) {
 	return top + 1, nil
 }
 
-// reenter returns the holding that this run has already, after writing the
-// present step, host and pod into it; nil when it has none. While clusters that
-// give no answer could prove such a holding, it is an error: a new acquisition
-// would overwrite it, and could end without either.
-func (l *Lock) reenter(ctx context.Context, claims []claim, p terms) (*Held, error) {
-	if p.founding {
+// reenter renews and returns the hold that this run already has; nil if it has none. The renewal records the
+// current step, host and pod.
+//
+// It fails if the run might hold a majority together with the clusters that did not respond. A new acquisition
+// would overwrite that hold, and might then fail, leaving the run without the lock.
+func (l *Lock) reenter(ctx context.Context, claims []claim, required requirements) (*Held, error) {
+	if required.founding {
 		return nil, nil
 	}
 	var views []view
-	silent := 0
+	unreachable := 0
 	for _, c := range claims {
 		views = append(views, c.view)
 		if c.err != nil {
-			silent++
+			unreachable++
 		}
 	}
 	for _, token := range tokens(claims) {
@@ -268,13 +269,13 @@ func (l *Lock) reenter(ctx context.Context, claims []claim, p terms) (*Held, err
 			if c.ours && c.lock.Spec.Token == token {
 				h.clusters[c.m].lock = c.lock
 				n++
-				if c.still < ttlOf(c.lock) {
+				if c.unchangedFor < ttlOf(c.lock) {
 					fresh++
 				}
 			}
 		}
 		switch q := l.quorum(); {
-		case n < q && fresh+silent >= q:
+		case n < q && fresh+unreachable >= q:
 			return nil, l.unanswered("member clusters", views, fmt.Sprintf("%d confirm that this run holds lock %s, %d are required to continue", n, h.ID(), q))
 		case n < q:
 			continue
@@ -291,7 +292,7 @@ func (l *Lock) reenter(ctx context.Context, claims []claim, p terms) (*Held, err
 	return nil, nil
 }
 
-// tokens of this run's own claims, highest first.
+// tokens returns the distinct tokens with which this run holds the lock, highest first.
 func tokens(claims []claim) []int64 {
 	var ts []int64
 	for _, c := range claims {
@@ -304,14 +305,14 @@ func tokens(claims []claim) []int64 {
 	return slices.Compact(ts)
 }
 
-// takeMembers writes the token into the members in sorted order, so that contenders meet in the same
-// cluster first, and stops as soon as it cannot win any more. After the first success it writes to
-// the others at once, unless the member list is new.
-func (l *Lock) takeMembers(ctx context.Context, h *Held, claims []claim, p terms) (touched []*member, taken []claim, lost []error) {
+// takeMembers writes this run's hold to the member clusters. It uses their sorted order, so that competing
+// runs conflict in the first cluster, and stops when it can no longer win enough of them. After the first
+// success it writes to the rest concurrently, unless the member list is new.
+func (l *Lock) takeMembers(ctx context.Context, h *Held, claims []claim, required requirements) (touched []*member, taken []claim, lost []error) {
 	left := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.take })
-	for len(left) > 0 && len(taken)+len(left) >= p.need {
+	for len(left) > 0 && len(taken)+len(left) >= required.need {
 		batch := left[:1]
-		if len(taken) > 0 && !p.founding {
+		if len(taken) > 0 && !required.founding {
 			batch = left
 		}
 		left = left[len(batch):]
@@ -319,33 +320,36 @@ func (l *Lock) takeMembers(ctx context.Context, h *Held, claims []claim, p terms
 		var writes sync.WaitGroup
 		for i, c := range batch {
 			writes.Go(func() {
-				o, sent, err := c.m.swap(ctx, c.lock, l.acquisition(c, p, h.token))
-				if errs[i] = err; err == nil {
+				o, sent, err := c.m.swap(ctx, c.lock, l.acquisition(c, required, h.token))
+				errs[i] = err
+				if err == nil {
 					h.clusters[c.m].lock, h.clusters[c.m].sent = o, sent
 				}
 			})
 		}
 		writes.Wait()
 		for i, c := range batch {
-			if touched = append(touched, c.m); errs[i] != nil {
+			touched = append(touched, c.m)
+			if errs[i] != nil {
 				lost = append(lost, errs[i])
 				continue
 			}
-			if taken = append(taken, c); c.ending != "" && !c.leftover {
-				l.log.Info("took over the lock", "id", h.ID(), "cluster", c.m.name, "from", who(*c.lock.Spec.Holder), "because", c.why)
+			taken = append(taken, c)
+			if c.ending != "" && !c.leftover {
+				l.log.Info("took over the lock", "id", h.ID(), "cluster", c.m.name, "from", describeHolder(*c.lock.Spec.Holder), "because", c.why)
 			}
 		}
 	}
 	return touched, taken, lost
 }
 
-// take acquires the lock with a token. A run that loses gives back what it took.
-func (l *Lock) take(ctx context.Context, claims, retired []claim, p terms, token int64) (*Held, error) {
+// take acquires the lock with a token. If it wins too few clusters, it releases those that it has taken.
+func (l *Lock) take(ctx context.Context, claims, retired []claim, required requirements, token int64) (*Held, error) {
 	h := l.holding(token)
-	touched, taken, lost := l.takeMembers(ctx, h, claims, p)
+	touched, taken, lost := l.takeMembers(ctx, h, claims, required)
 	won := len(taken)
 	for _, c := range retired {
-		if won < p.need || !c.take {
+		if won < required.need || !c.take {
 			continue
 		}
 		if _, _, err := c.m.swap(ctx, c.lock, l.retirement(c, token)); err != nil {
@@ -354,11 +358,11 @@ func (l *Lock) take(ctx context.Context, claims, retired []claim, p terms, token
 		}
 		taken = append(taken, c)
 	}
-	if won >= p.need && p.outvoted(taken) {
-		if !p.founding {
+	if won >= required.need && required.coversOlderLists(taken) {
+		if !required.founding {
 			return h, nil
 		}
-		// From here on the list is in force: the first renewal says so.
+		// The new member list is now in effect. The first renewal records that.
 		switch err := h.renew(ctx); {
 		case err == nil:
 			return h, nil
@@ -368,24 +372,25 @@ func (l *Lock) take(ctx context.Context, claims, retired []claim, p terms, token
 			lost = append(lost, err)
 		}
 	}
-	l.giveBack(ctx, touched, token)
+	l.releasePartial(ctx, touched, token)
 	if len(lost) == 0 {
 		return nil, errContended
 	}
 	for _, err := range lost {
-		// What a retry can't help is worth more words than a lost race.
-		if !errors.Is(err, errContended) && !errors.Is(err, errMoved) {
+		// Prefer any other error to a lost race, because a retry may not fix it.
+		if !errors.Is(err, errContended) && !errors.Is(err, errConflict) {
 			return nil, err
 		}
 	}
 	return nil, errContended
 }
 
-// acquisition writes our holding over what c saw. Anything else than what c saw
-// is a lost race, except our own write whose answer was lost. An acquisition that
-// founds a member list leaves the older one recorded, which stays in force until
-// everything is won.
-func (l *Lock) acquisition(c claim, p terms, token int64) change {
+// acquisition returns the change that records this run as the holder. If the object has changed since c was
+// read, the race is lost, unless the change is this run's own write whose response was lost.
+//
+// An acquisition that introduces a new member list keeps the previous list in the object. That list stays in
+// effect until all required clusters are won.
+func (l *Lock) acquisition(c claim, required requirements, token int64) change {
 	return func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {
 		case heldBy(now, l.holder.Run.UID, token):
@@ -395,11 +400,11 @@ func (l *Lock) acquisition(c claim, p terms, token int64) change {
 		}
 		o := draft(now)
 		if c.ending != "" {
-			end(o, c.ending, who(l.holder)+": "+c.why, l.wall())
+			end(o, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
 		}
 		older := o.Spec
 		l.write(o, token)
-		if p.founding {
+		if required.founding {
 			o.Spec.Generation, o.Spec.Members, o.Spec.FoundingGeneration = older.Generation, older.Members, l.generation
 		}
 		return o, nil
@@ -413,7 +418,7 @@ func same(a, b *v1alpha1.DeploymentLock) bool {
 	return a.UID == b.UID && a.ResourceVersion == b.ResourceVersion
 }
 
-// write makes o our holding with token.
+// write sets the spec of o to a new hold of this run.
 func (l *Lock) write(o *v1alpha1.DeploymentLock, token int64) {
 	now := metav1.NewMicroTime(l.wall())
 	holder := l.holder
@@ -423,8 +428,8 @@ func (l *Lock) write(o *v1alpha1.DeploymentLock, token int64) {
 	}
 }
 
-// retirement tells a cluster that left the member list, so that runs with the
-// old list are refused.
+// retirement returns the change that records the new member list in a cluster that has left it, so that runs
+// with the previous list are refused.
 func (l *Lock) retirement(c claim, token int64) change {
 	return func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 		switch {
@@ -434,15 +439,15 @@ func (l *Lock) retirement(c claim, token int64) change {
 			return nil, errContended
 		}
 		o := draft(now)
-		end(o, c.ending, who(l.holder)+": "+c.why, l.wall())
+		end(o, c.ending, describeHolder(l.holder)+": "+c.why, l.wall())
 		o.Spec.Token, o.Spec.Generation, o.Spec.Members, o.Spec.FoundingGeneration = token, l.generation, l.names, 0
 		return o, nil
 	}
 }
 
-// giveBack frees what a loser took. A cluster that doesn't answer keeps it
-// until the run is over or the TTL is.
-func (l *Lock) giveBack(ctx context.Context, members []*member, token int64) {
+// releasePartial releases the clusters that a failed acquisition has taken. A cluster that does not respond
+// stays locked until this run ends or the TTL expires.
+func (l *Lock) releasePartial(ctx context.Context, members []*member, token int64) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*l.requestTimeout())
 	defer cancel()
 	each(ctx, members, func(ctx context.Context, m *member) error {
@@ -465,8 +470,8 @@ func (l *Lock) giveBack(ctx context.Context, members []*member, token int64) {
 	}, func([]error) <-chan time.Time { return nil })
 }
 
-// who names a holder in one line.
-func who(h v1alpha1.Holder) string {
+// describeHolder returns a holder's user, host, pod and run in one line.
+func describeHolder(h v1alpha1.Holder) string {
 	s := cmp.Or(h.User, "unknown user")
 	if h.Host != "" {
 		s += "@" + h.Host

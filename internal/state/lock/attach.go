@@ -13,10 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Attach finds the holding that an earlier step of the same run acquired. It
-// only reads; the first renewal of Keep, or the first Check, makes it this
-// step's. Errors are fault.LockLost, saying who took the lock or how it ended,
-// and fault.Transient or fault.Config when that can't be found out.
+// Attach finds the hold that an earlier step of the same run acquired. It only reads: the first renewal by
+// Keep or Check records this step as the holder. The error is fault.LockLost with the new holder or the way
+// the hold ended, or fault.Transient or fault.Config if the lock's state cannot be determined.
 func (l *Lock) Attach(ctx context.Context) (*Held, error) {
 	if l.holder.Run.UID == "" {
 		return nil, fault.New(fault.Config, "attach to lock %s: this run has no UID", l.name)
@@ -24,7 +23,7 @@ func (l *Lock) Attach(ctx context.Context) (*Held, error) {
 	var h *Held
 	err := retry.Do(ctx, retry.WithMaxDuration(l.renewal(), l.retries()), func(ctx context.Context) error {
 		views := l.readAll(ctx, l.members)
-		if err := l.enough(views); err != nil {
+		if err := l.requireQuorum(views); err != nil {
 			return onlyTransient(err)
 		}
 		var err error
@@ -40,8 +39,9 @@ func (l *Lock) Attach(ctx context.Context) (*Held, error) {
 func (l *Lock) attach(views []view) (*Held, error) {
 	var claims []claim
 	for _, v := range answered(views) {
-		ours := v.lock != nil && v.lock.Spec.Holder != nil && v.lock.Spec.Holder.Run.UID == l.holder.Run.UID &&
-			v.lock.Spec.FoundingGeneration == 0 // of an acquisition that isn't complete
+		held := v.lock != nil && v.lock.Spec.Holder != nil
+		ours := held && v.lock.Spec.Holder.Run.UID == l.holder.Run.UID &&
+			v.lock.Spec.FoundingGeneration == 0 // otherwise the acquisition is incomplete
 		claims = append(claims, claim{view: v, ours: ours})
 	}
 	ts := tokens(claims)
@@ -49,26 +49,26 @@ func (l *Lock) attach(views []view) (*Held, error) {
 		ts = []int64{l.lastToken(views)}
 	}
 	h := l.holding(ts[0])
-	var stands []answer
+	var answers []answer
 	for _, c := range claims {
 		s := answer{ours: c.ours && c.lock.Spec.Token == h.token, lock: c.lock}
 		if s.ours {
 			h.clusters[c.m].lock = c.lock
 		}
-		stands = append(stands, s)
+		answers = append(answers, s)
 	}
 	for _, v := range views {
 		if v.err != nil {
-			stands = append(stands, answer{err: v.err})
+			answers = append(answers, answer{err: v.err})
 		}
 	}
-	if err := h.majority(stands); err != nil {
+	if err := h.majority(answers); err != nil {
 		return nil, err
 	}
 	return h, nil
 }
 
-// lastToken that this run held, as far as the locks remember.
+// lastToken returns this run's most recent token in the lock's history; 0 if there is none.
 func (l *Lock) lastToken(views []view) int64 {
 	for _, v := range answered(views) {
 		if v.lock == nil {
@@ -83,14 +83,15 @@ func (l *Lock) lastToken(views []view) int64 {
 	return 0
 }
 
-// lostTo explains a loss from the lock as it is now; nil means it was deleted.
+// lostTo returns the error that explains how the lock was lost. now is the current object; nil if it was
+// deleted.
 func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
 	again := remedy.New("%s; completed work is not repeated", remedy.CommandAgain)
 	what := "lock " + h.ID()
 	if h.token == 0 {
 		what = "lock " + h.l.name
 	}
-	p := h.traceIn(now)
+	p := h.historyEntry(now)
 	switch {
 	case now == nil:
 		return fault.New(fault.LockLost, "%s: the DeploymentLock was deleted while this run held it, possibly with its namespace", what).Hint("%s", again)
@@ -100,15 +101,15 @@ func (h *Held) lostTo(now *v1alpha1.DeploymentLock) error {
 	case now.Spec.Holder == nil:
 		return fault.New(fault.LockLost, "%s %s", what, ended(*p)).Hint("%s", again)
 	case p == nil:
-		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", what, who(*now.Spec.Holder),
+		return fault.New(fault.LockLost, "%s is held by %s for %s, ID %s", what, describeHolder(*now.Spec.Holder),
 			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint("%s", again)
 	default:
-		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", what, ended(*p), who(*now.Spec.Holder),
+		return fault.New(fault.LockLost, "%s %s; it is now held by %s for %s, ID %s", what, ended(*p), describeHolder(*now.Spec.Holder),
 			cmp.Or(now.Spec.Holder.Operation, "an unknown operation"), ID(h.l.name, now.Spec.Token)).Hint("%s", again)
 	}
 }
 
-// ended tells how a holding ended.
+// ended describes how a previous hold ended.
 func ended(p v1alpha1.PreviousHolder) string {
 	at := ""
 	if p.EndedAt != nil {

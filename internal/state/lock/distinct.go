@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// identify decodes a member's response. It fails if another member has returned the same object, so that
-// one cluster never counts twice toward a majority.
+// identify decodes the lock object that a member cluster returned. It fails if another member returned the
+// same object, so that one cluster never counts twice toward a majority.
 func (m *member) identify(u *unstructured.Unstructured) (*v1alpha1.DeploymentLock, error) {
 	l := m.lock
 	if u.GetUID() == "" || !slices.Contains(l.names, m.name) { // a leaving member may have been renamed
@@ -28,7 +28,7 @@ func (m *member) identify(u *unstructured.Unstructured) (*v1alpha1.DeploymentLoc
 	return decode(u)
 }
 
-// distinct returns an error once two members have turned out to be one cluster.
+// distinct returns an error if identify has found two members that are the same cluster.
 func (l *Lock) distinct() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,8 +13,8 @@ func (s Standing) Overdue(now time.Time) bool {
 	return s.Busy() && (at == nil || now.Sub(at.Time).Abs() > s.Info.TTL*2/5)
 }
 
-// AwaitExpiry waits until the current holding has not been renewed for its TTL, after which Acquire
-// on the same Lock takes it over. It returns false as soon as the holder renews or ends.
+// AwaitExpiry waits until the current holder has not renewed the lock for a full TTL. Acquire on the same Lock
+// then takes it over. AwaitExpiry returns false as soon as the holder renews, releases or terminates.
 func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 	w := l.newWaiter(ctx)
 	defer w.stop()
@@ -25,7 +25,8 @@ func (l *Lock) AwaitExpiry(ctx context.Context) (expired bool, err error) {
 	answered := l.clock.Now()
 	for now := first; ; now, err = l.Look(ctx) {
 		switch i := now.Info; {
-		// A new wait would count the TTL from its own start. The next answer shows any renewal.
+		// Tolerate transient errors: a new wait would restart the TTL, and the next response reveals any
+		// renewal.
 		case fault.Is(err, fault.Transient) && l.clock.Since(answered) < first.Info.TTL:
 		case err != nil:
 			return false, err

@@ -15,31 +15,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// ForceUnlock ends the holding with that id, whoever has it. The token goes up,
-// so that the holder is fenced even before anybody else comes. The lock keeps
-// who did it and why, and the namespace gets an Event.
+// ForceUnlock ends the hold with the given ID, regardless of which run has it. It raises the fencing token, so
+// that the holder is fenced even before another run acquires the lock. It records the user and the reason in
+// the lock's history and in an Event.
 //
-// Unlocking a holding that was forced open already is success. Errors are
-// fault.Config for a missing reason or an id that is not the present holding's,
-// and fault.Transient when no majority of the clusters could be reached.
+// Repeating a force-unlock succeeds. The error is fault.Config for a missing reason or an ID other than the
+// current hold's, and fault.Transient if no majority of the clusters is reachable.
 func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	token, err := l.parseID(id)
 	if err != nil {
 		return err
 	}
-	if reason = strings.TrimSpace(reason); reason == "" {
+	reason = strings.TrimSpace(reason)
+	if reason == "" {
 		return fault.New(fault.Config, "force-unlock %s: a reason is required for the lock's audit trail", id)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*l.requestTimeout())
 	defer cancel()
 	views := l.readAll(ctx, l.members)
-	if err := l.enough(views); err != nil {
+	if err := l.requireQuorum(views); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
 	info := l.info(views)
+	alreadyForced := len(info.Previous) > 0 && info.Previous[0].Token == token && info.Previous[0].Ending == endForced
 	switch {
 	case info.Held && info.Token == token:
-	case !info.Held && len(info.Previous) > 0 && info.Previous[0].Token == token && info.Previous[0].Ending == endForced:
+	case !info.Held && alreadyForced:
 		return nil
 	default:
 		return fault.New(fault.Config, "force-unlock %s: the ID does not match the current holder: %s", id, info.line())
@@ -48,18 +49,18 @@ func (l *Lock) ForceUnlock(ctx context.Context, id, reason string) error {
 	if err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	by := who(l.holder) + ": " + reason
+	by := describeHolder(l.holder) + ": " + reason
 	if err := l.force(ctx, token, next, by); err != nil {
 		return fmt.Errorf("force-unlock %s: %w", id, err)
 	}
-	l.log.Warn("lock was force-unlocked", "id", id, "from", who(info.Holder), "by", by)
+	l.log.Warn("lock was force-unlocked", "id", id, "from", describeHolder(info.Holder), "by", by)
 	l.event(ctx, fmt.Sprintf("%s was force-unlocked while held by %s for %s; unlocked by %s",
-		id, who(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), by))
+		id, describeHolder(info.Holder), cmp.Or(info.Holder.Operation, "an unknown operation"), by))
 	return nil
 }
 
-// force raises the token in every cluster, also where the lock doesn't exist yet:
-// the holding may be an acquisition under way that would create it there.
+// force raises the token in every cluster. It creates the object where it is missing, because the holder may
+// still be acquiring the lock and would otherwise create it there.
 func (l *Lock) force(ctx context.Context, token, next int64, by string) error {
 	errs := each(ctx, l.members, func(ctx context.Context, m *member) error {
 		o, err := m.get(ctx)
@@ -69,7 +70,7 @@ func (l *Lock) force(ctx context.Context, token, next int64, by string) error {
 		_, _, err = m.swap(ctx, o, func(now *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 			o := draft(now)
 			if o.Spec.Token > token {
-				return nil, nil // nothing of that holding is left here
+				return nil, nil // this cluster is already past that hold
 			}
 			end(o, endForced, by, l.wall())
 			o.Spec.Token = next
@@ -89,14 +90,16 @@ func (l *Lock) force(ctx context.Context, token, next int64, by string) error {
 	return nil
 }
 
-// event tells the namespace of the first cluster that takes it. The audit entry
-// is in the lock already, so a missing right to write Events is only logged.
+// event records an Event in the first cluster that accepts it. A failure is only logged, because the lock's
+// history already has the audit entry.
 func (l *Lock) event(ctx context.Context, message string) {
 	var errs []error
 	for _, m := range l.members {
 		err := m.clients.Record(ctx, kube.Event{
-			Regarding: corev1.ObjectReference{APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.LockKind.Kind, Name: l.name, Namespace: m.clients.Namespace},
-			Type:      corev1.EventTypeWarning, Reason: "ForceUnlocked", Action: "force-unlock", Note: message,
+			Regarding: corev1.ObjectReference{
+				APIVersion: v1alpha1.GroupVersion.String(), Kind: v1alpha1.LockKind.Kind, Name: l.name, Namespace: m.clients.Namespace,
+			},
+			Type: corev1.EventTypeWarning, Reason: "ForceUnlocked", Action: "force-unlock", Note: message,
 		}, l.wall())
 		if err == nil {
 			return

@@ -16,7 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Held is a lock that this run holds, or held. It is safe for concurrent use.
+// Held is one hold of the lock by this run, from acquisition to release or loss. It is safe for concurrent
+// use.
 type Held struct {
 	l     *Lock
 	token int64
@@ -28,20 +29,20 @@ type Held struct {
 	clusters map[*member]*clusterState
 
 	mu       sync.Mutex
-	lost     error // why the holding is no more
+	lost     error // why the hold has ended; nil while it lasts
 	released bool
 }
 
-// clusterState is what a Held knows of one cluster.
+// clusterState is the state of a hold in one member cluster.
 type clusterState struct {
-	writing chan struct{} // a slow write must not meet the next one; a channel as Held.renewing is
+	writing chan struct{} // serializes writes; a channel for the same reason as Held.renewing
 
 	mu   sync.Mutex
 	lock *v1alpha1.DeploymentLock // as last read or written here
 	sent time.Time                // when the last renewal that succeeded was sent; zero if unknown
 }
 
-// last is the lock as it was last seen in m, or as it is when that isn't known.
+// last returns the cached lock object, or reads it from the cluster if none is cached.
 func (s *clusterState) last(ctx context.Context, m *member) (*v1alpha1.DeploymentLock, error) {
 	s.mu.Lock()
 	seen := s.lock
@@ -60,24 +61,24 @@ func (l *Lock) holding(token int64) *Held {
 	return h
 }
 
-// Token is the fencing token. Every effect carries it.
+// Token returns the fencing token, which accompanies every change that the run makes.
 func (h *Held) Token() int64 { return h.token }
 
-// ID names the holding in messages and for force-unlock, e.g. "demo-7".
+// ID identifies the hold in messages and for force-unlock, for example "demo-7".
 func (h *Held) ID() string { return ID(h.l.name, h.token) }
 
-// answer is what one cluster says about the holding.
+// answer is one cluster's response to whether this run holds the lock.
 type answer struct {
 	ours bool
-	lock *v1alpha1.DeploymentLock // when not ours; nil when deleted
-	err  error                    // no answer
+	lock *v1alpha1.DeploymentLock // the current object unless ours is set; nil if it was deleted
+	err  error                    // why the cluster did not respond
 }
 
 // errNotOurs ends a swap on a lock that this run doesn't hold.
 var errNotOurs = errors.New("not held by this run")
 
-// majority turns the clusters' answers into one: nil, fault.LockLost, or
-// fault.Transient when neither is certain.
+// majority combines the clusters' answers. It returns nil if a majority confirms the hold, fault.LockLost if
+// no majority is possible, and fault.Transient if the missing responses would decide.
 func (h *Held) majority(answers []answer) error {
 	n, q := len(h.l.members), h.l.quorum()
 	ours, others := 0, 0
@@ -107,7 +108,7 @@ func (h *Held) majority(answers []answer) error {
 	}
 }
 
-// decided stops the wait for clusters that can't change the outcome.
+// decided returns an expired timer once the remaining clusters cannot change the outcome, and nil before that.
 func (h *Held) decided(answers []answer) <-chan time.Time {
 	ours, others := 0, 0
 	for _, s := range answers {
@@ -118,12 +119,12 @@ func (h *Held) decided(answers []answer) <-chan time.Time {
 		}
 	}
 	if ours >= h.l.quorum() || others > len(h.l.members)-h.l.quorum() {
-		return atOnce()
+		return expiredTimer()
 	}
 	return nil
 }
 
-// rememberLoss keeps the first reason why the holding is over.
+// rememberLoss stores the first fault.LockLost error, and returns it in place of later losses.
 func (h *Held) rememberLoss(err error) error {
 	if !fault.Is(err, fault.LockLost) {
 		return err
@@ -142,8 +143,8 @@ func (h *Held) ended() (err error, released bool) {
 	return h.lost, h.released
 }
 
-// renewed is the time from which the holding's TTL runs: others can't have seen
-// a majority of the clusters stand still since an earlier one. Zero if unknown.
+// renewed returns the start of the hold's TTL: the latest time by which a successful renewal had been sent to
+// a majority of the clusters. No other run can have started to count the TTL earlier. It is zero if unknown.
 func (h *Held) renewed() time.Time {
 	var sent []time.Time
 	for _, s := range h.clusters {
@@ -155,8 +156,7 @@ func (h *Held) renewed() time.Time {
 	return sent[h.l.quorum()-1]
 }
 
-// Deadline is when the holding stops to count unless it is renewed, on this
-// process' monotonic clock.
+// Deadline returns when this process stops relying on the hold unless it is renewed, on the monotonic clock.
 func (h *Held) Deadline() time.Time {
 	if r := h.renewed(); !r.IsZero() {
 		return r.Add(h.l.grace())
@@ -164,13 +164,11 @@ func (h *Held) Deadline() time.Time {
 	return h.base.Add(h.l.grace())
 }
 
-// Check proves that the token is still the lock's, by a fresh read of a majority
-// of the clusters; when the last renewal is more than a renewal period ago, by
-// renewing. Call it right before every effect that can't carry the token in a
-// way its receiver checks.
+// Check verifies that this run still holds the lock. It reads a majority of the clusters, or renews the lock
+// if a renewal is due. Call it immediately before every change whose receiver cannot check the fencing token.
 //
-// Troubles of the API are tried again until Deadline, at least once. Errors are
-// fault.LockLost, saying who took the lock and why, or the context's.
+// Transient API errors are retried until Deadline; there is at least one attempt. The error is fault.LockLost
+// with the new holder and the reason, or the context's error.
 func (h *Held) Check(ctx context.Context) error {
 	if err, _ := h.ended(); err != nil {
 		return err
@@ -189,14 +187,18 @@ func (h *Held) Check(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("verify lock %s: %w", h.ID(), context.Cause(ctx))
 	default:
-		return h.rememberLoss(h.silenced(err))
+		return h.rememberLoss(h.unverifiedLoss(err))
 	}
 }
 
-// Attribute returns the loss of the lock in place of any error that comes after Deadline, unless the
-// holding is still valid. The requests and waits of a frozen process time out before Keep has found the loss.
+// Attribute replaces an error that occurs after Deadline with the loss of the lock, if the lock is in fact
+// lost. When a suspended process resumes, its requests and waits time out before Keep detects the loss.
 func (h *Held) Attribute(ctx context.Context, err error) error {
-	if _, released := h.ended(); released || err == nil || fault.Is(err, fault.LockLost) || h.l.clock.Now().Before(h.Deadline()) {
+	_, released := h.ended()
+	if released || err == nil {
+		return err
+	}
+	if fault.Is(err, fault.LockLost) || h.l.clock.Now().Before(h.Deadline()) {
 		return err
 	}
 	if lost := h.Check(ctx); fault.Is(lost, fault.LockLost) {
@@ -205,13 +207,15 @@ func (h *Held) Attribute(ctx context.Context, err error) error {
 	return err
 }
 
-// silenced is the loss of a lock that nobody is known to have taken.
-func (h *Held) silenced(err error) error {
-	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it", h.ID(), span(h.l.grace())).Wrap(err).
+// unverifiedLoss returns the error for a hold that could not be verified in time, although no new holder is
+// known.
+func (h *Held) unverifiedLoss(err error) error {
+	return fault.New(fault.LockLost, "lock %s could not be verified or renewed for %s, so another run may hold it", h.ID(), formatDuration(h.l.grace())).Wrap(err).
 		Hint("%s; completed work is not repeated", remedy.CommandAgain)
 }
 
-// retries is the pace of tries after API troubles; the caller bounds them.
+// retries returns the backoff after transient API errors. It lasts for at most one TTL; callers may stop
+// earlier.
 func (l *Lock) retries() retry.Backoff {
 	pace := min(time.Second, l.ttl/30)
 	return retry.WithMaxDuration(l.ttl, retry.WithJitterPercent(30, retry.WithCappedDuration(pace, retry.NewFibonacci(pace/8+1))))
@@ -230,8 +234,8 @@ func (h *Held) prove(ctx context.Context) error {
 	}, h.decided)))
 }
 
-// renew writes a renewal to every cluster at once and returns when a majority
-// has decided.
+// renew writes a renewal to all clusters concurrently, and returns as soon as the responses decide the
+// outcome.
 func (h *Held) renew(ctx context.Context) error {
 	h.renewing <- struct{}{}
 	defer func() { <-h.renewing }()
@@ -244,8 +248,8 @@ func (h *Held) renew(ctx context.Context) error {
 	}, h.decided)))
 }
 
-// renewIn renews in one cluster. When join is set, it also takes a member that
-// this holding doesn't have yet: one that was away, or whose object was deleted.
+// renewIn renews the lock in one cluster. With join, it also takes the lock in a cluster that this hold lacks,
+// because the cluster was unreachable or its object was deleted.
 func (h *Held) renewIn(ctx context.Context, m *member, join bool) answer {
 	s := h.clusters[m]
 	select {
@@ -276,7 +280,7 @@ func (h *Held) renewIn(ctx context.Context, m *member, join bool) answer {
 	}
 }
 
-// renewal is the object to write for one more renewal.
+// renewal returns the object to write for a renewal, or errNotOurs.
 func (h *Held) renewal(now *v1alpha1.DeploymentLock, join bool) (*v1alpha1.DeploymentLock, error) {
 	l := h.l
 	if _, released := h.ended(); released {
@@ -288,7 +292,7 @@ func (h *Held) renewal(now *v1alpha1.DeploymentLock, join bool) (*v1alpha1.Deplo
 		holder, at := l.holder, metav1.NewMicroTime(l.wall())
 		o.Spec.Holder, o.Spec.RenewedAt, o.Spec.TTLSeconds = &holder, &at, int32(l.ttl/time.Second)
 		o.Spec.Renewals++
-		if o.Spec.FoundingGeneration == l.generation { // everything is won, see take
+		if o.Spec.FoundingGeneration == l.generation { // the new member list is complete; see Lock.take
 			o.Spec.Generation, o.Spec.Members, o.Spec.FoundingGeneration = l.generation, l.names, 0
 		}
 		return o, nil
@@ -296,7 +300,7 @@ func (h *Held) renewal(now *v1alpha1.DeploymentLock, join bool) (*v1alpha1.Deplo
 		o := new(v1alpha1.DeploymentLock)
 		l.write(o, h.token)
 		return o, nil
-	case join && now.Spec.Holder == nil && now.Spec.Token < h.token && max(now.Spec.Generation, now.Spec.FoundingGeneration) <= l.generation:
+	case join && h.canJoin(now):
 		o := now.DeepCopy()
 		l.write(o, h.token)
 		return o, nil
@@ -304,10 +308,15 @@ func (h *Held) renewal(now *v1alpha1.DeploymentLock, join bool) (*v1alpha1.Deplo
 	return nil, errNotOurs
 }
 
-// Keep renews the lock in the background until stop is called or ctx ends. The
-// returned context is cancelled with a fault.LockLost as its cause when the lock
-// is lost: at the first renewal that shows it, or at Deadline when no renewal
-// succeeds until then. After stop no renewal begins; it doesn't release.
+// canJoin reports whether a cluster's lock is free, and has an older token and no newer member list than this hold.
+func (h *Held) canJoin(now *v1alpha1.DeploymentLock) bool {
+	generation := max(now.Spec.Generation, now.Spec.FoundingGeneration)
+	return now.Spec.Holder == nil && now.Spec.Token < h.token && generation <= h.l.generation
+}
+
+// Keep renews the lock in the background until stop is called or ctx ends. If the lock is lost, the returned
+// context is cancelled with a fault.LockLost cause. That happens at the first renewal that detects the loss,
+// or at Deadline if no renewal has succeeded. stop ends the renewals, but does not release the lock.
 func (h *Held) Keep(ctx context.Context) (kept context.Context, stop func()) {
 	kept, cancel := context.WithCancelCause(ctx)
 	done := make(chan struct{})
@@ -323,7 +332,8 @@ func (h *Held) Keep(ctx context.Context) (kept context.Context, stop func()) {
 	}
 }
 
-// keep returns the loss, or nil when ctx ended or the lock was released.
+// keep renews the lock until it is lost, and returns that error. It returns nil if ctx ends or the lock is
+// released.
 func (h *Held) keep(ctx context.Context) error {
 	failing := false
 	var tried time.Time
@@ -332,7 +342,7 @@ func (h *Held) keep(ctx context.Context) error {
 		if r := h.renewed(); !r.IsZero() {
 			pause = h.l.renewal() - h.l.clock.Since(r)
 		}
-		if failing { // one that hung has taken its time already
+		if failing { // the duration of the failed attempt counts toward the pause
 			pause = jitter(min(2*time.Second, h.l.ttl/30)) - h.l.clock.Since(tried)
 		}
 		if !h.pause(ctx, pause) {
@@ -343,7 +353,7 @@ func (h *Held) keep(ctx context.Context) error {
 		_, released := h.ended()
 		switch {
 		case released || ctx.Err() != nil:
-			return nil //nolint:nilerr // whatever failed, nobody needs the lock any more
+			return nil //nolint:nilerr // the lock is no longer needed, so a failed renewal is irrelevant
 		case err == nil:
 			if failing {
 				h.l.log.Info("lock renewal recovered", "id", h.ID())
@@ -352,18 +362,18 @@ func (h *Held) keep(ctx context.Context) error {
 		case fault.Is(err, fault.LockLost):
 			return err
 		case !h.l.clock.Now().Before(h.Deadline()):
-			return h.rememberLoss(h.silenced(err))
+			return h.rememberLoss(h.unverifiedLoss(err))
 		default:
 			if !failing {
-				h.l.log.Warn("lock renewal failed, retrying", "id", h.ID(), "error", err, "left", span(h.Deadline().Sub(h.l.clock.Now())))
+				h.l.log.Warn("lock renewal failed, retrying", "id", h.ID(), "error", err, "left", formatDuration(h.Deadline().Sub(h.l.clock.Now())))
 			}
 			failing = true
 		}
 	}
 }
 
-// renewBefore gives a renewal until the deadline; a process that slept through
-// the deadline gets one request's time to find out that nobody else came.
+// renewBefore renews the lock with a deadline. A process that was suspended past the deadline gets one request
+// timeout, because no other run may have taken the lock in the meantime.
 func (h *Held) renewBefore(ctx context.Context, deadline time.Time) error {
 	left := deadline.Sub(h.l.clock.Now())
 	if left <= 0 {
@@ -388,11 +398,9 @@ func (h *Held) pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Release frees the lock and records the holding. It does nothing, without an
-// error, when this run has released it already. It never frees a lock that is
-// not this holding's: then the error is fault.LockLost. Troubles of the API are
-// tried again for a sixth of the TTL. A cluster that gives no answer keeps a stale
-// entry until the run is over or the TTL is.
+// Release frees the lock and adds the hold to its history. A repeated call does nothing. If the lock no longer
+// belongs to this hold, Release leaves it and returns fault.LockLost. Transient API errors are retried for a
+// sixth of the TTL. A cluster that does not respond stays locked until the run ends or the TTL expires.
 func (h *Held) Release(ctx context.Context) error {
 	h.renewing <- struct{}{} // a renewal must not mistake the release for a loss
 	defer func() { <-h.renewing }()
@@ -415,12 +423,12 @@ func (h *Held) Release(ctx context.Context) error {
 }
 
 func (h *Held) releaseOnce(ctx context.Context) error {
-	straggle := min(time.Second, h.l.requestTimeout())
+	gracePeriod := min(time.Second, h.l.requestTimeout())
 	answers := eachPrompt(ctx, h.l, h.l.members, h.releaseIn, func(answers []answer) <-chan time.Time {
 		if h.decided(answers) == nil {
 			return nil
 		}
-		return h.l.clock.After(straggle)
+		return h.l.clock.After(gracePeriod)
 	})
 	if err := h.majority(answers); err != nil {
 		return err
@@ -433,10 +441,11 @@ func (h *Held) releaseOnce(ctx context.Context) error {
 	return nil
 }
 
-// releaseIn frees one cluster's lock; ours means that it is free now.
+// releaseIn frees the lock in one cluster. In its answer, ours means that this run has released the lock
+// there.
 func (h *Held) releaseIn(ctx context.Context, m *member) answer {
 	s := h.clusters[m]
-	s.writing <- struct{}{} // a renewal that is late must not come after the release
+	s.writing <- struct{}{} // a slow renewal must not be written after the release
 	defer func() { <-s.writing }()
 	current, err := s.last(ctx, m)
 	if err != nil {
@@ -454,15 +463,15 @@ func (h *Held) releaseIn(ctx context.Context, m *member) answer {
 	case err == nil:
 		return answer{ours: true}
 	case errors.Is(err, errNotOurs):
-		p := h.traceIn(o)
+		p := h.historyEntry(o)
 		return answer{ours: p != nil && p.Ending == endReleased, lock: o}
 	default:
 		return answer{err: err}
 	}
 }
 
-// traceIn is the entry about this holding among the previous ones.
-func (h *Held) traceIn(o *v1alpha1.DeploymentLock) *v1alpha1.PreviousHolder {
+// historyEntry returns this hold's entry in the lock's history; nil if there is none.
+func (h *Held) historyEntry(o *v1alpha1.DeploymentLock) *v1alpha1.PreviousHolder {
 	if o == nil {
 		return nil
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Info is what is known about a lock at one moment, for people.
+// Info is a snapshot of a lock, for display.
 type Info struct {
 	Name      string          `json:"name"`
 	Namespace string          `json:"namespace"`
-	ID        string          `json:"id"` // of the present or, when free, of the last holding
+	ID        string          `json:"id"` // of the current hold, or of the last hold if the lock is free
 	Token     int64           `json:"token"`
 	Held      bool            `json:"held"`
 	Holder    v1alpha1.Holder `json:"holder"` // zero when free
@@ -26,7 +26,7 @@ type Info struct {
 	// AcquiredAt and RenewedAt are by the holder's clock; nil when unknown.
 	AcquiredAt *metav1.MicroTime `json:"acquiredAt,omitempty"`
 	RenewedAt  *metav1.MicroTime `json:"renewedAt,omitempty"`
-	// Silent is how long the holder was seen not to renew, here, by this process.
+	// Silent is how long this process has observed no renewal.
 	Silent   time.Duration             `json:"silent"`
 	Previous []v1alpha1.PreviousHolder `json:"previous,omitempty"`
 	// Clusters has one entry per member, sorted by name.
@@ -40,13 +40,12 @@ type ClusterInfo struct {
 	Name   string        `json:"name,omitempty"`
 	Token  int64         `json:"token"`
 	Holder string        `json:"holder,omitempty"` // in one line; empty when free
-	Took   time.Duration `json:"took"`             // of the answer
-	Error  string        `json:"error,omitempty"`  // why there was no answer
+	Took   time.Duration `json:"took"`             // the response time
+	Error  string        `json:"error,omitempty"`  // why the cluster did not respond
 }
 
-// Inspect reads the lock in every member cluster. It changes nothing. A cluster
-// without an answer is named in Info; only when none answers, or the only one
-// doesn't, there is an error.
+// Inspect reads the lock in every member cluster, and changes nothing. Info lists the clusters that did not
+// respond. Inspect fails only if no cluster responds.
 func (l *Lock) Inspect(ctx context.Context) (Info, error) {
 	views := l.readAll(ctx, l.members)
 	if len(answered(views)) == 0 {
@@ -55,26 +54,27 @@ func (l *Lock) Inspect(ctx context.Context) (Info, error) {
 	return l.info(views), nil
 }
 
-// Standing is what stands in the way of a new run.
+// Standing is the state of a lock and of the run (Workflow, Job or Pod) that holds it.
 type Standing struct {
 	Info Info
-	// Over says how the holder's run ended, if it is verifiably gone or finished.
+	// Over describes how the holder's run ended; empty unless it is known to be deleted or finished.
 	Over string
-	// Alive is true when the holder's run is there and has not ended. When neither is
-	// known, only the TTL tells.
+	// Alive is true if the holder's run exists and has not ended. If neither Over nor Alive is set, only the
+	// expiry of the TTL can show that the holder is gone.
 	Alive bool
 }
 
-// Busy reports whether a run that may still be at work holds the lock.
+// Busy reports whether the lock is held by a run that may still be in progress.
 func (s Standing) Busy() bool { return s.Info.Held && s.Over == "" }
 
-// Line names the holding in one line.
+// Line describes the lock and its holder in one line.
 func (s Standing) Line() string { return s.Info.line() }
 
-// Look is Inspect, and asks whether the holder's run is still there.
+// Look is like Inspect, but requires a majority of the clusters, and also checks whether the holder's run
+// exists.
 func (l *Lock) Look(ctx context.Context) (Standing, error) {
 	views := l.readAll(ctx, l.members)
-	if err := l.enough(views); err != nil {
+	if err := l.requireQuorum(views); err != nil {
 		return Standing{}, fmt.Errorf("check lock %s: %w", l.name, err)
 	}
 	s := Standing{Info: l.info(views)}
@@ -88,8 +88,8 @@ func (l *Lock) Look(ctx context.Context) (Standing, error) {
 	return s, nil
 }
 
-// info condenses the answers: the holding with the most clusters, and of those
-// with as many, the one with the highest token.
+// info summarizes the clusters' responses. It reports the hold that most clusters record, and breaks a tie by
+// the highest token.
 func (l *Lock) info(views []view) Info {
 	i := Info{Name: l.name, Namespace: l.members[0].clients.Namespace, TTL: l.ttl}
 	votes := map[string]int{}
@@ -102,11 +102,11 @@ func (l *Lock) info(views []view) Info {
 			c.Error = v.err.Error()
 		case v.lock != nil:
 			c.Token = v.lock.Spec.Token
-			if top == nil || c.Token > top.Spec.Token || c.Token == top.Spec.Token && top.Spec.Holder != nil {
+			if top == nil || supersedes(v.lock, top) {
 				top = v.lock
 			}
 			if h := v.lock.Spec.Holder; h != nil && !v.leftover {
-				c.Holder = who(*h)
+				c.Holder = describeHolder(*h)
 				key := fmt.Sprint(h.Run.UID, " ", c.Token)
 				votes[key]++
 				if n := votes[key]; n > best || n == best && c.Token > i.Token {
@@ -124,37 +124,41 @@ func (l *Lock) info(views []view) Info {
 	return i
 }
 
+// supersedes reports whether a has a higher token than b, or the same token while b is still held.
+func supersedes(a, b *v1alpha1.DeploymentLock) bool {
+	return a.Spec.Token > b.Spec.Token || a.Spec.Token == b.Spec.Token && b.Spec.Holder != nil
+}
+
 func (i *Info) hold(v view) {
 	s := v.lock.Spec
 	i.Held, i.Holder, i.Token, i.TTL = true, *s.Holder, s.Token, ttlOf(v.lock)
 	i.AcquiredAt, i.RenewedAt, i.Previous = s.AcquiredAt, s.RenewedAt, v.lock.Status.Previous
-	i.Silent, i.expiresIn = v.still, max(ttlOf(v.lock)-v.still, 0)
+	i.Silent, i.expiresIn = v.unchangedFor, max(ttlOf(v.lock)-v.unchangedFor, 0)
 }
 
-// line names the holding in one line.
 func (i *Info) line() string {
 	if !i.Held {
 		return fmt.Sprintf("lock %s is free, last ID %s", i.Name, i.ID)
 	}
-	return fmt.Sprintf("%s held by %s, operation %s, step %s", i.ID, who(i.Holder), cmp.Or(i.Holder.Operation, "unknown"), cmp.Or(i.Holder.Step, "unknown"))
+	return fmt.Sprintf("%s held by %s, operation %s, step %s", i.ID, describeHolder(i.Holder), cmp.Or(i.Holder.Operation, "unknown"), cmp.Or(i.Holder.Step, "unknown"))
 }
 
 func (i *Info) expiry() string {
-	return fmt.Sprintf("%s unless renewed (TTL %s, no renewal seen for %s)", span(i.expiresIn), span(i.TTL), span(i.Silent))
+	return fmt.Sprintf("%s unless renewed (TTL %s, no renewal seen for %s)", formatDuration(i.expiresIn), formatDuration(i.TTL), formatDuration(i.Silent))
 }
 
-// BusyError is the refusal of a lock that another run holds.
+// BusyError reports that another run holds the lock.
 type BusyError struct {
 	Info   Info
 	Waited time.Duration
 }
 
-// Error tells everything that the reader needs to decide: wait, ask, or break.
+// Error describes the holder, and how to inspect the lock, wait for it or force-unlock it.
 func (e *BusyError) Error() string {
 	i, b := e.Info, new(strings.Builder)
 	fmt.Fprintf(b, "lock %s in namespace %s is held by another run; nothing was changed", i.Name, i.Namespace)
 	if e.Waited >= time.Second {
-		fmt.Fprintf(b, "; waited %s", span(e.Waited))
+		fmt.Fprintf(b, "; waited %s", formatDuration(e.Waited))
 	}
 	i.rows(b)
 	return b.String()
@@ -163,7 +167,7 @@ func (e *BusyError) Error() string {
 // Commands returns the commands in the text of Error.
 func (e *BusyError) Commands() []remedy.Command { return e.Info.Commands() }
 
-// String says who holds the lock and what to do about it, or that nobody does.
+// String describes the holder and the user's options, or reports that the lock is free.
 func (i Info) String() string {
 	b := new(strings.Builder)
 	fmt.Fprintf(b, "lock %s in namespace %s is ", i.Name, i.Namespace)
@@ -187,8 +191,8 @@ func (i *Info) rows(b *strings.Builder) {
 		row(b, "Operation", h.Operation)
 		row(b, "Step", h.Step)
 		row(b, "Reason", h.Reason)
-		row(b, "Since", stamp(i.AcquiredAt))
-		row(b, "Renewed", stamp(i.RenewedAt))
+		row(b, "Since", formatTime(i.AcquiredAt))
+		row(b, "Renewed", formatTime(i.RenewedAt))
 		row(b, "Expires in", i.expiry())
 	}
 	for _, c := range i.Clusters {
@@ -197,7 +201,7 @@ func (i *Info) rows(b *strings.Builder) {
 		case c.Error != "":
 			row(b, "Cluster", c.Name+": no response: "+c.Error)
 		default:
-			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, responded in %s", c.Name, cmp.Or(c.Holder, "free"), c.Token, span(c.Took)))
+			row(b, "Cluster", fmt.Sprintf("%s: %s, token %d, responded in %s", c.Name, cmp.Or(c.Holder, "free"), c.Token, formatDuration(c.Took)))
 		}
 	}
 	row(b, "To inspect", i.inspect().String())
@@ -214,7 +218,7 @@ func (i *Info) unlock() remedy.Command { return remedy.ForceUnlock(i.ID).In(i.Na
 // Commands returns the commands in the text of String.
 func (i Info) Commands() []remedy.Command { return []remedy.Command{i.inspect(), i.unlock()} }
 
-// row adds a line, unless there is nothing to say.
+// row writes a labelled line, unless the value is empty.
 func row(b *strings.Builder, name, value string) {
 	if value != "" {
 		fmt.Fprintf(b, "\n  %-11s %s", name+":", value)
@@ -225,16 +229,16 @@ func (l *Lock) refusal(i *Info, waited time.Duration) error {
 	return &fault.Error{Code: fault.LockBusy, Err: &BusyError{Info: *i, Waited: waited}}
 }
 
-// stamp prints a moment of the holder's clock.
-func stamp(t *metav1.MicroTime) string {
+// formatTime formats a timestamp that the holder wrote.
+func formatTime(t *metav1.MicroTime) string {
 	if t == nil {
 		return ""
 	}
 	return t.UTC().Format(time.RFC3339) + " (holder's clock)"
 }
 
-// span prints a duration with its unit, to the second, or finer below ten.
-func span(d time.Duration) string {
+// formatDuration rounds a duration to seconds, or more finely if it is below ten seconds.
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < 0:
 		d = 0

@@ -6,20 +6,25 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// leftover reports whether a member still records a holding that a majority has ended, as after an outage
-// of that member. Tokens never decrease, so the holding cannot regain a majority. ending is how it ended,
-// if a member has recorded that. The holder's own release needs only one record, unless a majority still shows the holding.
+// leftover reports whether the member cluster of v still records a hold that has ended in the other clusters,
+// for example after an outage. ending is how the hold ended, if a cluster has recorded that.
+//
+// A hold has ended if a majority is past it: tokens never decrease, so it cannot regain a majority. A single
+// record of the holder's own release is also enough, unless a majority still shows the hold.
 func (l *Lock) leftover(v view, views []view) (ending string, is bool) {
-	inForce := func(v view) bool {
-		return v.err == nil && v.lock != nil && v.lock.Spec.Generation == l.generation && v.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, v.m)
+	hasCurrentList := func(v view) bool {
+		if v.err != nil || v.lock == nil {
+			return false
+		}
+		return v.lock.Spec.Generation == l.generation && v.lock.Spec.FoundingGeneration == 0 && slices.Contains(l.members, v.m)
 	}
-	if !inForce(v) || v.lock.Spec.Holder == nil {
+	if !hasCurrentList(v) || v.lock.Spec.Holder == nil {
 		return "", false
 	}
 	run, token, past := v.lock.Spec.Holder.Run.UID, v.lock.Spec.Token, 0
 	holding, released := 0, false
 	for _, other := range views {
-		if !inForce(other) || other.lock.Spec.Token < token {
+		if !hasCurrentList(other) || other.lock.Spec.Token < token {
 			continue
 		}
 		if heldBy(other.lock, run, token) {
@@ -36,9 +41,12 @@ func (l *Lock) leftover(v view, views []view) (ending string, is bool) {
 	return ending, past >= l.quorum() || released && holding < l.quorum()
 }
 
-// precedesRelease reports whether a copy was last written before its holder began to release the lock. After
-// a release that reached only a minority, a retry of the run may have continued the holding. It has then
-// renewed a majority of the copies, and a takeover needs one of those.
+// precedesRelease reports whether a cluster's lock object was last renewed before its holder released the
+// lock.
+//
+// If a release reached only a minority of the clusters, a retry of the run may have continued the hold. That
+// retry has renewed a majority of the objects after the release. They fail this check, which prevents a
+// takeover.
 func precedesRelease(stale *v1alpha1.DeploymentLock, p v1alpha1.PreviousHolder) bool {
 	holder := stale.Spec.Holder
 	sameClock := holder.Host == p.Host && holder.Pod == p.Pod

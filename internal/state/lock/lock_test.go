@@ -77,7 +77,7 @@ func TestDurationsAreShortAndHaveUnits(t *testing.T) {
 		2*time.Minute + 41*time.Second + 499: "2m41s",
 		180 * time.Second:                    "3m0s",
 	} {
-		require.Equal(t, want, span(d))
+		require.Equal(t, want, formatDuration(d))
 	}
 }
 
@@ -164,9 +164,9 @@ func TestAnswersOfClustersAreWeighed(t *testing.T) {
 	}}}, answer{}
 	none := answer{err: fault.New(fault.Transient, "no answer")}
 	for name, c := range map[string]struct {
-		stands []answer
-		code   fault.Code
-		says   string
+		answers []answer
+		code    fault.Code
+		says    string
 	}{
 		"all ours":                       {[]answer{ours, ours, ours}, fault.OK, ""},
 		"a majority ours":                {[]answer{ours, none, ours}, fault.OK, ""},
@@ -181,7 +181,7 @@ func TestAnswersOfClustersAreWeighed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := &Lock{name: "demo", ttl: DefaultTTL, clock: clocktesting.NewFakeClock(time.Now()), members: []*member{{name: "a"}, {name: "b"}, {name: "c"}}}
-			err := l.holding(7).majority(c.stands)
+			err := l.holding(7).majority(c.answers)
 			require.Equal(t, c.code, fault.CodeOf(err), "%v", err)
 			if err != nil {
 				require.ErrorContains(t, err, c.says)
@@ -239,7 +239,7 @@ func TestAHolderIsNamedInOneLine(t *testing.T) {
 		"unknown user (run u)":                      {Run: v1alpha1.RunReference{UID: "u"}},
 		"ci (pod p)":                                {User: "ci", Pod: "p", Run: v1alpha1.RunReference{Kind: "Pod", Name: "p", UID: "u"}},
 	} {
-		require.Equal(t, want, who(h))
+		require.Equal(t, want, describeHolder(h))
 	}
 }
 
@@ -251,7 +251,7 @@ func TestTheHoldingOfMostClustersIsShown(t *testing.T) {
 		if user != "" {
 			o.Spec.Holder = &v1alpha1.Holder{User: user, Run: v1alpha1.RunReference{UID: user}}
 		}
-		return view{m: l.members[i], lock: o, still: 10 * time.Second}
+		return view{m: l.members[i], lock: o, unchangedFor: 10 * time.Second}
 	}
 	i := l.info([]view{held(0, 7, "alice"), held(1, 8, "bob"), held(2, 7, "alice")})
 	require.Equal(t, "alice", i.Holder.User)

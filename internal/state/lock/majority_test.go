@@ -71,30 +71,32 @@ func fakeClaims(members []*member, states string) (claims []claim) {
 func TestTheLockIsTakenOnlyWithAMajority(t *testing.T) {
 	t.Parallel()
 	const won, contended, forbidden = "", "contended", "RBAC"
-	founding := func(older ...string) terms { return terms{need: 3, founding: true, older: [][]string{older}} }
+	founding := func(older ...string) requirements {
+		return requirements{need: 3, founding: true, older: [][]string{older}}
+	}
 	for name, c := range map[string]struct {
 		members, retired string
-		terms            terms
+		requirements     requirements
 		want             string
 		retires          bool
 	}{
-		"every cluster":                      {members: "+++", terms: terms{need: 2}, want: won},
-		"two of three":                       {members: "+x+", terms: terms{need: 2}, want: won},
-		"a majority that refuses renewals":   {members: "rr+", terms: terms{need: 2}, want: won},
-		"another run has a majority":         {members: "+hh", terms: terms{need: 2}, want: contended},
-		"another run is faster":              {members: "+mm", terms: terms{need: 2}, want: contended},
-		"a majority refuses":                 {members: "+mx", terms: terms{need: 2}, want: forbidden},
-		"a new list with most of the old":    {members: "+++", retired: "+h", terms: founding("0", "old0", "old1"), want: won, retires: true},
-		"a new list without most of the old": {members: "+++", retired: "hh", terms: founding("0", "old0", "old1"), want: contended},
-		"a new list without all its members": {members: "++x", retired: "++", terms: founding("0", "old0", "old1"), want: forbidden},
-		"a new list that is taken over":      {members: "ttt", terms: founding("0"), want: contended},
-		"a new list that is not confirmed":   {members: "rrr", terms: founding("0"), want: forbidden},
+		"every cluster":                      {members: "+++", requirements: requirements{need: 2}, want: won},
+		"two of three":                       {members: "+x+", requirements: requirements{need: 2}, want: won},
+		"a majority that refuses renewals":   {members: "rr+", requirements: requirements{need: 2}, want: won},
+		"another run has a majority":         {members: "+hh", requirements: requirements{need: 2}, want: contended},
+		"another run is faster":              {members: "+mm", requirements: requirements{need: 2}, want: contended},
+		"a majority refuses":                 {members: "+mx", requirements: requirements{need: 2}, want: forbidden},
+		"a new list with most of the old":    {members: "+++", retired: "+h", requirements: founding("0", "old0", "old1"), want: won, retires: true},
+		"a new list without most of the old": {members: "+++", retired: "hh", requirements: founding("0", "old0", "old1"), want: contended},
+		"a new list without all its members": {members: "++x", retired: "++", requirements: founding("0", "old0", "old1"), want: forbidden},
+		"a new list that is taken over":      {members: "ttt", requirements: founding("0"), want: contended},
+		"a new list that is not confirmed":   {members: "rrr", requirements: founding("0"), want: forbidden},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := lockOn(t, 3)
 			defer time.Sleep(l.ttl) // in virtual time, for the requests that a majority has left behind
 			leaving := []*member{newMember("old0", clients(), l), newMember("old1", clients(), l)}
-			h, err := l.take(t.Context(), fakeClaims(l.members, c.members), fakeClaims(leaving, c.retired), c.terms, 1)
+			h, err := l.take(t.Context(), fakeClaims(l.members, c.members), fakeClaims(leaving, c.retired), c.requirements, 1)
 			require.Equal(t, c.want == won, h != nil, name)
 			switch c.want {
 			case won:
@@ -116,20 +118,20 @@ func TestAnOlderListIsOutvotedOnlyByItsOwnFreeClusters(t *testing.T) {
 	on := func(cluster string, free bool, err error) claim {
 		return claim{view: view{m: &member{name: cluster}, err: err}, take: free}
 	}
-	previous, a := terms{older: [][]string{{"a", "b", "c"}}}, on("a", true, nil)
-	require.True(t, previous.outvoted([]claim{a, on("b", true, nil)}))
-	require.False(t, previous.outvoted([]claim{a, on("b", false, nil)}))
-	require.False(t, previous.outvoted([]claim{a, on("b", true, errMoved)}))
-	require.False(t, previous.outvoted([]claim{a, on("d", true, nil)}))
+	previous, a := requirements{older: [][]string{{"a", "b", "c"}}}, on("a", true, nil)
+	require.True(t, previous.coversOlderLists([]claim{a, on("b", true, nil)}))
+	require.False(t, previous.coversOlderLists([]claim{a, on("b", false, nil)}))
+	require.False(t, previous.coversOlderLists([]claim{a, on("b", true, errConflict)}))
+	require.False(t, previous.coversOlderLists([]claim{a, on("d", true, nil)}))
 }
 
 func TestAnAttemptNeedsTheAnswersOfAMajority(t *testing.T) {
 	t.Parallel()
 	answers, silent := view{}, view{err: fault.New(fault.Transient, "no response")}
-	require.NoError(t, lockOn(t, 3).enough([]view{answers, silent, answers}))
-	require.ErrorContains(t, lockOn(t, 3).enough([]view{answers, silent, silent}), "2 of 3 member clusters did not respond")
-	require.ErrorContains(t, lockOn(t, 4).enough([]view{answers, answers, silent, silent}), "3 are required")
-	require.Same(t, silent.err, lockOn(t, 1).enough([]view{silent}))
+	require.NoError(t, lockOn(t, 3).requireQuorum([]view{answers, silent, answers}))
+	require.ErrorContains(t, lockOn(t, 3).requireQuorum([]view{answers, silent, silent}), "2 of 3 member clusters did not respond")
+	require.ErrorContains(t, lockOn(t, 4).requireQuorum([]view{answers, answers, silent, silent}), "3 are required")
+	require.Same(t, silent.err, lockOn(t, 1).requireQuorum([]view{silent}))
 }
 
 func TestALostLockNamesTheNewestHolder(t *testing.T) {

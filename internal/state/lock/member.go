@@ -24,12 +24,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
-// maxPrevious holders are kept; the CRD allows no more.
+// maxPrevious is the CRD's limit on the number of previous holders.
 const maxPrevious = 20
 
-// member is the lock object in one cluster.
+// member accesses the DeploymentLock in one member cluster.
 type member struct {
-	name    string // empty for the only cluster
+	name    string // empty if the lock has a single cluster
 	clients *kube.Clients
 	objects dynamic.ResourceInterface
 	lock    *Lock
@@ -38,31 +38,31 @@ type member struct {
 	seen observation
 }
 
-// observation is a version of the object and when this process first saw it.
-// While the version is the same, nobody has written, whatever any clock says.
+// observation is a resourceVersion of the lock object, and when this process first read it. An unchanged
+// version proves that the lock was not renewed, without comparing the clocks of two hosts.
 type observation struct {
 	uid     types.UID
 	version string
 	since   time.Time
 }
 
-// view is one answer of one cluster.
+// view is the result of reading the lock in one cluster.
 type view struct {
-	m     *member
-	lock  *v1alpha1.DeploymentLock // nil when the object doesn't exist
-	err   error                    // why the cluster gave no answer
-	took  time.Duration            // for the answer
-	still time.Duration            // that the object has stood still before our eyes
+	m            *member
+	lock         *v1alpha1.DeploymentLock // nil when the object doesn't exist
+	err          error                    // why the cluster did not respond
+	took         time.Duration            // the response time
+	unchangedFor time.Duration            // how long this process has observed the same resourceVersion
 
-	leftover bool // see Lock.leftover
-	endedAs  string
+	leftover bool   // the other clusters show that this hold has ended; see Lock.leftover
+	endedAs  string // how a leftover hold ended
 }
 
 func newMember(name string, c *kube.Clients, l *Lock) *member {
 	return &member{name: name, clients: c, lock: l, objects: c.Dynamic.Resource(v1alpha1.LockResource).Namespace(c.Namespace)}
 }
 
-// where names the cluster in a message; it is empty for the only one.
+// where returns " in cluster NAME" for a message; empty if the lock has a single cluster.
 func (m *member) where() string {
 	if m.name == "" {
 		return ""
@@ -70,20 +70,20 @@ func (m *member) where() string {
 	return " in cluster " + m.name
 }
 
-// read asks the cluster for the object.
+// read gets the lock object, and measures how long it has been unchanged.
 func (m *member) read(ctx context.Context) view {
 	start := m.lock.clock.Now()
 	o, err := m.get(ctx)
 	now := m.lock.clock.Now()
 	v := view{m: m, lock: o, err: err, took: now.Sub(start)}
 	if err == nil && o != nil {
-		v.still = m.observe(o, now)
+		v.unchangedFor = m.observe(o, now)
 	}
 	return v
 }
 
-// observe returns how long this version of the object is known here. The time
-// of the answer counts, not of the question: a write before it is never missed.
+// observe returns how long this process has known the object's resourceVersion. now must be the time of the
+// response, not of the request, so that the duration never starts before the write.
 func (m *member) observe(o *v1alpha1.DeploymentLock, now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,8 +108,7 @@ func (m *member) get(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
 	}
 }
 
-// put creates or replaces the object; its resourceVersion is the comparison.
-// The error is the API's own.
+// put creates the object, or updates it if it has a resourceVersion. It returns API errors unwrapped.
 func (m *member) put(ctx context.Context, o *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error) {
 	u, err := encode(o, m)
 	if err != nil {
@@ -128,20 +127,20 @@ func (m *member) put(ctx context.Context, o *v1alpha1.DeploymentLock) (*v1alpha1
 	return m.identify(u)
 }
 
-// errMoved is a write that somebody else's write made void.
-var errMoved = errors.New("the lock was modified concurrently")
+// errConflict means that a write failed because another client changed the object first.
+var errConflict = errors.New("the lock was modified concurrently")
 
-// change returns the object to write instead of the current one (nil when it
-// doesn't exist), or nil when there is nothing to write.
+// change computes the object to write from the current object, which is nil if it does not exist. It returns
+// nil if there is nothing to write.
 type change func(current *v1alpha1.DeploymentLock) (*v1alpha1.DeploymentLock, error)
 
-// swap writes by compare-and-swap. It starts from current without asking again
-// and reads after every answer that leaves the outcome open: a conflict may be
-// our own earlier write whose answer was lost. It returns the object as it is
-// now, and when the write that made it so was sent at the earliest.
+// swap applies a change by compare-and-swap. The first attempt uses current without a read. Each retry reads
+// the object again, because a conflict may come from this process's own write whose response was lost. swap
+// returns the resulting object, and the earliest time at which the successful write may have been sent.
 func (m *member) swap(ctx context.Context, current *v1alpha1.DeploymentLock, f change) (*v1alpha1.DeploymentLock, time.Time, error) {
-	var sent, unsure time.Time
-	var last error // survives a context that ends between two attempts
+	var sent time.Time
+	var unsure time.Time // when the first write with an unknown outcome was sent
+	var last error       // survives a context that ends between two attempts
 	fresh := true
 	b := retry.WithMaxRetries(4, retry.WithJitterPercent(50, retry.NewExponential(m.lock.ttl/500+time.Millisecond)))
 	o, err := retry.DoValue(ctx, b, func(ctx context.Context) (*v1alpha1.DeploymentLock, error) {
@@ -167,7 +166,7 @@ func (m *member) swap(ctx context.Context, current *v1alpha1.DeploymentLock, f c
 		case err == nil:
 			return o, nil
 		case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), noSuchObject(err) && want.ResourceVersion != "":
-			last = fmt.Errorf("%w: %w", errMoved, m.explain(err, verb(want)))
+			last = fmt.Errorf("%w: %w", errConflict, m.explain(err, verb(want)))
 			return nil, retry.RetryableError(last)
 		case !apierrors.IsTooManyRequests(err) && unsure.IsZero():
 			unsure = sent
@@ -191,7 +190,7 @@ func verb(o *v1alpha1.DeploymentLock) string {
 	return "update"
 }
 
-// onlyTransient lets go-retry repeat what may pass, and nothing else.
+// onlyTransient marks an error as retryable if it is fault.Transient.
 func onlyTransient(err error) error {
 	if fault.Is(err, fault.Transient) {
 		return retry.RetryableError(err)
@@ -222,8 +221,8 @@ func (m *member) explain(err error, verb string) error {
 	return err
 }
 
-// noSuchObject tells a missing object from a missing API: the latter's 404 has
-// no Status of its own, and client-go marks that.
+// noSuchObject distinguishes a missing object from a missing CRD. The 404 for a missing CRD has no Status
+// body, which client-go reports as an unexpected server response.
 func noSuchObject(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
@@ -246,7 +245,7 @@ func encode(o *v1alpha1.DeploymentLock, m *member) (*unstructured.Unstructured, 
 	return &unstructured.Unstructured{Object: c}, nil
 }
 
-// draft is a copy of the lock to change, or a new one where none exists.
+// draft returns a copy of the lock to modify, or a new object if now is nil.
 func draft(now *v1alpha1.DeploymentLock) *v1alpha1.DeploymentLock {
 	if now == nil {
 		return new(v1alpha1.DeploymentLock)
@@ -254,7 +253,7 @@ func draft(now *v1alpha1.DeploymentLock) *v1alpha1.DeploymentLock {
 	return now.DeepCopy()
 }
 
-// end records how the current holding ended and leaves the lock free.
+// end moves the current holder to the lock's history, and leaves the lock free.
 func end(o *v1alpha1.DeploymentLock, ending, by string, at time.Time) {
 	if o.Spec.Holder == nil {
 		return
@@ -279,12 +278,15 @@ func clip(s string, n int) string {
 	return s
 }
 
-// heldBy reports whether the lock object says that run uid holds it with token.
+// heldBy reports whether the run with the UID holds the lock object with the token.
 func heldBy(o *v1alpha1.DeploymentLock, uid string, token int64) bool {
-	return o != nil && o.Spec.Holder != nil && o.Spec.Holder.Run.UID == uid && o.Spec.Token == token
+	if o == nil || o.Spec.Holder == nil {
+		return false
+	}
+	return o.Spec.Holder.Run.UID == uid && o.Spec.Token == token
 }
 
-// each asks the lock's clusters, see kube.Gather.
+// each calls ask for all member clusters concurrently. See kube.Gather for enough.
 func each[T any](ctx context.Context, members []*member, ask func(context.Context, *member) T, enough func([]T) <-chan time.Time) []T {
 	if len(members) == 0 {
 		return nil
@@ -292,43 +294,45 @@ func each[T any](ctx context.Context, members []*member, ask func(context.Contex
 	return kube.Gather(ctx, members[0].lock.ttl, members, ask, enough)
 }
 
-// eachPrompt is each for an enough that grants the slower clusters a grace period, which laggards do not get.
+// eachPrompt is like each, but does not spend the grace period from enough on clusters that were late before.
 func eachPrompt[T any](ctx context.Context, l *Lock, members []*member, ask func(context.Context, *member) T, enough func([]T) <-chan time.Time) []T {
 	var names []string
 	for _, m := range members {
 		names = append(names, m.name)
 	}
-	return laggard.Gather(ctx, l.laggards, l.ttl, names, func(ctx context.Context, name string) T { return ask(ctx, members[slices.Index(names, name)]) }, enough)
+	askByName := func(ctx context.Context, name string) T { return ask(ctx, members[slices.Index(names, name)]) }
+	return laggard.Gather(ctx, l.laggards, l.ttl, names, askByName, enough)
 }
 
-// atOnce is a limit that has passed.
-func atOnce() <-chan time.Time {
+// expiredTimer returns a timer channel that is ready immediately.
+func expiredTimer() <-chan time.Time {
 	c := make(chan time.Time)
 	close(c)
 	return c
 }
 
-// readAll asks every member. Once a majority has answered, the others get one
-// more moment; who is slower than that is named and not waited for.
+// readAll reads the lock in the given clusters. Once a majority has responded, the others get a short grace
+// period. The view of a cluster that misses it has an error.
 func (l *Lock) readAll(ctx context.Context, members []*member) []view {
-	straggle := min(kube.Straggle, l.requestTimeout())
-	got := eachPrompt(ctx, l, members, func(ctx context.Context, m *member) view { return m.read(ctx) }, func(vs []view) <-chan time.Time {
+	gracePeriod := min(kube.Straggle, l.requestTimeout())
+	read := func(ctx context.Context, m *member) view { return m.read(ctx) }
+	got := eachPrompt(ctx, l, members, read, func(vs []view) <-chan time.Time {
 		if len(answered(vs)) < kube.Majority(len(members)) {
 			return nil
 		}
-		return l.clock.After(straggle)
+		return l.clock.After(gracePeriod)
 	})
 	for _, m := range members {
 		if !slices.ContainsFunc(got, func(v view) bool { return v.m == m }) {
-			got = append(got, view{m: m, took: straggle,
-				err: fault.New(fault.Transient, "cluster %s: no response within %s after the majority responded", m.name, straggle)})
+			got = append(got, view{m: m, took: gracePeriod,
+				err: fault.New(fault.Transient, "cluster %s: no response within %s after the majority responded", m.name, gracePeriod)})
 		}
 	}
 	slices.SortFunc(got, func(a, b view) int { return slices.Index(members, a.m) - slices.Index(members, b.m) })
 	for i := range got {
 		got[i].endedAs, got[i].leftover = l.leftover(got[i], got)
 	}
-	l.reportTrouble(got)
+	l.logClusterHealth(got)
 	return got
 }
 
@@ -336,18 +340,17 @@ func answered(vs []view) []view {
 	return slices.DeleteFunc(slices.Clone(vs), func(v view) bool { return v.err != nil })
 }
 
-// reportTrouble logs once when a member cluster stops answering or is slow, and
-// once when it is back.
-func (l *Lock) reportTrouble(vs []view) {
+// logClusterHealth logs once when a member cluster becomes slow or unreachable, and once when it recovers.
+func (l *Lock) logClusterHealth(vs []view) {
 	for _, v := range vs {
 		slow := v.took > l.requestTimeout()/2
 		switch {
 		case v.m.name == "":
-		case v.err != nil && l.once(l.trouble, v.m.name):
+		case v.err != nil && l.once(l.unhealthy, v.m.name):
 			l.log.Warn("member cluster is not responding", "cluster", v.m.name, "error", v.err)
-		case v.err == nil && slow && l.once(l.trouble, v.m.name):
+		case v.err == nil && slow && l.once(l.unhealthy, v.m.name):
 			l.log.Warn("member cluster is slow", "cluster", v.m.name, "took", v.took.Round(time.Millisecond).String())
-		case v.err == nil && !slow && l.forget(l.trouble, v.m.name):
+		case v.err == nil && !slow && l.forget(l.unhealthy, v.m.name):
 			l.log.Info("member cluster is responding again", "cluster", v.m.name)
 		}
 	}

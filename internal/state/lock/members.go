@@ -10,27 +10,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// terms are what an acquisition needs beyond free locks.
-type terms struct {
-	// need is how many members must be won: a majority, or all of them when the
-	// list is new to the clusters.
+// requirements describe which clusters an acquisition must win.
+type requirements struct {
+	// need is how many member clusters must be won: a majority, or all if the member list is new.
 	need int
-	// founding is true when the list is new to the clusters.
+	// founding is true if this acquisition introduces a new member list.
 	founding bool
-	// older member lists, a majority of each of which must be ours to end.
+	// older are the previous member lists. The acquisition must win a majority of each.
 	older [][]string
-	// retired clusters of the older lists.
+	// retired are the responses of the clusters that are only in the previous lists.
 	retired []view
 }
 
-// termsFor compares the member list of this run with the lists that the
-// locks record. A list in force is recorded by a majority of its clusters: the
-// acquisition that won all of them, and a majority of every older list, wrote so
-// afterwards. Until then they record the older list and the generation that is
-// being founded, which is enough to refuse the runs of the older one, and not
-// enough for the new one.
-func (l *Lock) termsFor(ctx context.Context, views []view) (terms, error) {
-	p := terms{need: l.quorum()}
+// requirementsFor compares this run's list of member clusters with the lists that the lock objects record.
+//
+// A list is in effect if a majority of its clusters record it. An acquisition records a new list only after it
+// has won all clusters of that list and a majority of every previous list. Until then, the objects keep the
+// previous list and store the new generation as FoundingGeneration. That state refuses runs with the previous
+// list, but does not put the new list into effect.
+func (l *Lock) requirementsFor(ctx context.Context, views []view) (requirements, error) {
+	required := requirements{need: l.quorum()}
 	recorded := 0
 	for _, v := range answered(views) {
 		if v.lock == nil {
@@ -39,41 +38,41 @@ func (l *Lock) termsFor(ctx context.Context, views []view) (terms, error) {
 		s := v.lock.Spec
 		switch {
 		case len(l.names) == 0 && len(s.Members) > 0:
-			return p, fault.New(fault.Config, "acquire lock %s: the lock spans the member clusters %s (generation %d), but this run is configured for a single cluster",
+			return required, fault.New(fault.Config, "acquire lock %s: the lock spans the member clusters %s (generation %d), but this run is configured for a single cluster",
 				l.name, strings.Join(s.Members, ", "), s.Generation).Hint("set spec.clusters to the same member list")
 		case s.Generation > l.generation:
-			return p, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is generation %d, but cluster %s has generation %d (%s)",
+			return required, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) is generation %d, but cluster %s has generation %d (%s)",
 				l.name, strings.Join(l.names, ", "), l.generation, v.m.name, s.Generation, strings.Join(s.Members, ", ")).
 				Hint("update spec.clusters to the newer member list")
 		case s.FoundingGeneration > l.generation:
-			return p, fault.New(fault.Config, "acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
+			return required, fault.New(fault.Config, "acquire lock %s: generation %d of the member list is being introduced in cluster %s, but this run's list (%s) is generation %d",
 				l.name, s.FoundingGeneration, v.m.name, cmp.Or(strings.Join(l.names, ", "), "single cluster"), l.generation).
 				Hint("update spec.clusters to the newer member list")
 		case s.Generation == l.generation && !slices.Equal(s.Members, l.names):
-			return p, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) differs from the list in cluster %s for generation %d (%s)",
+			return required, fault.New(fault.Config, "acquire lock %s: this run's member list (%s) differs from the list in cluster %s for generation %d (%s)",
 				l.name, strings.Join(l.names, ", "), v.m.name, l.generation, strings.Join(s.Members, ", ")).
 				Hint("increase spec.clusters.generation when you change the list")
 		case s.Generation == l.generation:
 			recorded++
 		case len(s.Members) > 0:
-			p.older = append(p.older, s.Members)
-		case s.Token > 0: // was a lock of its own
-			p.older = append(p.older, []string{v.m.name})
+			required.older = append(required.older, s.Members)
+		case s.Token > 0: // the cluster had a single-cluster lock
+			required.older = append(required.older, []string{v.m.name})
 		}
 	}
 	if len(l.names) == 0 || recorded >= l.quorum() {
-		p.older = nil
-		return p, nil
+		required.older = nil
+		return required, nil
 	}
-	err := l.found(ctx, views, &p)
-	return p, err
+	err := l.requireNewList(ctx, views, &required)
+	return required, err
 }
 
-// found adds what the first acquisition of a new member list needs: every
-// cluster of it, so that no older list is overlooked, and a majority of each
-// older list, so that no run with that list holds the lock now or ever again.
-func (l *Lock) found(ctx context.Context, views []view, p *terms) error {
-	p.founding, p.need = true, len(l.members)
+// requireNewList adds the requirements for the first acquisition with a new member list. It needs every
+// cluster of the list, so that no previous list is overlooked. It also needs a majority of each previous list,
+// so that a run with such a list can never hold the lock again.
+func (l *Lock) requireNewList(ctx context.Context, views []view, required *requirements) error {
+	required.founding, required.need = true, len(l.members)
 	for _, v := range views {
 		if v.err != nil {
 			return fault.New(fault.CodeOf(v.err), "acquire lock %s: the member list %s (generation %d) is new, so all of its clusters must respond once: %w",
@@ -81,7 +80,7 @@ func (l *Lock) found(ctx context.Context, views []view, p *terms) error {
 		}
 	}
 	var leaving []*member
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.older...)))) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(required.older...)))) {
 		if slices.Contains(l.names, name) {
 			continue
 		}
@@ -93,14 +92,14 @@ func (l *Lock) found(ctx context.Context, views []view, p *terms) error {
 		leaving = append(leaving, l.retired[i])
 	}
 	if len(leaving) > 0 {
-		p.retired = l.readAll(ctx, leaving)
+		required.retired = l.readAll(ctx, leaving)
 	}
 	return nil
 }
 
-// outvoted reports whether the claims take a majority of every older list.
-func (p terms) outvoted(claims []claim) bool {
-	for _, list := range p.older {
+// coversOlderLists reports whether the claims can take a majority of every previous member list.
+func (required requirements) coversOlderLists(claims []claim) bool {
+	for _, list := range required.older {
 		n := 0
 		for _, c := range claims {
 			if c.take && c.err == nil && slices.Contains(list, c.m.name) {

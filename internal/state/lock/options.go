@@ -22,8 +22,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/laggard"
 )
 
-// Bounds of a lock's TTL. The lower one is for tests; the ValidatorNetwork
-// allows nothing below five seconds.
+// The default and the bounds of a lock's TTL. MinTTL is for tests: a ValidatorNetwork requires at least five
+// seconds.
 const (
 	DefaultTTL = 180 * time.Second
 	MinTTL     = time.Second
@@ -34,42 +34,40 @@ const (
 type Options struct {
 	// Clients of the only cluster. Exactly one of Clients and Members is set.
 	Clients *kube.Clients
-	// Members are the clients of every cluster that the lock may have to reach, by
-	// name. More than Names is allowed: a cluster that is leaving the list must
-	// still be reached once.
+	// Members are the clients of every cluster that the lock may need, by name. They may include clusters that
+	// are not in Names, because a cluster that leaves the list must be reached one last time.
 	Members map[string]*kube.Clients
-	// Names of the member clusters in force; all keys of Members when empty.
+	// Names lists the current member clusters. It defaults to all keys of Members.
 	Names []string
-	// Generation of Names. Another list needs a higher one. Zero counts as one
-	// when there are Members.
+	// Generation is the version of Names, and must increase when the list changes. With Members, it is at
+	// least 1.
 	Generation int64
 	// Laggards are the members that are not waited for once a majority has responded. May be nil.
 	Laggards *laggard.Set
 
 	// Name of the DeploymentLock, in the namespace of each cluster's clients.
 	Name string
-	// TTL is how long a holder may stay silent; whole seconds, DefaultTTL when zero.
+	// TTL is how long a hold lasts without a renewal, in whole seconds. It defaults to DefaultTTL.
 	TTL time.Duration
 	// Holder describes this run; Run.UID identifies it.
 	Holder v1alpha1.Holder
-	// Floor returns the highest token that the ValidatorNetwork remembers, so that
-	// a lock that was deleted doesn't start again from one. It is called once for
-	// an acquisition that isn't re-entrant. May be nil.
+	// Floor returns the highest fencing token in the ValidatorNetwork, so that tokens do not restart at 1
+	// after the DeploymentLock was deleted. It is called once for each new acquisition. May be nil.
 	Floor func(context.Context) (int64, error)
 
-	// Logger for waits, takeovers and clusters in trouble. Discards when nil.
+	// Logger receives waits, takeovers and cluster failures. Nil discards them.
 	Logger *slog.Logger
-	// Clock measures time spans and must not jump. The real one when nil.
+	// Clock measures durations, and must be monotonic. It defaults to the real clock.
 	Clock clock.Clock
-	// Wall tells the time of day that is written for people. time.Now when nil.
+	// Wall returns the time for informational timestamps. It defaults to time.Now.
 	Wall func() time.Time
 }
 
-// Lock is one deployment's lock as one run sees it. It is safe for concurrent use.
+// Lock is one run's client for a network's DeploymentLock. It is safe for concurrent use.
 type Lock struct {
 	name       string
-	members    []*member // in force, sorted by name
-	retired    []*member // known, but not in force
+	members    []*member // the current member clusters, sorted by name
+	retired    []*member // clusters that have clients, but are not in the member list
 	names      []string  // of members; empty for a single cluster
 	generation int64
 	ttl        time.Duration
@@ -81,8 +79,8 @@ type Lock struct {
 	laggards   *laggard.Set
 
 	mu         sync.Mutex
-	unreadable map[string]bool      // runs that this lock already said it can't look up
-	trouble    map[string]bool      // clusters that this lock already said are in trouble
+	unreadable map[string]bool      // kinds and namespaces of runs for which a failed lookup was already logged
+	unhealthy  map[string]bool      // clusters that were already logged as slow or unreachable
 	owners     map[types.UID]string // the member that returned each object
 	duplicate  error                // see distinct
 }
@@ -91,7 +89,7 @@ type Lock struct {
 func New(o Options) (*Lock, error) {
 	l := &Lock{
 		name: o.Name, ttl: o.TTL, holder: o.Holder, floor: o.Floor, log: o.Logger, clock: o.Clock, wall: o.Wall,
-		unreadable: map[string]bool{}, trouble: map[string]bool{}, owners: map[types.UID]string{},
+		unreadable: map[string]bool{}, unhealthy: map[string]bool{}, owners: map[types.UID]string{},
 		laggards: cmp.Or(o.Laggards, &laggard.Set{}),
 	}
 	if l.ttl == 0 {
@@ -156,16 +154,16 @@ func (l *Lock) quorum() int { return kube.Majority(len(l.members)) }
 // renewal is how long a holder waits between renewals.
 func (l *Lock) renewal() time.Duration { return l.ttl / 3 }
 
-// grace is how long a holding counts without a renewal. It leaves a third of
-// the TTL between the moment a holder stops and the moment others may start.
+// grace is how long a holder relies on the lock without a renewal. It leaves a third of the TTL between the
+// time when the holder stops and the time when other runs may take over.
 func (l *Lock) grace() time.Duration { return l.ttl * 2 / 3 }
 
-// requestTimeout bounds one API request so that a renewal that hangs leaves
-// time for another one, and that for a third, before the grace is over.
+// requestTimeout bounds one API request, so that two renewals can time out and a third can still start before
+// the grace period ends.
 func (l *Lock) requestTimeout() time.Duration { return min(kube.RequestTimeout, l.ttl/8) }
 
-// poll is how often a waiter looks again even when no watch reports anything: no
-// watch tells that the holder's run is gone.
+// poll returns the interval at which a waiting run checks the lock. The watch on the lock is not enough,
+// because it does not report that the holder's run has ended.
 func (l *Lock) poll() time.Duration { return jitter(min(1500*time.Millisecond, l.ttl/4)) }
 
 // jitter returns d changed by up to a fifth, so that waiters spread out.
@@ -176,7 +174,7 @@ func jitter(d time.Duration) time.Duration {
 	return d - d/5 + rand.N(d*2/5)
 }
 
-// ID names one holding: the lock's name and its token, e.g. "demo-7".
+// ID identifies one hold of a lock by the lock's name and the fencing token, for example "demo-7".
 func ID(name string, token int64) string { return fmt.Sprintf("%s-%d", name, token) }
 
 // parseID returns the token of an ID of this lock.
@@ -190,7 +188,7 @@ func (l *Lock) parseID(id string) (int64, error) {
 	return token, nil
 }
 
-// once reports whether key is new in set.
+// once adds key to set, and reports whether it was absent.
 func (l *Lock) once(set map[string]bool, key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,6 +199,7 @@ func (l *Lock) once(set map[string]bool, key string) bool {
 	return true
 }
 
+// forget removes key from set, and reports whether it was present.
 func (l *Lock) forget(set map[string]bool, key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

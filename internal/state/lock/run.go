@@ -13,22 +13,25 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// resources are the kinds of object a run may belong to.
+// resources maps each kind of object that can hold the lock (a run) to its API resource.
 var resources = map[string]string{"Workflow": "workflows", "Job": "jobs", "Pod": "pods"}
 
-// runState is what is known of a run; nothing when it can't be looked up.
+// runState is the state of the run that holds a lock. The zero value means that it is unknown.
 type runState struct {
-	how   string // it ended; empty when that isn't proven
+	how   string // how the run ended; empty unless it is known to have ended
 	alive bool
 }
 
-// lookUpRun looks the run up that holds the lock in v.
+// lookUpRun reads the Workflow, Job or Pod that holds the lock in v.
 func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 	run := v.lock.Spec.Holder.Run
 	home := l.home(v.m, run)
 	resource, known := resources[run.Kind]
 	gv, err := schema.ParseGroupVersion(run.APIVersion)
-	if home == nil || l.laggards.Has(home.name) || !known || err != nil || run.Name == "" {
+	if home == nil || l.laggards.Has(home.name) {
+		return runState{}
+	}
+	if !known || err != nil || run.Name == "" {
 		return runState{}
 	}
 	ns := cmp.Or(run.Namespace, home.clients.Namespace)
@@ -39,7 +42,7 @@ func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 	case noSuchObject(err):
 		return runState{how: fmt.Sprintf("%s %s no longer exists", run.Kind, run.Name)}
 	case err != nil:
-		// A missing right or a missing API is the same for every look; say it once.
+		// A missing permission or CRD fails every poll in the same way, so log it once.
 		if (apierrors.IsForbidden(err) || apierrors.IsNotFound(err)) && l.once(l.unreadable, run.Kind+"/"+ns) {
 			l.log.Warn("cannot check the run that holds the lock, so a terminated run is detected only after the TTL expires",
 				"kind", run.Kind, "namespace", ns, "run", run.Name, "error", err,
@@ -55,9 +58,8 @@ func (l *Lock) lookUpRun(ctx context.Context, v view) runState {
 	return runState{alive: true}
 }
 
-// home is the cluster that a run's object lives in, nil when that isn't known.
-// In a lock over several clusters a run without a cluster must not be looked up
-// anywhere: it would be missing in all clusters but one.
+// home returns the member cluster that has a run's object; nil if it is unknown. With several clusters, a run
+// that names no cluster must not be looked up: in the wrong cluster it would appear to be deleted.
 func (l *Lock) home(m *member, run v1alpha1.RunReference) *member {
 	if run.Cluster == m.name {
 		return m
@@ -72,15 +74,16 @@ func (l *Lock) home(m *member, run v1alpha1.RunReference) *member {
 	return nil
 }
 
-// finished returns how a Workflow, Job or Pod ended, or nothing while it may
-// still act.
+// finished returns the final phase or condition of a Workflow, Job or Pod; empty while it may still make
+// changes.
 func finished(o *unstructured.Unstructured) string {
 	phase, _, _ := unstructured.NestedString(o.Object, "status", "phase")
 	switch o.GetKind() {
 	case "Workflow":
 		// The phase may be final while the exit handler still works on the network.
 		at, _, _ := unstructured.NestedString(o.Object, "status", "finishedAt")
-		if at != "" && (phase == "Succeeded" || phase == "Failed" || phase == "Error") {
+		finalPhase := phase == "Succeeded" || phase == "Failed" || phase == "Error"
+		if at != "" && finalPhase {
 			return phase
 		}
 	case "Job":

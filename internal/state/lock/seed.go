@@ -11,9 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// Seed creates the lock, free, with a token and the previous holders that a
-// backup remembers, in every cluster that has none. A lock that exists stays as
-// it is: it knows better.
+// Seed creates a free lock with the fencing token and the previous holders from a backup, in every cluster
+// that has no lock. An existing lock is newer than the backup, and stays unchanged.
 func (l *Lock) Seed(ctx context.Context, token int64, previous []v1alpha1.PreviousHolder) error {
 	errs := each(ctx, l.members, func(ctx context.Context, m *member) error {
 		o := new(v1alpha1.DeploymentLock)

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// waiter wakes an Acquire early. The watches make it fast; the poll of Acquire
-// itself is what correctness rests on, so that a watch may end or hang freely.
+// waiter watches the lock to wake a waiting Acquire early. Correctness depends only on the polling in Acquire,
+// so a watch may end or hang without harm.
 type waiter struct {
 	l        *Lock
 	cancel   context.CancelFunc
@@ -36,13 +36,13 @@ func (w *waiter) report(info Info, waited, wait time.Duration) {
 		return
 	}
 	w.reported = now
-	w.l.log.Info("waiting for the lock", "id", info.ID, "holder", who(info.Holder),
+	w.l.log.Info("waiting for the lock", "id", info.ID, "holder", describeHolder(info.Holder),
 		"operation", info.Holder.Operation, "holderStep", info.Holder.Step,
-		"since", stamp(info.AcquiredAt), "renewed", stamp(info.RenewedAt), "expiresIn", info.expiry(),
-		"waited", span(waited), "left", span(wait-waited))
+		"since", formatTime(info.AcquiredAt), "renewed", formatTime(info.RenewedAt), "expiresIn", info.expiry(),
+		"waited", formatDuration(waited), "left", formatDuration(wait-waited))
 }
 
-// sleep waits for d, for a change when watched, or for the end of ctx.
+// sleep waits until d has passed or ctx ends. If watched is set, it also returns when the lock changes.
 func (w *waiter) sleep(ctx context.Context, d time.Duration, watched bool) error {
 	if watched && !w.watching {
 		w.watching = true
@@ -58,7 +58,7 @@ func (w *waiter) sleep(ctx context.Context, d time.Duration, watched bool) error
 	case <-t.C():
 		return nil
 	case <-w.changed:
-		// Everybody who waits wakes now; come a little apart.
+		// All waiting runs get this event together, so add jitter.
 		s := w.l.clock.NewTimer(rand.N(min(50*time.Millisecond, w.l.ttl/50)))
 		defer s.Stop()
 		select {
@@ -70,9 +70,8 @@ func (w *waiter) sleep(ctx context.Context, d time.Duration, watched bool) error
 	}
 }
 
-// watch reports that the lock of one cluster became free, changed hands, or was
-// deleted. A request ends after kube.RequestTimeout, a watch too; the first event
-// of the next one shows what happened in between.
+// watch signals w.changed when one cluster's lock is released, taken over or deleted. Like any request, a
+// watch ends after kube.RequestTimeout. The first event of the next watch reveals a change in between.
 func (w *waiter) watch(m *member) {
 	token := int64(-1)
 	for w.ctx.Err() == nil {
@@ -82,7 +81,7 @@ func (w *waiter) watch(m *member) {
 		if err == nil {
 			token = w.follow(stream, token)
 		}
-		// A watch that didn't last is a sign of trouble: don't add to it.
+		// Back off after a watch that failed or ended early, to spare an overloaded API server.
 		pause := w.l.poll()
 		if err == nil && w.l.clock.Since(begun) > time.Second {
 			pause = jitter(10 * time.Millisecond)
@@ -96,8 +95,8 @@ func (w *waiter) watch(m *member) {
 	}
 }
 
-// follow reads events until the watch ends. It gets and returns the token last
-// seen, negative for none yet.
+// follow reads events until the watch ends. It takes and returns the last token seen, which is negative at
+// first.
 func (w *waiter) follow(stream watch.Interface, token int64) int64 {
 	defer stream.Stop()
 	for {
@@ -114,13 +113,15 @@ func (w *waiter) follow(stream watch.Interface, token int64) int64 {
 			}
 			now, _, _ := unstructured.NestedInt64(u.Object, "spec", "token")
 			_, held, _ := unstructured.NestedMap(u.Object, "spec", "holder")
-			renewed := e.Type != watch.Deleted && held && (token < 0 || now == token)
-			if token = now; renewed {
+			sameHold := token < 0 || now == token
+			renewed := e.Type != watch.Deleted && held && sameHold
+			token = now
+			if renewed {
 				continue
 			}
 			select {
 			case w.changed <- struct{}{}:
-			default: // a wake-up is on its way already
+			default: // a signal is already pending
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/test/kubetest"
 )
 
-// Client makes clients for one cluster with a network of their own.
+// Client returns clients for one cluster, and the transport that injects faults into their requests.
 func Client(t testing.TB, s kubetest.Site) (*kube.Clients, *Network) {
 	t.Helper()
 	n := &Network{}

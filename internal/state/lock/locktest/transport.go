@@ -13,16 +13,16 @@ import (
 
 // Fault is what happens to one request.
 type Fault struct {
-	// Status answers with this HTTP status without asking the server; zero asks it.
+	// Status, if not zero, is returned as the HTTP status without contacting the server.
 	Status int
-	// Refuse fails the request as a server that doesn't listen does.
+	// Refuse fails the request with a refused connection.
 	Refuse bool
-	// Hang keeps the request without sending it until its context ends.
+	// Hang blocks the request until its context ends, and never sends it.
 	Hang bool
 	// Before and After delay the request and its answer. A request whose context
 	// ends during Before isn't sent; one that ends during After was executed.
 	Before, After time.Duration
-	// Lose executes the request and drops the answer.
+	// Lose executes the request and drops the response.
 	Lose bool
 }
 
@@ -34,7 +34,7 @@ var (
 	errRefused = errors.New("injected: connection refused")
 )
 
-// Network is a transport between one client and one API server.
+// Network is a fault-injecting transport between one client and one API server.
 type Network struct {
 	next http.RoundTripper
 	rule atomic.Pointer[Rule]
@@ -52,15 +52,14 @@ func (n *Network) Set(r Rule) {
 	n.rule.Store(&r)
 }
 
-// Requests are the method and the last part of the path of every request so
-// far, watches marked as WATCH.
+// Requests returns the method and the last path segment of every request so far. A watch has the method WATCH.
 func (n *Network) Requests() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]string(nil), n.requests...)
 }
 
-// WrappedRoundTripper lets client-go find what it wants to cancel.
+// WrappedRoundTripper returns the underlying transport, which client-go needs to cancel requests.
 func (n *Network) WrappedRoundTripper() http.RoundTripper { return n.next }
 
 // RoundTrip implements http.RoundTripper.
@@ -95,7 +94,7 @@ func (n *Network) fail(r *http.Request, f *Fault) (*http.Response, error) {
 		return answer(r, f.Status), nil
 	}
 	if f.Lose || f.After > 0 {
-		// The server must finish what it began even when the client leaves.
+		// The server must complete the request even if the client cancels it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), finishLimit)
 		resp, err := n.next.RoundTrip(r.Clone(ctx))
 		if err == nil && (f.Lose || !sleep(r, f.After)) {
@@ -112,7 +111,7 @@ func (n *Network) fail(r *http.Request, f *Fault) (*http.Response, error) {
 	return n.next.RoundTrip(r)
 }
 
-// finishLimit bounds a request whose client doesn't wait for it any more.
+// finishLimit bounds a request that its client has cancelled.
 const finishLimit = 20 * time.Second
 
 // body frees the context of its request when it is closed.
@@ -121,7 +120,7 @@ type body struct {
 	cancel func()
 }
 
-// Close ends the request, too.
+// Close closes the body, and cancels the request's context.
 func (b body) Close() error {
 	defer b.cancel()
 	return b.ReadCloser.Close()
