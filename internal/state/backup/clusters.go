@@ -44,8 +44,8 @@ func readSecret(ctx context.Context, c *kube.Clients, id string) (map[string][]b
 	return s.Data, nil
 }
 
-// keepClusters gives a restored network the present members, and each validator its present cluster: a
-// restore moves no validator.
+// keepClusters copies the existing network's member clusters, and the current cluster of each validator, to
+// the restored network n. A restore must not move a validator.
 func keepClusters(n, existing *v1alpha1.ValidatorNetwork) error {
 	now := roster.OrderOf(existing)
 	if now.Spread() != roster.OrderOf(n).Spread() {
@@ -77,7 +77,8 @@ func keepClusters(n, existing *v1alpha1.ValidatorNetwork) error {
 	return nil
 }
 
-// relocated returns why a validator's key must not return to the cluster that the backup has; empty if it may.
+// relocated returns why a validator's key must not be restored to the cluster in the backup; empty if it may
+// be.
 func relocated(backup roster.Order, ordinal int, live *v1alpha1.ValidatorNetwork) string {
 	if live == nil || !backup.Spread() {
 		return ""
@@ -89,7 +90,8 @@ func relocated(backup roster.Order, ordinal int, live *v1alpha1.ValidatorNetwork
 	return ""
 }
 
-// membersOf returns the member clusters at the time of a restore; none unless they run the validators.
+// membersOf returns the names of the member clusters at the time of a restore; nil unless the network assigns
+// its validators to clusters.
 func membersOf(n *v1alpha1.ValidatorNetwork, now Present) []string {
 	if c := cmp.Or(now.Live, n).Spec.Clusters; c != nil && roster.OrderOf(n).Spread() {
 		return c.Names
@@ -97,8 +99,8 @@ func membersOf(n *v1alpha1.ValidatorNetwork, now Present) []string {
 	return nil
 }
 
-// refuseCopies refuses to create a private consensus key that another member has. If the roster was lost,
-// nothing else shows that the validator has moved since the backup.
+// refuseCopies refuses to restore a private consensus key that a Secret in another member cluster holds. If
+// status.roster was lost, that Secret is the only evidence that the validator has moved since the backup.
 func (r *Restorable) refuseCopies(ctx context.Context, n *v1alpha1.ValidatorNetwork, clusters []string) error {
 	order := roster.OrderOf(n)
 	for _, e := range n.Status.Roster {

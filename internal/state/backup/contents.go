@@ -20,7 +20,8 @@ type Contents struct {
 	Warnings []string
 }
 
-// contentsOf parses the entries, because a Secret may hold the keys of several validators, or no private key.
+// contentsOf counts the private keys in the Secrets. It parses each entry, because a Secret may hold the keys
+// of several validators, or no private key.
 func contentsOf(n *v1alpha1.ValidatorNetwork, s secrets) (c Contents) {
 	order, missing := roster.OrderOf(n), map[string][]string{}
 	for _, e := range n.Status.Roster {
@@ -51,7 +52,7 @@ func missingConsensusKey(n *v1alpha1.ValidatorNetwork, order roster.Order, e v1a
 	_, public := data[order.Expand(n.Spec.Keys.PublicEntry, ordinal)]
 	key, err := keys.ParseConsensus(private)
 	switch {
-	case elsewhere(e):
+	case handedOver(e):
 		return "the key was handed over: back up the network that has it now"
 	case order.PublicKey(ordinal) != nil:
 		return "the key is in no Secret: back it up from the node's volume or the remote signer"

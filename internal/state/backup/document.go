@@ -28,8 +28,8 @@ import (
 // Kind of the document.
 const Kind = "Backup"
 
-// MaxSize of a document, in bytes; 1,000 validators with their keys take less
-// than half of it.
+// MaxSize is the size limit of a document, in bytes. 1,000 validators with their keys need less than half of
+// it.
 const MaxSize = 4 << 20
 
 // Document is a backup of one network.
@@ -38,25 +38,25 @@ type Document struct {
 	Kind       string    `json:"kind"`
 	CreatedAt  time.Time `json:"createdAt"`
 	CreatedBy  string    `json:"createdBy,omitempty"`
-	// Version of the Rollcall that wrote it.
+	// Version is the Rollcall version that wrote the document.
 	Version string `json:"version"`
 	Source  Source `json:"source"`
 	Network Object `json:"network"`
 	// Lock is absent when the network never had one.
 	Lock *Lock `json:"lock,omitempty"`
-	// Keys are the validators' Secrets, encrypted; absent unless asked for.
+	// Keys are the validators' encrypted Secrets; absent unless the user specified recipients.
 	Keys *Keys `json:"keys,omitempty"`
-	// Digest of all the rest: sha256 in hex of its canonical JSON.
+	// Digest is the hex SHA-256 of the canonical JSON of all other fields.
 	Digest string `json:"digest"`
 }
 
-// Source says where the network was.
+// Source identifies the ValidatorNetwork that was backed up.
 type Source struct {
 	Namespace string `json:"namespace"`
 	UID       string `json:"uid"`
 }
 
-// Object is the network, with what this version doesn't know.
+// Object is the ValidatorNetwork, including the fields that are unknown to this version.
 type Object struct {
 	Name        string            `json:"name"`
 	Labels      map[string]string `json:"labels,omitempty"`
@@ -65,7 +65,7 @@ type Object struct {
 	Status      fields            `json:"status,omitempty"`
 }
 
-// fields keeps whole numbers whole, however large.
+// fields is a JSON object whose integers decode as int64, so that large values keep their precision.
 type fields map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -78,7 +78,7 @@ func (f *fields) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Lock is what the lock remembers. Who held it at the time isn't restored.
+// Lock is the fencing token and the history of the DeploymentLock. The current holder is not backed up.
 type Lock struct {
 	Token    int64                     `json:"token"`
 	Previous []v1alpha1.PreviousHolder `json:"previous,omitempty"`
@@ -86,7 +86,7 @@ type Lock struct {
 
 // Keys are Secrets encrypted with age (age-encryption.org).
 type Keys struct {
-	// Secrets whose entries are inside; CLUSTER/NAME if the validators run in member clusters.
+	// Secrets are the names of the encrypted Secrets; CLUSTER/NAME if the validators run in member clusters.
 	Secrets []string `json:"secrets"`
 	// Recipients are the public keys that they are encrypted for.
 	Recipients []string `json:"recipients"`
@@ -95,7 +95,7 @@ type Keys struct {
 	Contents Contents `json:"-"`
 }
 
-// Token is the highest fencing token that the document knows.
+// Token returns the highest fencing token in the document.
 func (d *Document) Token() (top int64) {
 	if d.Lock != nil {
 		top = d.Lock.Token
@@ -108,7 +108,7 @@ func (d *Document) Token() (top int64) {
 	return top
 }
 
-// Previous holders of the lock, newest first.
+// Previous returns the previous holders of the lock, newest first.
 func (d *Document) Previous() []v1alpha1.PreviousHolder {
 	if d.Lock == nil {
 		return nil
@@ -116,14 +116,14 @@ func (d *Document) Previous() []v1alpha1.PreviousHolder {
 	return d.Lock.Previous
 }
 
-// digest of the document without its digest.
+// digest computes the value of the Digest field.
 func (d Document) digest() (string, error) {
 	d.Digest = ""
 	b, err := json.Marshal(d)
 	if err != nil {
 		return "", fmt.Errorf("encode backup: %w", err)
 	}
-	// Maps are in order then, and numbers have one form, however they came.
+	// Decoding and encoding again makes the JSON canonical: keys are sorted, and numbers have one format.
 	var m any
 	if err := utiljson.Unmarshal(b, &m); err != nil {
 		return "", fmt.Errorf("encode backup: %w", err)
@@ -151,8 +151,7 @@ func (d Document) Marshal() ([]byte, error) {
 	return b, nil
 }
 
-// Parse reads a document. from names where it came from. Errors are
-// fault.Config and say what to do.
+// Parse decodes and verifies a document. from names its source in errors, which are fault.Config.
 func Parse(b []byte, from string) (*Document, error) {
 	bad := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Config, "read backup %s: %w", from, fmt.Errorf(format, args...))

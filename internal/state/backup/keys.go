@@ -23,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// secrets by secretID, each with its entries.
+// secrets holds the data of Secrets, by secretID.
 type secrets map[string]map[string][]byte
 
 // readSecrets reads the Secrets of the roster's validators, each from its cluster.
@@ -35,7 +35,8 @@ func readSecrets(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetw
 		case err == nil:
 			all[id] = data
 		case optional && apierrors.IsNotFound(err):
-		case order.Dispensable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown: // replaced, and its cluster is lost
+		case order.Dispensable(ordinal) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown:
+		// The validator was replaced, and its cluster is unreachable.
 		default:
 			return fmt.Errorf("back up the keys: %w", err)
 		}
@@ -49,7 +50,7 @@ func readSecrets(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetw
 			}
 		}
 		if name := census.OperatorSecretName(n, ordinal); name != "" {
-			if err := read(ordinal, name, true); err != nil { // its owner may keep the key elsewhere
+			if err := read(ordinal, name, true); err != nil { // the operator key may be kept outside the cluster
 				return nil, err
 			}
 		}
@@ -57,12 +58,12 @@ func readSecrets(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetw
 	return all, nil
 }
 
-// encrypt seals the Secrets for age public keys (age1..., or SSH ones are refused).
+// encrypt encrypts the Secrets for age public keys (age1...). SSH keys are refused.
 func encrypt(s secrets, publicKeys []string) (*Keys, error) {
 	var to []age.Recipient
 	for i, k := range publicKeys {
 		r, err := age.ParseRecipients(strings.NewReader(k))
-		if err != nil { // it may be the pair's secret half, so it isn't shown
+		if err != nil { // omit the value, which may be a private key passed by mistake
 			return nil, fault.New(fault.Config, "encrypt the keys: recipient %d is not an age public key", i+1).Hint("create a key pair with age-keygen, and specify the public key, which starts with age1")
 		}
 		to = append(to, r...)
@@ -77,7 +78,8 @@ func encrypt(s secrets, publicKeys []string) (*Keys, error) {
 	if err != nil {
 		return nil, fault.New(fault.Config, "encrypt the keys: %w", err)
 	}
-	if _, err = w.Write(plain); err == nil {
+	_, err = w.Write(plain)
+	if err == nil {
 		err = w.Close()
 	}
 	if err == nil {
@@ -89,8 +91,7 @@ func encrypt(s secrets, publicKeys []string) (*Keys, error) {
 	return &Keys{Secrets: slices.Sorted(maps.Keys(s)), Recipients: publicKeys, Armored: out.String()}, nil
 }
 
-// decrypt opens the keys with the text of an age identity file. Its errors
-// never show the text.
+// decrypt decrypts the Secrets with the content of an age identity file. Errors never include that content.
 func (k *Keys) decrypt(identity string) (secrets, error) {
 	ids, err := age.ParseIdentities(strings.NewReader(identity))
 	if err != nil {
@@ -114,8 +115,8 @@ func (k *Keys) decrypt(identity string) (secrets, error) {
 	return s, nil
 }
 
-// Restorable are decrypted Secrets, of which some are missing in the cluster.
-// Its methods may be called on nil: nothing to restore. It never prints a key.
+// Restorable holds the decrypted Secrets of a backup, and creates those that the cluster lacks. A nil
+// Restorable has nothing to restore. No method prints a key.
 type Restorable struct {
 	clients *kube.Clients
 	secrets secrets
@@ -124,9 +125,9 @@ type Restorable struct {
 	withheld map[string][]string
 }
 
-// OpenKeys decrypts the keys with the text of an age identity file, removes the consensus keys
-// that have moved or were replaced, and finds out which Secrets don't exist yet. A Secret that
-// exists with other content is refused: it may hold the key that signs now.
+// OpenKeys decrypts the Secrets with the content of an age identity file, removes the consensus keys that have
+// moved or were replaced, and determines which Secrets are missing. It fails if a Secret exists with different
+// content, because that Secret may hold the current signing key.
 func (d *Document) OpenKeys(ctx context.Context, c *kube.Clients, identity string, now Present) (*Restorable, error) {
 	s, err := d.Keys.decrypt(identity)
 	if err != nil {
@@ -139,7 +140,7 @@ func (d *Document) OpenKeys(ctx context.Context, c *kube.Clients, identity strin
 	n.Namespace = d.Source.Namespace // Secret names may contain it
 	r := &Restorable{clients: c, secrets: s, withheld: withhold(s, n, now)}
 	clusters := membersOf(n, now)
-	maps.DeleteFunc(s, func(id string, _ map[string][]byte) bool { // a former member gets no keys
+	maps.DeleteFunc(s, func(id string, _ map[string][]byte) bool { // restore no keys to a cluster that has left the network
 		cluster, _ := splitID(id)
 		return cluster != "" && !slices.Contains(clusters, cluster)
 	})
@@ -149,6 +150,7 @@ func (d *Document) OpenKeys(ctx context.Context, c *kube.Clients, identity strin
 	return r, r.refuseCopies(ctx, n, clusters)
 }
 
+// compare sets r.missing, and fails if an existing Secret differs from the backup.
 func (r *Restorable) compare(ctx context.Context) error {
 	var differ []string
 	r.missing = nil
@@ -194,7 +196,7 @@ func (r *Restorable) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Create makes the missing Secrets, and accepts an equal one that came in between.
+// Create creates the missing Secrets. It accepts an identical Secret that was created since OpenKeys.
 func (r *Restorable) Create(ctx context.Context) error {
 	if r.Len() == 0 {
 		return nil

@@ -18,22 +18,22 @@ import (
 )
 
 const (
-	// entry of a ConfigMap that holds the document.
-	entry = "backup.yaml"
-	// label of a ConfigMap that may be overwritten by the next backup.
-	label = "rollcall.dev/backup"
-	// maxConfigMap is what etcd takes by default, less the object around it.
+	// configMapKey is the key of the document in a ConfigMap.
+	configMapKey = "backup.yaml"
+	// backupLabel marks a ConfigMap that the next backup may overwrite.
+	backupLabel = "rollcall.dev/backup"
+	// maxConfigMap is the 1 MiB limit of a ConfigMap, less room for its metadata.
 	maxConfigMap = 1<<20 - 8<<10
 )
 
-// Place is where a document is: "-" for standard output or input, a file's
-// path (on a PersistentVolume, its mount path), or configmap/NAME.
+// Place is the location of a backup: "-" for standard output or input, a file path (which may be on a mounted
+// PersistentVolume), or configmap/NAME.
 type Place string
 
 // configMap returns the name in configmap/NAME.
 func (p Place) configMap() (string, bool) { return strings.CutPrefix(string(p), "configmap/") }
 
-// UnmarshalText accepts what a Place may be.
+// UnmarshalText validates and sets the location.
 func (p *Place) UnmarshalText(b []byte) error {
 	v := Place(b)
 	if name, ok := v.configMap(); v == "" || ok && name == "" {
@@ -43,8 +43,8 @@ func (p *Place) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// Write puts the document there. A file is replaced as a whole or not at all,
-// and readable by its owner only. A ConfigMap that isn't a backup is left alone.
+// Write stores a document. A file is replaced atomically, and only its owner can read it. A ConfigMap that is
+// not a backup is never overwritten.
 func (p Place) Write(ctx context.Context, c *kube.Clients, b []byte) error {
 	if name, ok := p.configMap(); ok {
 		return writeConfigMap(ctx, c, name, b)
@@ -62,7 +62,8 @@ func (p Place) Write(ctx context.Context, c *kube.Clients, b []byte) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = os.Rename(f.Name(), string(p))
 	}
 	if err != nil {
@@ -80,13 +81,16 @@ func writeConfigMap(ctx context.Context, c *kube.Clients, name string, b []byte)
 	verb := "get"
 	switch {
 	case apierrors.IsNotFound(err):
-		m = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{label: "true"}}, Data: map[string]string{entry: string(b)}}
+		m = &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{backupLabel: "true"}},
+			Data:       map[string]string{configMapKey: string(b)},
+		}
 		verb = "create"
 		_, err = api.Create(ctx, m, metav1.CreateOptions{FieldManager: "rollcall"})
-	case err == nil && m.Labels[label] != "true":
+	case err == nil && m.Labels[backupLabel] != "true":
 		return fault.New(fault.Config, "write backup: ConfigMap %s/%s exists and is not a backup", c.Namespace, name).Hint("choose another name")
 	case err == nil:
-		m.Data = map[string]string{entry: string(b)}
+		m.Data = map[string]string{configMapKey: string(b)}
 		verb = "update"
 		_, err = api.Update(ctx, m, metav1.UpdateOptions{FieldManager: "rollcall"})
 	}
@@ -103,9 +107,9 @@ func (p Place) Read(ctx context.Context, c *kube.Clients) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read backup: %w", kube.Explain(err, "get", "configmaps", c.Namespace, name))
 		}
-		b, ok := m.Data[entry]
+		b, ok := m.Data[configMapKey]
 		if !ok {
-			return nil, fault.New(fault.Config, "read backup: ConfigMap %s/%s has no entry %s", c.Namespace, name, entry)
+			return nil, fault.New(fault.Config, "read backup: ConfigMap %s/%s has no entry %s", c.Namespace, name, configMapKey)
 		}
 		return []byte(b), nil
 	}

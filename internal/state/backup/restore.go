@@ -24,10 +24,9 @@ const (
 	maxUpgradeStatuses = 8
 )
 
-// Target is the network as it will be after restoring the document over what is
-// there; existing is nil in an empty namespace. The decisions come from the
-// document; facts that are known here are newer and stay. A document of another
-// network is refused: another chain, or other keys for the same validators.
+// Target returns the ValidatorNetwork that results from restoring the document. existing is the network in the
+// cluster; nil if there is none. The desired state comes from the document. Observed state in existing is
+// newer, and is kept. Target refuses a document of another chain, or with other keys for the same validators.
 func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.ValidatorNetwork, error) {
 	n, err := d.network()
 	if err != nil {
@@ -37,7 +36,7 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	wanted := network.Target(n, network.Facts{})
 	dropPodTransitions(n.Status.Roster)
 	n.Status.Followers = nil
-	n.Status.ProvenRevisions = nil // they describe the pods of that time
+	n.Status.ProvenRevisions = nil // they refer to the pods at the time of the backup
 	if existing == nil {
 		n.Spec.Validators = wanted
 		return n, nil
@@ -62,7 +61,8 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	}
 	n.ObjectMeta = *existing.ObjectMeta.DeepCopy()
 	n.Spec.Token = existing.Spec.Token
-	// What a manifest specifies here is left to it, unless another number is restored.
+	// Keep the existing count fields, which a manifest may own, unless the backup has a different desired
+	// count.
 	n.Spec.Wanted, n.Spec.Validators = wanted, wanted
 	if network.Target(existing, network.Facts{}) == wanted {
 		n.Spec.Wanted, n.Spec.Validators = existing.Spec.Wanted, existing.Spec.Validators
@@ -73,11 +73,14 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	if len(status.Members) == 0 && len(existing.Status.Roster) == 0 {
 		status.Members = n.Status.Members
 	}
-	// An upgrade or a failure that is missing in an old backup has happened nevertheless.
-	n.Spec.Upgrades = union(existing.Spec.Upgrades, n.Spec.Upgrades, maxUpgradeSpecs, func(u v1alpha1.UpgradeSpec) string { return u.Name })
-	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses, func(u v1alpha1.UpgradeStatus) string { return u.Name })
-	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxRevisions, func(name string) string { return name })
-	status.SupersededRevisions = union(status.SupersededRevisions, n.Status.SupersededRevisions, maxRevisions, func(name string) string { return name })
+	// Keep the upgrades and failed revisions that were recorded after the backup.
+	n.Spec.Upgrades = union(existing.Spec.Upgrades, n.Spec.Upgrades, maxUpgradeSpecs,
+		func(u v1alpha1.UpgradeSpec) string { return u.Name })
+	status.Upgrades = union(status.Upgrades, n.Status.Upgrades, maxUpgradeStatuses,
+		func(u v1alpha1.UpgradeStatus) string { return u.Name })
+	identity := func(name string) string { return name }
+	status.FailedRevisions = union(status.FailedRevisions, n.Status.FailedRevisions, maxRevisions, identity)
+	status.SupersededRevisions = union(status.SupersededRevisions, n.Status.SupersededRevisions, maxRevisions, identity)
 	if len(status.Rollouts)+len(status.ProvenRevisions) == 0 {
 		status.Rollouts = n.Status.Rollouts
 	}
@@ -86,8 +89,9 @@ func (d *Document) Target(existing *v1alpha1.ValidatorNetwork) (*v1alpha1.Valida
 	return n, nil
 }
 
-// dropPodTransitions removes the restarts that were in progress when a backup was taken. They
-// refer to pods and revisions of that time. Key transitions stay, because they guard a key.
+// dropPodTransitions removes the transitions (unfinished node restarts) from the backup's status.roster,
+// because they refer to the pods and revisions of that time. It keeps those that change a key, because they
+// protect that key.
 func dropPodTransitions(roster []v1alpha1.RosterEntry) {
 	for i, e := range roster {
 		roster[i].FurtherNodes = nil
@@ -108,8 +112,8 @@ func union[T any](live, backup []T, limit int, key func(T) string) []T {
 	return all
 }
 
-// indexOf finds the same validator in another roster. Names count where they exist, because an
-// edit of spec.workload.names changes ordinals.
+// indexOf returns the index of e's validator in another roster, or -1. It compares names if both entries have
+// one, because an edit of spec.workload.names changes ordinals.
 func indexOf(roster []v1alpha1.RosterEntry, e v1alpha1.RosterEntry) int {
 	return slices.IndexFunc(roster, func(x v1alpha1.RosterEntry) bool {
 		if x.Name != "" && e.Name != "" {
@@ -119,7 +123,8 @@ func indexOf(roster []v1alpha1.RosterEntry, e v1alpha1.RosterEntry) int {
 	})
 }
 
-// mergeRoster merges two rosters, in the order of names if there are any. The live entries are newer.
+// mergeRoster merges the status.roster of a backup with the live roster, whose entries are newer. If names is
+// not empty, it determines the ordinals.
 func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1.RosterEntry {
 	all := slices.Clone(live)
 	for _, e := range backup {
@@ -130,7 +135,7 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 		case all[i].Address == "":
 			e.Transition, e.RemoteSigner = cmp.Or(all[i].Transition, e.Transition), all[i].RemoteSigner || e.RemoteSigner
 			e.Cluster = cmp.Or(all[i].Cluster, e.Cluster)
-			if elsewhere(all[i]) {
+			if handedOver(all[i]) {
 				e.State = all[i].State
 			}
 			all[i] = e
@@ -150,10 +155,10 @@ func mergeRoster(backup, live []v1alpha1.RosterEntry, names []string) []v1alpha1
 	return all
 }
 
-// Leaving returns the names of the staked validators that the restored network does not want: the
-// next reconciliation or scale-down unstakes them. order is the restored network's.
+// Leaving returns the staked validators that exceed the restored network's desired count. The next
+// reconciliation or scale-down unstakes them. order must be that of the restored network.
 func Leaving(target *v1alpha1.ValidatorNetwork, order roster.Order) (names []string) {
-	wanted, _ := order.First(int(network.Target(target, network.Facts{}))) // with too few names, all are wanted
+	wanted, _ := order.First(int(network.Target(target, network.Facts{}))) // with too few names, First returns all of them
 	for _, e := range target.Status.Roster {
 		staked := chain.Status(e.State).Eligible()
 		if staked && !wanted.Has(int(e.Ordinal)) {
@@ -163,12 +168,12 @@ func Leaving(target *v1alpha1.ValidatorNetwork, order roster.Order) (names []str
 	return names
 }
 
-// history of both, each operation once, newest first.
+// history merges the operation histories of both networks, without duplicates, newest first.
 func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operation) {
 	seen := map[string]bool{}
 	last := existing.Status.LastOperation
 	if last != nil {
-		seen[id(*last)] = true // it stays the last one
+		seen[operationID(*last)] = true // it remains in status.lastOperation
 	}
 	from := slices.Concat(existing.Status.History, backup.Status.History)
 	if op := backup.Status.LastOperation; op != nil {
@@ -179,8 +184,8 @@ func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operat
 		from = append(from, ended)
 	}
 	for _, op := range from {
-		if !seen[id(op)] {
-			seen[id(op)] = true
+		if !seen[operationID(op)] {
+			seen[operationID(op)] = true
 			all = append(all, op)
 		}
 	}
@@ -188,24 +193,25 @@ func history(backup, existing *v1alpha1.ValidatorNetwork) (all []v1alpha1.Operat
 	return all[:min(len(all), maxHistory)]
 }
 
-func id(op v1alpha1.Operation) string { return fmt.Sprint(op.Run.UID, " ", op.Token, " ", op.Type) }
+func operationID(op v1alpha1.Operation) string {
+	return fmt.Sprint(op.Run.UID, " ", op.Token, " ", op.Type)
+}
 
-// Diff is a unified diff from what is there to what will be; empty when there
-// is nothing to restore.
+// Diff returns a unified diff from the existing network to the restored network; empty if they are equal.
 func Diff(existing, target *v1alpha1.ValidatorNetwork) (string, error) {
-	a, err := readable(existing)
+	a, err := specAndStatus(existing)
 	if err != nil {
 		return "", err
 	}
-	b, err := readable(target)
+	b, err := specAndStatus(target)
 	if err != nil {
 		return "", err
 	}
 	return udiff.Unified("cluster", "backup", a, b), nil
 }
 
-// readable is the part of a network that a restore may change, as YAML.
-func readable(n *v1alpha1.ValidatorNetwork) (string, error) {
+// specAndStatus returns the part of a network that a restore may change, as YAML.
+func specAndStatus(n *v1alpha1.ValidatorNetwork) (string, error) {
 	if n == nil {
 		return "", nil
 	}

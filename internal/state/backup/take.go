@@ -14,15 +14,15 @@ import (
 
 // Options of a backup.
 type Options struct {
-	By string // who takes it
-	// Recipients are age public keys; the validators' Secrets are included,
-	// encrypted for them, when there are any.
+	By string // the user who takes the backup
+	// Recipients are age public keys. If there are any, the backup includes the validators' Secrets, encrypted
+	// for them.
 	Recipients []string
 	Now        func() time.Time
 }
 
-// Take reads the network and its lock. It changes nothing and needs no lock: a
-// backup of a running operation says so, and restoring it ends that operation.
+// Take returns a backup of the network and its lock. It changes nothing, and does not acquire the lock. An
+// operation that is in progress is backed up as running, and restored as failed.
 func Take(ctx context.Context, c *kube.Clients, store *network.Store, lk *lock.Lock, o Options) (*Document, error) {
 	object, n, err := store.Document(ctx)
 	if err != nil {

@@ -20,8 +20,8 @@ type Present struct {
 	Replaced []string
 }
 
-// withhold removes the private consensus keys that must not sign here from the Secrets of the
-// backed-up network n. A key that has moved is replaced with its public half. The result
+// withhold removes from the backup's Secrets the private consensus keys that must no longer sign in this
+// network. A key that has moved is replaced with its public key. n is the backed-up network. The result
 // describes the removed keys, by Secret.
 func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string][]string {
 	order, withheld := roster.OrderOf(n), map[string][]string{}
@@ -44,7 +44,8 @@ func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string
 		case reason == "":
 			continue
 		case n.Spec.Keys.PublicEntry != "":
-			all[name][order.Expand(n.Spec.Keys.PublicEntry, ordinal)] = fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(public))
+			publicJSON := fmt.Appendf(nil, `{"type":"tendermint/PubKeyEd25519","value":%q}`, base64.StdEncoding.EncodeToString(public))
+			all[name][order.Expand(n.Spec.Keys.PublicEntry, ordinal)] = publicJSON
 		}
 		delete(all[name], entry)
 		withheld[name] = append(withheld[name], fmt.Sprintf("the private consensus key of %s: %s", order.Name(ordinal), reason))
@@ -52,14 +53,17 @@ func withhold(all secrets, n *v1alpha1.ValidatorNetwork, now Present) map[string
 	return withheld
 }
 
-// moved returns why another signer may hold the key with the address; empty if no entry shows that.
+// moved returns why another signer may hold the key of a consensus address; empty if status.roster shows no
+// reason.
 func moved(roster []v1alpha1.RosterEntry, address string) string {
 	for _, e := range roster {
-		switch t := e.Transition; {
-		case t != nil && t.Kind == v1alpha1.TransitionHandover && (e.Address == address || t.ToKey == address):
+		t := e.Transition
+		inHandover := t != nil && t.Kind == v1alpha1.TransitionHandover
+		switch {
+		case inHandover && (e.Address == address || t.ToKey == address):
 			return "a handover is in progress"
 		case e.Address != address:
-		case elsewhere(e):
+		case handedOver(e):
 			return "the key was handed over to another network"
 		case e.RemoteSigner:
 			return "a remote signer holds the key"
@@ -74,4 +78,4 @@ func rotated(roster []v1alpha1.RosterEntry, address string) bool {
 	})
 }
 
-func elsewhere(e v1alpha1.RosterEntry) bool { return chain.Status(e.State) == chain.Moved }
+func handedOver(e v1alpha1.RosterEntry) bool { return chain.Status(e.State) == chain.Moved }
