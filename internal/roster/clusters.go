@@ -12,11 +12,11 @@ import (
 
 // placement assigns the nodes of a network to its member clusters.
 type placement struct {
-	members  []string          // spec.clusters.names
-	fallback string            // spec.clusters.default
-	recorded map[string]string // the roster's clusters, by validator
-	engaged  []string          // validators with a stake, voting power or a transition
-	copies   bool              // spec.workload.template is set
+	members     []string          // spec.clusters.names
+	fallback    string            // spec.clusters.default
+	recorded    map[string]string // the cluster of each validator according to status.roster, by name
+	engaged     []string          // validators with a stake, voting power or an unfinished restart
+	hasTemplate bool
 }
 
 // placementOf returns nil for a network that assigns no clusters.
@@ -31,12 +31,13 @@ func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
 			used = append(used, e.Cluster)
 		}
 	}
-	assigned := spec.Default != "" || slices.ContainsFunc(n.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
+	assigned := spec.Default != "" ||
+		slices.ContainsFunc(n.Spec.Workload.Nodes, func(node v1alpha1.NodeSpec) bool { return node.Cluster != "" }) ||
 		slices.ContainsFunc(n.Spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Cluster != "" })
 	if !assigned && len(used) <= 1 { // after a migration, a network may return to one cluster
 		return nil
 	}
-	p := &placement{members: spec.Names, fallback: spec.Default, recorded: map[string]string{}, copies: n.Spec.Workload.Template != ""}
+	p := &placement{members: spec.Names, fallback: spec.Default, recorded: map[string]string{}, hasTemplate: n.Spec.Workload.Template != ""}
 	for _, e := range n.Status.Roster {
 		if e.Cluster != "" {
 			p.recorded[entryName(n, e)] = e.Cluster
@@ -45,7 +46,7 @@ func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
 			}
 		}
 		if slices.Contains(Retired(n), entryName(n, e)) {
-			e.Transition = nil // it ends with the stake
+			e.Transition = nil // a retired validator's restart is irrelevant once it is unstaked
 		}
 		if engaged(&e) {
 			p.engaged = append(p.engaged, entryName(n, e))
@@ -56,12 +57,12 @@ func placementOf(n *v1alpha1.ValidatorNetwork) *placement {
 
 func engaged(e *v1alpha1.RosterEntry) bool { return hasStake(*e) || e.Power > 0 || e.Transition != nil }
 
-// Spread reports whether the network assigns its validators to member clusters. Otherwise they run in
-// the cluster of the process.
+// Spread reports whether the network assigns its validators to member clusters. Otherwise they run in the
+// cluster that this process connects to.
 func (o Order) Spread() bool { return o.placement != nil }
 
-// Cluster returns the member cluster that runs a node: that of the roster, or else that of the spec. It
-// is empty unless the network is Spread.
+// Cluster returns the member cluster that runs a node, from status.roster or else from the spec. It is empty
+// unless the network is Spread.
 func (o Order) Cluster(ordinal int) string {
 	switch {
 	case !o.Spread():
@@ -80,7 +81,8 @@ func (o Order) SpecifiedCluster(ordinal int) string {
 	return cmp.Or(o.Node(ordinal).Cluster, o.placement.fallback)
 }
 
-// Placing returns the order in which a named validator runs in a member cluster. The order must be Spread.
+// Placing returns a copy of the order in which a validator runs in the given cluster. The order must be Named
+// and Spread.
 func (o Order) Placing(ordinal int, cluster string) Order {
 	p := *o.placement
 	p.recorded = maps.Clone(p.recorded)
@@ -117,8 +119,9 @@ func (o Order) ClusterOfSet(name string) string {
 	return ""
 }
 
-// Dispensable reports whether operations can do without the workload of a node, because it is a follower, or
-// its validator is no member and has left the chain. So a lost cluster blocks nothing once its validators are replaced.
+// Dispensable reports whether operations may continue if a node's cluster is unreachable. That applies to a
+// follower (a non-validator node), and to a validator that has left both the network and the chain. A lost
+// cluster therefore blocks nothing once its validators are replaced.
 func (o Order) Dispensable(ordinal int) bool {
 	if IsFollower(ordinal) {
 		return o.Spread()
@@ -130,12 +133,13 @@ func (o Order) Dispensable(ordinal int) bool {
 	return o.IsRetired(ordinal) || o.HasMembers() && !o.Members().Has(ordinal)
 }
 
-// CheckClusters returns a fault.Config error if the nodes cannot be found in their clusters.
+// CheckClusters returns a fault.Config error if the assignment of nodes to clusters is incomplete or
+// ambiguous.
 func (o Order) CheckClusters() error {
 	if !o.Spread() {
 		return nil
 	}
-	if o.placement.copies {
+	if o.placement.hasTemplate {
 		return fault.New(fault.Config, "spec.workload.template cannot be combined with spec.clusters.default").
 			Hint("remove spec.workload.template, and install each validator's StatefulSet in its cluster")
 	}

@@ -8,13 +8,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// firstFollower is the ordinal of the first entry of spec.workload.followers.
+// firstFollower is the ordinal (a node's numeric ID in an Order) of the first entry of
+// spec.workload.followers.
 const firstFollower = 2_000_000_000
 
-// IsFollower reports whether an ordinal is that of a follower: a further node that signs for no validator.
+// IsFollower reports whether an ordinal is that of a follower: a full node that signs for no validator.
 func IsFollower(ordinal int) bool { return ordinal >= firstFollower }
 
-// WithoutFollowers returns those of some nodes that belong to a validator.
+// WithoutFollowers returns the given nodes that belong to a validator.
 func WithoutFollowers(nodes Ordinals) Ordinals {
 	if !slices.ContainsFunc(nodes, IsFollower) {
 		return nodes
@@ -22,7 +23,7 @@ func WithoutFollowers(nodes Ordinals) Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes), IsFollower)
 }
 
-// FollowersAmong returns those of some nodes that are followers.
+// FollowersAmong returns the given nodes that are followers.
 func FollowersAmong(nodes Ordinals) Ordinals { return nodes.Without(WithoutFollowers(nodes)) }
 
 // Followers returns all followers.
@@ -68,7 +69,8 @@ func (o Order) checkFollowers() error {
 	owners := map[place]string{}
 	for _, ordinal := range o.Separate() {
 		node, at := o.Node(ordinal), place{cluster: o.Cluster(ordinal)}
-		if at.deployment = node.Deployment; at.deployment == "" {
+		at.deployment = node.Deployment
+		if at.deployment == "" {
 			at.pod = o.Pod(ordinal)
 		}
 		var why string
@@ -81,7 +83,8 @@ func (o Order) checkFollowers() error {
 		case owners[at] != "":
 			why = "its pod belongs to " + owners[at]
 		}
-		if owners[at] = o.Title(ordinal); why != "" {
+		owners[at] = o.Title(ordinal)
+		if why != "" {
 			return fault.New(fault.Config, "entry %s of spec.workload.followers is invalid", node.Name).Because("%s", why).
 				Hint("correct or remove the entry: %s", edit.Network(o.object))
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy/edit"
 )
 
-// A further node is a node of the network beside the validators' first nodes: an entry of spec.workload.nodes
-// with signsFor, or a follower. It has an ordinal, so that it restarts like a validator's first node. It is
-// never a member, and has no key, stake or roster entry of its own.
+// A "further node" is any node other than a validator's primary node. It is either a redundant node that
+// shares a validator's remote signer (an entry of spec.workload.nodes with signsFor), or a follower, which
+// signs nothing. It has an ordinal, the numeric ID that an Order gives each node, so that the same code can
+// restart it. It does not count as a validator, and has no key, stake or entry in status.roster.
 
 // firstFurther is the ordinal of the first further node. No StatefulSet has such an ordinal in practice.
 const firstFurther = 1_000_000_000
@@ -57,9 +58,10 @@ func (o Order) ValidatorOf(ordinal int) int {
 	return -1
 }
 
-// ValidatorsOf returns the validators for which some nodes sign.
+// ValidatorsOf returns the validators for which the given nodes sign.
 func (o Order) ValidatorsOf(nodes Ordinals) Ordinals {
-	if nodes = WithoutFollowers(nodes); len(o.further) == 0 {
+	nodes = WithoutFollowers(nodes)
+	if len(o.further) == 0 {
 		return nodes
 	}
 	validators := make(Ordinals, len(nodes))
@@ -69,9 +71,12 @@ func (o Order) ValidatorsOf(nodes Ordinals) Ordinals {
 	return validators.And(nil)
 }
 
-// NodesOf returns all nodes of some validators.
+// NodesOf returns all nodes of the given validators.
 func (o Order) NodesOf(validators Ordinals) Ordinals {
-	return append(slices.Clip(validators), slices.DeleteFunc(o.Further(), func(node int) bool { return IsFollower(node) || !validators.Has(o.ValidatorOf(node)) })...)
+	redundant := slices.DeleteFunc(o.Further(), func(node int) bool {
+		return IsFollower(node) || !validators.Has(o.ValidatorOf(node))
+	})
+	return append(slices.Clip(validators), redundant...)
 }
 
 // Siblings returns the other nodes that share a node's remote signer.
@@ -85,7 +90,7 @@ func (o Order) Siblings(ordinal int) Ordinals {
 // SharesSigner reports whether a node is one of several that sign for its validator.
 func (o Order) SharesSigner(ordinal int) bool { return len(o.Siblings(ordinal)) > 0 }
 
-// CheckFurther returns a fault.Config error if an entry with signsFor, or a follower, describes no further node.
+// CheckFurther returns a fault.Config error if an entry with signsFor, or a follower, is invalid.
 func (o Order) CheckFurther() error {
 	for _, n := range o.further {
 		_, isValidator := o.validatorNamed(n.Name)
@@ -107,7 +112,8 @@ func (o Order) CheckFurther() error {
 	return o.checkFollowers()
 }
 
-// RefuseFurther returns a fault.Config error if a name that must be a validator's is a further node's.
+// RefuseFurther returns a fault.Config error if name is that of a further node. Use it where a validator is
+// required.
 func (o Order) RefuseFurther(name string) error {
 	ordinal, _ := o.Ordinal(name)
 	if IsFollower(ordinal) {

@@ -13,11 +13,11 @@ import (
 // Kind is the kind of object that runs a node.
 type Kind string
 
-// The kinds. A node that a selector finds has none.
+// The kinds of workload. A node whose pod is found by a label selector has the empty kind.
 const (
 	StatefulSet Kind = "StatefulSet"
 	Deployment  Kind = "Deployment"
-	// OperatorPod is a pod that an operator recreates under the same name.
+	// OperatorPod is a pod that a Kubernetes operator recreates under the same name.
 	OperatorPod Kind = "pod"
 )
 
@@ -30,7 +30,7 @@ type Workload struct {
 // String names the workload in a sentence.
 func (w Workload) String() string { return string(w.Kind) + " " + w.Name }
 
-// Resource returns the kind as kubectl takes it.
+// Resource returns the kind as a resource name for kubectl.
 func (w Workload) Resource() string { return strings.ToLower(string(w.Kind)) }
 
 // Path returns RESOURCE/NAME.
@@ -39,7 +39,7 @@ func (w Workload) Path() string { return w.Resource() + "/" + w.Name }
 // Compare orders workloads by kind and name.
 func (w Workload) Compare(other Workload) int { return cmp.Compare(w.String(), other.String()) }
 
-// NameOf returns the workload's name if it has a kind; otherwise it is empty.
+// NameOf returns the workload's name if it is of the given kind, and "" otherwise.
 func (w Workload) NameOf(kind Kind) string {
 	if w.Kind != kind {
 		return ""
@@ -89,7 +89,8 @@ func (o Order) PodNameVaries(ordinal int) bool {
 
 // OwnsSet reports whether a node is the only node of a StatefulSet, so that a scale to zero stops no other.
 func (o Order) OwnsSet(ordinal int) bool {
-	return (o.Named() || IsFurther(ordinal)) && o.StatefulSet(ordinal) != "" && !o.SharesSet(ordinal)
+	listedByName := o.Named() || IsFurther(ordinal)
+	return listedByName && o.StatefulSet(ordinal) != "" && !o.SharesSet(ordinal)
 }
 
 // RefuseRestart returns a fault.Refused error if a node is WatchOnly.

@@ -12,9 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Members returns the names of the validators that the last plan accepted. It is empty for a
-// network that has not been compared with the chain yet. Releases without status.members
-// recorded only a count, so their members are derived from the roster.
+// Members returns the names of the network's members: the validators that the last accepted plan chose to be
+// staked. It is empty for a network that has not been compared with the chain yet. Releases without
+// status.members recorded only a count, so their members are derived from status.roster.
 func Members(n *v1alpha1.ValidatorNetwork) []string {
 	if len(n.Status.Members) > 0 || !HasAcceptedPlan(n) {
 		return n.Status.Members
@@ -34,10 +34,11 @@ func Members(n *v1alpha1.ValidatorNetwork) []string {
 	return all[:min(count, len(all))]
 }
 
-// HasAcceptedPlan reports whether a run of any release has accepted a count for the network.
+// HasAcceptedPlan reports whether an operation of any Rollcall release has set the network's validator count.
 func HasAcceptedPlan(n *v1alpha1.ValidatorNetwork) bool {
 	setCount := func(op v1alpha1.Operation) bool {
-		return op.Phase == v1alpha1.OperationSucceeded && slices.Contains([]string{"scale-up", "scale-down", "remove", "replace", "restore-state"}, op.Type)
+		return op.Phase == v1alpha1.OperationSucceeded &&
+			slices.Contains([]string{"scale-up", "scale-down", "remove", "replace", "restore-state"}, op.Type)
 	}
 	if op := n.Status.LastOperation; op != nil && setCount(*op) {
 		return true
@@ -85,9 +86,9 @@ func (o Order) active(names []string) (ordinals []int) {
 }
 
 // Names returns the names of validators.
-func (o Order) Names(w Ordinals) []string {
-	names := make([]string, len(w))
-	for i, ordinal := range w {
+func (o Order) Names(validators Ordinals) []string {
+	names := make([]string, len(validators))
+	for i, ordinal := range validators {
 		names[i] = o.Name(ordinal)
 	}
 	return names
@@ -101,39 +102,42 @@ func (o Order) Listed() (all Ordinals) {
 	return all
 }
 
-// First returns the validators of a network with the given count. A count below the number of
-// members drops the last members, and a higher count adds the next candidates. With the error
-// that there are too few candidates it returns all of them.
+// First returns the validators that the network has at the given count. A count below the number of members
+// drops the last members, and a higher count adds the next candidates. If there are too few candidates, it
+// returns all of them together with an error.
 func (o Order) First(count int) (Ordinals, error) {
-	w := o.Members()
-	if len(w) >= count {
-		return w[:count], nil
+	validators := o.Members()
+	if len(validators) >= count {
+		return validators[:count], nil
 	}
 	add := func(ordinal int) {
-		if i, found := slices.BinarySearch(w, ordinal); !found && len(w) < count && !o.IsRetired(ordinal) && !o.Unlisted(ordinal) {
-			w = slices.Insert(w, i, ordinal)
+		if len(validators) >= count || o.IsRetired(ordinal) || o.Unlisted(ordinal) {
+			return
+		}
+		if i, found := slices.BinarySearch(validators, ordinal); !found {
+			validators = slices.Insert(validators, i, ordinal)
 		}
 	}
 	for _, ordinal := range o.active(o.preferred) {
 		add(ordinal)
 	}
-	for ordinal := o.first; len(w) < count; ordinal++ {
+	for ordinal := o.first; len(validators) < count; ordinal++ {
 		if o.Unlisted(ordinal) {
-			return w, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired", count, len(w), o.listed).
+			return validators, fault.New(fault.Config, "the desired count is %d, but only %d of the %d listed validators are not retired", count, len(validators), o.listed).
 				Hint("%s", o.OrAddCandidate(remedy.New("add a name to spec.workload.names, or %s", remedy.ChooseCount.As("lower the count")), ordinal))
 		}
 		add(ordinal)
 	}
-	return w, nil
+	return validators, nil
 }
 
-// CandidateAnnotation of a Secret names the validator for which add-candidate has generated it.
+// CandidateAnnotation is set on a Secret that add-candidate has generated. Its value is the validator's name.
 const CandidateAnnotation = "rollcall.dev/candidate"
 
 // GeneratesKeys reports whether add-candidate supports the chain.
 func (o Order) GeneratesKeys() bool { return o.generatesKeys }
 
-// OrAddCandidate adds to some advice the command that prepares a future validator, if the chain supports it.
+// OrAddCandidate appends the add-candidate command to advice, if that command supports the chain.
 func (o Order) OrAddCandidate(advice remedy.Advice, ordinal int) remedy.Advice {
 	name := o.Name(ordinal)
 	switch {
@@ -170,9 +174,9 @@ func (o Order) Skipped() (skipped Ordinals) {
 // IsIdle reports whether a validator's pod does not count as a validator: it is retired or skipped.
 func (o Order) IsIdle(ordinal int) bool { return o.IsRetired(ordinal) || o.Skipped().Has(ordinal) }
 
-// Count returns the number of validators that the replicas of the shared StatefulSet stand for.
-// A skipped validator's pod runs only because members follow it, so it does not count. Replicas
-// beyond the last member ask for more validators, and skipped validators join before those.
+// Count converts the replicas of the shared StatefulSet into a number of validators. A skipped validator does
+// not count, because its pod runs only to let members with higher ordinals run. Replicas beyond the last
+// member request more validators. Skipped validators join first in that case, so they count.
 func (o Order) Count(replicas int) int {
 	var pods Ordinals
 	for ordinal := o.first; ordinal < o.first+replicas; ordinal++ {
@@ -192,7 +196,8 @@ func (o Order) withMembers(n *v1alpha1.ValidatorNetwork) Order {
 	if control.Disabled("members-by-name") {
 		return o
 	}
-	if o.members = Members(n); o.HasMembers() {
+	o.members = Members(n)
+	if o.HasMembers() {
 		o.preferred = preferred(n)
 	}
 	return o

@@ -47,8 +47,9 @@ func (o Order) PublicKey(ordinal int) ed25519.PublicKey {
 	return key
 }
 
-// RefuseKeyChange returns a fault.Refused error if a validator's consensus key is in no Secret or
-// serves several nodes, or if a named validator has no StatefulSet that could be stopped and fenced.
+// RefuseKeyChange returns a fault.Refused error if Rollcall cannot safely change a validator's consensus key:
+// the key is in no Secret, several nodes share it, or the validator has no StatefulSet of its own to scale to
+// zero.
 func (o Order) RefuseKeyChange(ordinal int) error {
 	if IsFollower(ordinal) {
 		return o.RefuseFurther(o.Name(ordinal))

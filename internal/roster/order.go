@@ -1,5 +1,5 @@
-// Package roster derives from a ValidatorNetwork which validators exist, which are members, and
-// the names of their StatefulSets, pods and Secrets. It makes no requests.
+// Package roster derives from a ValidatorNetwork which validators exist, which of them should be staked (the
+// members), and the names of their StatefulSets, pods and Secrets. It makes no requests.
 package roster
 
 import (
@@ -26,15 +26,15 @@ type Order struct {
 	namespace  string
 	object     *metav1.ObjectMeta // of the network, for advice
 	names      []string           // nil with a shared StatefulSet
-	listed     int                // of the names; those after them are in the roster only
+	listed     int                // how many names come from the spec; the rest are only in status.roster
 	retired    []string
 	members    []string // accepted by the last plan; see Members
 	preferred  []string // candidates that join before the others
 	keys       v1alpha1.KeysSpec
 	nodes      []v1alpha1.NodeSpec
-	further    []v1alpha1.NodeSpec // the nodes with signsFor
+	further    []v1alpha1.NodeSpec // redundant nodes that share a validator's remote signer (signsFor)
 	followers  []v1alpha1.FollowerSpec
-	pods       map[int]string // whose names vary; see WithPods
+	pods       map[int]string // the current pod of each node whose pod name varies; see WithPods
 	first      int            // lowest ordinal of the shared StatefulSet
 	cosmovisor *bool
 	placement  *placement // nil unless the network is Spread
@@ -44,9 +44,19 @@ type Order struct {
 
 // OrderOf returns the order that a network describes. It starts at ordinal 0: see StartingAt.
 func OrderOf(n *v1alpha1.ValidatorNetwork) Order {
-	o := Order{set: n.Spec.Workload.StatefulSet, namespace: n.Namespace, object: &n.ObjectMeta, retired: Retired(n), keys: n.Spec.Keys, nodes: n.Spec.Workload.Nodes}.withMembers(n)
-	o.cosmovisor, o.further, o.placement = n.Spec.Workload.Cosmovisor, furtherEntries(o.nodes), placementOf(n)
-	o.followers, o.generatesKeys = n.Spec.Workload.Followers, n.Spec.Chain.Adapter == "cosmos" && n.Spec.Stake.Amount != ""
+	o := Order{
+		set:       n.Spec.Workload.StatefulSet,
+		namespace: n.Namespace,
+		object:    &n.ObjectMeta,
+		retired:   Retired(n),
+		keys:      n.Spec.Keys,
+		nodes:     n.Spec.Workload.Nodes,
+	}.withMembers(n)
+	o.cosmovisor = n.Spec.Workload.Cosmovisor
+	o.further = furtherEntries(o.nodes)
+	o.placement = placementOf(n)
+	o.followers = n.Spec.Workload.Followers
+	o.generatesKeys = n.Spec.Chain.Adapter == "cosmos" && n.Spec.Stake.Amount != ""
 	if !o.Named() && len(n.Spec.Workload.Names) > 0 && len(o.nodes) > 0 {
 		o.set = NamePlaceholder
 	}
@@ -77,7 +87,7 @@ func Retired(n *v1alpha1.ValidatorNetwork) []string {
 // Named reports whether each validator has a name and a workload of its own.
 func (o Order) Named() bool { return strings.Contains(o.set, NamePlaceholder) }
 
-// Name returns a validator's name: that of the list, or its pod's.
+// Name returns a node's name from the spec, or its pod's name in a shared StatefulSet.
 func (o Order) Name(ordinal int) string {
 	if IsFurther(ordinal) {
 		return o.furtherEntry(ordinal).Name
@@ -91,7 +101,7 @@ func (o Order) Name(ordinal int) string {
 	return o.names[ordinal]
 }
 
-// Title names a validator in a sentence, by the name that commands take.
+// Title returns a node's name for a message, preceded by "validator", "node" or "follower" where needed.
 func (o Order) Title(ordinal int) string {
 	o.set = cmp.Or(o.set, "validator") // the CRD's default
 	name := o.Name(ordinal)
@@ -145,8 +155,8 @@ func (o Order) Pod(ordinal int) string {
 	return PodName(o.set, ordinal)
 }
 
-// Expand replaces {name}, {pod}, {ordinal}, {id} and {namespace} in a template; {id} is the
-// ordinal's place in three digits, 001 for ordinal 0, as Pocket's LocalNet counts.
+// Expand replaces {name}, {pod}, {ordinal}, {id} and {namespace} in a template. {id} is the ordinal plus one
+// in three digits (001 for ordinal 0), as in Pocket Network's LocalNet.
 func (o Order) Expand(template string, ordinal int) string {
 	// Every poll expands each endpoint, and a strings.Replacer is slow to build.
 	parts := strings.Split(template, "{")
@@ -159,7 +169,7 @@ func (o Order) Expand(template string, ordinal int) string {
 	return strings.Join(parts, "")
 }
 
-// placeholder returns the value of a placeholder; an unknown one stands for itself.
+// placeholder returns the value of a placeholder. An unknown placeholder is returned unchanged.
 func (o Order) placeholder(p string, ordinal int) string {
 	switch p {
 	case NamePlaceholder:
@@ -179,7 +189,8 @@ func (o Order) placeholder(p string, ordinal int) string {
 	return p
 }
 
-// Unlisted reports whether a validator is in the roster, but not among the names any more.
+// Unlisted reports whether an ordinal is beyond spec.workload.names, such as that of a validator that remains
+// only in status.roster.
 func (o Order) Unlisted(ordinal int) bool { return ordinal >= o.end() }
 
 // end is the ordinal after the last one that the network describes.
@@ -229,7 +240,7 @@ func (o Order) RetiredNames() []string {
 	})
 }
 
-// Clearing returns the order with these validators cleared from spec.retired: they are candidates.
+// Clearing returns a copy of the order in which these validators are no longer retired, and so may join again.
 func (o Order) Clearing(names []string) Order {
 	o.retired = slices.DeleteFunc(slices.Clone(o.retired), func(name string) bool { return slices.Contains(names, name) })
 	return o

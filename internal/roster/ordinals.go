@@ -2,7 +2,7 @@ package roster
 
 import "slices"
 
-// Ordinals is a set of validators, in ascending order.
+// Ordinals is a set of nodes in ascending order. An ordinal is a node's numeric ID; see Order.
 type Ordinals []int
 
 // Has reports whether the set contains a validator.

@@ -47,7 +47,7 @@ func (o Order) Workloads() map[Workload]int {
 	return all
 }
 
-// SharesSet reports whether the spec describes further replicas of a Separate node's StatefulSet.
+// SharesSet reports whether the spec assigns a node to a replica other than 0 of this node's StatefulSet.
 func (o Order) SharesSet(ordinal int) bool {
 	inSet := func(name string) bool {
 		other, ok := o.Ordinal(name)
@@ -57,7 +57,8 @@ func (o Order) SharesSet(ordinal int) bool {
 		slices.ContainsFunc(o.followers, func(f v1alpha1.FollowerSpec) bool { return f.Replica > 0 && inSet(f.Name) })
 }
 
-// Separate returns the nodes that do not run in a StatefulSet of all validators.
+// Separate returns the nodes that the spec lists by name, as opposed to the pods of a StatefulSet shared by
+// all validators.
 func (o Order) Separate() (all Ordinals) {
 	for ordinal := range o.names {
 		all = append(all, ordinal)
@@ -65,7 +66,8 @@ func (o Order) Separate() (all Ordinals) {
 	return append(all, o.Further()...)
 }
 
-// ExpandFor expands a pattern of spec.keys for the template's validator, which need not be listed.
+// ExpandFor expands a pattern of spec.keys for the validator that spec.workload.template runs. That validator
+// need not be in spec.workload.names.
 func (o Order) ExpandFor(pattern, name string) (string, error) {
 	if ordinal, ok := o.Ordinal(name); ok && !o.Unlisted(ordinal) {
 		return o.Expand(pattern, ordinal), nil
@@ -78,7 +80,7 @@ func (o Order) ExpandFor(pattern, name string) (string, error) {
 	return o.Expand(pattern, 0), nil
 }
 
-// NameOf is the inverse of StatefulSet for a name of any validator.
+// NameOf extracts a validator's name from the name of its StatefulSet. The validator need not be listed.
 func (o Order) NameOf(set string) (name string, ok bool) {
 	before, after, _ := strings.Cut(o.set, NamePlaceholder)
 	name, ok = strings.CutPrefix(set, before)

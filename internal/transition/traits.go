@@ -1,6 +1,8 @@
-// Package transition describes the kinds of status.roster.transition, and converts one kind into another.
+// Package transition describes the kinds of transition, and converts one kind into another. A transition is a
+// node restart in progress, recorded in status.roster so that a later run can finish it after an interruption.
 //
-// Code that all operations share tests a trait, so that a new kind needs only an entry here and a finisher.
+// Code that all operations share tests a trait instead of the kind. A new kind therefore needs only an entry
+// here and an operation that finishes it.
 package transition
 
 import (
@@ -16,11 +18,13 @@ type Traits struct {
 	Noun string
 	// Finisher is the operation whose steps finish the transition.
 	Finisher string
-	// Urgency orders the batches of an interrupted run, the highest first. With 0, each transition is finished alone.
+	// Urgency orders the transitions that an interrupted run has left: those with the highest value are
+	// finished first, as a batch. With 0, each transition is finished separately.
 	Urgency int
-	// Trial is true if a changed revision is on trial: its result counts for the other nodes.
+	// Trial is true if the restart tests a changed revision, and its result decides whether other nodes get
+	// that revision.
 	Trial bool
-	// Returns is true if the node gets its previous revision again.
+	// Returns is true if the node rolls back to its previous revision.
 	Returns bool
 	// AtHalt is true if all nodes of a halted chain restart together, without a trial or a rollback.
 	AtHalt bool
@@ -28,7 +32,8 @@ type Traits struct {
 	ChangesKey bool
 	// ReplacesData is true if the node gets other chain data.
 	ReplacesData bool
-	// OnlyNeedsPod is true if nothing but a working pod is left to wait for: no key to silence, and no request to withdraw.
+	// OnlyNeedsPod is true if a working pod completes the transition: no old signer must be stopped, and no
+	// request to the node must be withdrawn.
 	OnlyNeedsPod bool
 }
 
@@ -42,7 +47,8 @@ var kinds = map[v1alpha1.TransitionKind]Traits{
 	v1alpha1.TransitionResync:   {Noun: "resync", Finisher: operation.Resync, ReplacesData: true},
 }
 
-// OfKind returns the traits of a kind. A roll finishes a kind that a later release has recorded.
+// OfKind returns the traits of a kind. An unknown kind, written by a later release, is finished by the roll
+// operation.
 func OfKind(kind v1alpha1.TransitionKind) Traits {
 	if traits, known := kinds[kind]; known {
 		return traits
@@ -61,13 +67,14 @@ func Of(t *v1alpha1.Transition) Traits {
 // RestartsOnly reports whether the kind is a restart or its rollback, and so changes neither the key, the data nor the chain's binary.
 func (k Traits) RestartsOnly() bool { return k.Trial || k.Returns }
 
-// KeepsRevision reports whether the kind changes something other than the revision. It then outlives an upgrade.
+// KeepsRevision reports whether the kind changes the key or the data. Such a transition continues after a
+// chain upgrade.
 func (k Traits) KeepsRevision() bool { return k.ChangesKey || k.ReplacesData }
 
 // KeepsData reports whether the new pod must find the data that the deleted pod had.
 func (k Traits) KeepsData() bool { return !k.ReplacesData && !k.Returns }
 
-// TriesRevision reports whether a transition puts a new revision on trial.
+// TriesRevision reports whether a transition is a restart that tests a new revision.
 func TriesRevision(t *v1alpha1.Transition) bool { return Of(t).Trial && t.FromRevision != t.ToRevision }
 
 // Plain reports whether a transition is a restart that changes nothing.
@@ -75,7 +82,8 @@ func Plain(t *v1alpha1.Transition) bool { return Of(t).Trial && t.FromRevision =
 
 // Revertible reports whether a transition brings a new revision that is rolled back if it fails.
 func Revertible(t *v1alpha1.Transition) bool {
-	return (Of(t).Trial || Of(t).ChangesKey) && t.FromRevision != t.ToRevision && !t.NoRollback
+	revertibleKind := Of(t).Trial || Of(t).ChangesKey
+	return revertibleKind && t.FromRevision != t.ToRevision && !t.NoRollback
 }
 
 // RevertibleTrial reports whether a transition tries a new revision, and is rolled back if that fails.
@@ -87,7 +95,7 @@ func Become(t *v1alpha1.Transition, kind v1alpha1.TransitionKind) {
 	case t.Kind == kind:
 	case to.Returns:
 		t.FromRevision, t.ToRevision = t.ToRevision, t.FromRevision
-	case to.Trial: // the work of the previous kind is over, and only the proof of the current pod is left
+	case to.Trial: // the previous kind's work is done; it only remains to verify that the current pod works
 		t.FromRevision, t.NoRollback = t.ToRevision, true
 		t.Image, t.Resync, t.MinSigningHeight, t.JailHeight = "", nil, 0, 0
 	}
