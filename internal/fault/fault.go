@@ -23,7 +23,7 @@ type Code int
 // The exit codes of every Rollcall binary.
 const (
 	OK                Code = 0  // done, or nothing to do
-	Unexpected        Code = 1  // a bug or an error nobody classified
+	Unexpected        Code = 1  // a bug or an unclassified error
 	Config            Code = 2  // bad configuration or parameter; a retry can't help
 	LockBusy          Code = 3  // another run holds the lock
 	LockLost          Code = 4  // the lock was lost or taken over while working
@@ -66,7 +66,7 @@ func (c Code) String() string {
 type Error struct {
 	Code   Code
 	Err    error
-	Advice remedy.Advice // what the reader can do, a full sentence or a command; may be empty
+	Advice remedy.Advice // the user's next step, as a sentence or a command; may be empty
 }
 
 // Error returns the cause and the advice in one line.
@@ -121,7 +121,7 @@ func Wrap(err error, format string, args ...any) error {
 	return &causedError{what: errorf(format, args...), cause: err, separator: beforeWrapped}
 }
 
-// causedError keeps a failure and its cause apart, so that Describe need not guess the boundary.
+// causedError stores a failure and its cause separately, so that Describe need not parse the message.
 type causedError struct {
 	what, cause error
 	separator   role
@@ -145,7 +145,8 @@ func (e *Error) Hint(format string, args ...any) *Error {
 
 var resumeHint = remedy.New("fix the cause, then %s", remedy.Resume)
 
-// DefaultHint is for code that knows no remedy. A caller's hint replaces it.
+// DefaultHint adds a generic next step, for code that has no specific advice. A hint that a caller adds
+// replaces it.
 func (e *Error) DefaultHint() *Error {
 	e.Advice = resumeHint
 	return e
@@ -171,7 +172,7 @@ func CodeOf(err error) Code {
 // Is reports whether err carries code c.
 func Is(err error, c Code) bool { return err != nil && CodeOf(err) == c }
 
-// ByOrdinal joins the errors of several validators.
+// ByOrdinal joins the errors of several validators, in the order of their ordinals (the map's keys).
 func ByOrdinal(failed map[int]error) error {
 	var all []error
 	for _, o := range slices.Sorted(maps.Keys(failed)) {
@@ -180,7 +181,7 @@ func ByOrdinal(failed map[int]error) error {
 	return errors.Join(all...)
 }
 
-// Clip shortens foreign text for an error.
+// Clip truncates external text, such as a server's response, to n bytes of valid UTF-8 plus an ellipsis.
 func Clip(s string, n int) string {
 	s = strings.ToValidUTF8(s, "?")
 	if len(s) <= n {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Names lists names in a sentence: "a, b and c". Of a long list it has the first three, and counts the others.
+// Names joins names for a sentence: "a, b and c". With more than four, it lists three and counts the rest.
 func Names(names []string) string { return list(names, "and") }
 
 // Alternatives is Names with "or".
@@ -25,8 +25,8 @@ func list(names []string, conjunction string) string {
 	}
 }
 
-// Several joins the first three clauses with semicolons, and counts the others. The nodes of which
-// the same is awaited share a clause: "a and b to sign".
+// Several joins the first three clauses with semicolons, and counts the rest. It first merges clauses that
+// differ only in the node: "node a to sign" and "node b to sign" become "nodes a and b to sign".
 func Several(clauses []string) string {
 	clauses = shareInfinitives(clauses)
 	if more := len(clauses) - 3; more > 0 {
@@ -35,7 +35,7 @@ func Several(clauses []string) string {
 	return strings.Join(clauses, "; ")
 }
 
-// awaited matches a node's title and an infinitive, which has the same form for several subjects.
+// awaited matches a clause such as "node a to sign", and captures the subject and the infinitive.
 var awaited = regexp.MustCompile(`^((?:validator|follower|node|pod)[- ][\w.-]+)( to .+)$`)
 
 func shareInfinitives(clauses []string) (shared []string) {
@@ -48,7 +48,8 @@ func shareInfinitives(clauses []string) (shared []string) {
 		}
 		subject, infinitive := m[1], m[2]
 		if subjects[infinitive] == nil {
-			position[infinitive], shared = len(shared), append(shared, "")
+			position[infinitive] = len(shared)
+			shared = append(shared, "")
 		}
 		subjects[infinitive] = append(subjects[infinitive], subject)
 	}
@@ -58,7 +59,8 @@ func shareInfinitives(clauses []string) (shared []string) {
 	return shared
 }
 
-// titles is Names that states a common noun once: "followers a and b".
+// titles is like Names, but merges a common first word: "follower a" and "follower b" become "followers a and
+// b".
 func titles(all []string) string {
 	noun, _, _ := strings.Cut(all[0], " ")
 	var names []string

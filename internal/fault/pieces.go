@@ -7,7 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// role is what a piece contributes to the text of an error.
+// role is the function of a piece in an error message.
 type role int
 
 const (
@@ -18,6 +18,7 @@ const (
 	defaultHint
 )
 
+// piece is a segment of an error message: a statement, a separator before a cause, or a hint for the user.
 type piece struct {
 	role role
 	text remedy.Advice
@@ -25,7 +26,7 @@ type piece struct {
 
 func (p piece) isHint() bool { return p.role == hint || p.role == defaultHint }
 
-// piecesOf returns the text of an error by the structure of its tree.
+// piecesOf splits an error's message into pieces by walking the errors that it wraps.
 func piecesOf(err error) []piece {
 	switch e := err.(type) { //nolint:errorlint // the whole tree is walked
 	case *Error:
@@ -38,11 +39,11 @@ func piecesOf(err error) []piece {
 	case *revisedError:
 		return slices.Clone(e.pieces)
 	case interface{ Commands() []remedy.Command }:
-		return around(err, e.Commands())
+		return splitForeign(err, e.Commands())
 	case *formattedError:
-		return around(e.error, e.commands)
+		return splitForeign(e.error, e.commands)
 	}
-	return around(err, nil)
+	return splitForeign(err, nil)
 }
 
 func (e *Error) pieces() []piece {
@@ -56,16 +57,17 @@ func (e *Error) pieces() []piece {
 	}
 }
 
-// around takes apart an error of another package, such as fmt, which keeps only its finished text and
-// the errors within it.
-func around(err error, commands []remedy.Command) (all []piece) {
+// splitForeign splits an error of another package, such as fmt. Such an error has only its formatted message
+// and the errors that it wraps, so splitForeign searches the message for the text of each wrapped error.
+func splitForeign(err error, commands []remedy.Command) (all []piece) {
 	rest, inner := err.Error(), wrapped(err)
 	for _, e := range inner {
 		before, after, shown := strings.Cut(rest, e.Error())
 		if !shown {
 			continue
 		}
-		all, rest = append(all, piece{statement, remedy.Attach(before, commands)}), after
+		all = append(all, piece{statement, remedy.Attach(before, commands)})
+		rest = after
 		for _, p := range piecesOf(e) {
 			if len(inner) > 1 && !p.isHint() { // several errors have no common cause
 				p.role = statement

@@ -41,7 +41,8 @@ func Describe(err error) Report {
 	return r
 }
 
-// Message returns the text of an error with its commands, without the hints that a final command makes redundant.
+// Message returns an error's text with its commands. If the text ends with a hint that has a command line,
+// Message drops duplicate and default hints.
 func Message(err error) remedy.Advice {
 	if err == nil {
 		return remedy.None
@@ -78,7 +79,8 @@ func (r Report) Text(to remedy.Caller) string {
 	for _, part := range []struct{ label, text string }{{"error: ", summary}, {"cause: ", cause}, {"next:  ", next}} {
 		label := part.label
 		for line := range strings.Lines(part.text) {
-			if line = strings.TrimSpace(line); line != "" {
+			line = strings.TrimSpace(line)
+			if line != "" {
 				b.WriteString(label + line + "\n")
 				label = strings.Repeat(" ", len(label))
 			}
@@ -87,5 +89,5 @@ func (r Report) Text(to remedy.Caller) string {
 	return b.String()
 }
 
-// String is Text for an unknown caller.
+// String is Text without a user's connection flags.
 func (r Report) String() string { return r.Text(remedy.Caller{}) }

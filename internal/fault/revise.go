@@ -25,13 +25,13 @@ func MapHints(err error, replace func(remedy.Advice) remedy.Advice) error {
 	return &revisedError{err, slices.DeleteFunc(pieces, func(p piece) bool { return p.text.Empty() })}
 }
 
-// ReplaceHints returns err with one hint in place of each of its own, for a caller that knows a better remedy.
+// ReplaceHints replaces every hint of err with the given hint, for a caller that has more specific advice.
 func ReplaceHints(err error, format string, args ...any) error {
 	return MapHints(err, func(remedy.Advice) remedy.Advice { return remedy.New(format, args...) })
 }
 
-// revisedError is an error with other hints. Changing them in place would not reach the text that
-// fmt.Errorf has already formatted.
+// revisedError wraps an error whose hints were replaced. Changing the hints in place would not update a
+// message that fmt.Errorf has already formatted.
 type revisedError struct {
 	err    error
 	pieces []piece

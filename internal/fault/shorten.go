@@ -10,6 +10,6 @@ func Shorten(message string, limit int) string {
 	}
 	tail := (limit - len(gap)) / 2
 	head := limit - len(gap) - tail
-	// A character that is cut in two would become a longer replacement.
+	// Drop a partial UTF-8 sequence: its replacement character could exceed the limit.
 	return strings.ToValidUTF8(message[:head], "") + gap + strings.ToValidUTF8(message[len(message)-tail:], "")
 }

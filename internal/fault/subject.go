@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Subject is what an error is about. Unlike the error's text, it contains no measurement, so two
-// failures can be compared by it.
+// Subject identifies what an error is about. Unlike the message, it contains no durations or heights, so it is
+// equal for repetitions of the same failure.
 type Subject struct {
 	Awaited    string   // the goal of the wait that has timed out
 	Validators []string // by name
@@ -22,7 +22,8 @@ type subjectError struct {
 
 func (e *subjectError) Unwrap() error { return e.error }
 
-// SubjectOf returns the outermost wait and all validators in the tree of err.
+// SubjectOf merges the subjects of err and the errors that it wraps: the outermost Awaited, and all
+// Validators.
 func SubjectOf(err error) (s Subject) {
 	if e, ok := err.(*subjectError); ok { //nolint:errorlint // the whole tree is walked
 		s = e.subject

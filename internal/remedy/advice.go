@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// Advice is text with commands. It is a value like a string: == compares it, and cmp.Or selects the first
-// advice that is not empty.
+// Advice is text that may contain commands. It is comparable like a string, so == and cmp.Or work on it.
 type Advice struct {
 	text string
-	// spans is a list of span as JSON, because a slice would make every finding with advice incomparable.
+	// spans is a []span encoded as JSON. A slice would make Advice, and every struct that contains it,
+	// incomparable.
 	spans string
 }
 
@@ -29,17 +29,18 @@ type span struct {
 // None is the empty advice.
 var None Advice
 
-// part is a command, or else text.
+// part is a segment of advice: either text or a command.
 type part struct {
 	text    string
 	command *Command
 }
 
-func of(parts []part) Advice {
+func fromParts(parts []part) Advice {
 	var text strings.Builder
 	var spans []span
 	for _, p := range parts {
-		if text.WriteString(p.text); p.command != nil {
+		text.WriteString(p.text)
+		if p.command != nil {
 			from := text.Len()
 			text.WriteString(p.command.String())
 			spans = append(spans, span{from, text.Len(), *p.command})
@@ -55,11 +56,12 @@ func of(parts []part) Advice {
 func (a Advice) parts() (parts []part) {
 	var spans []span
 	if a.spans != "" {
-		_ = json.Unmarshal([]byte(a.spans), &spans) // only the function of writes them
+		_ = json.Unmarshal([]byte(a.spans), &spans) // fromParts has encoded them
 	}
 	at := 0
 	for _, s := range spans {
-		parts, at = append(parts, part{text: a.text[at:s.From]}, part{command: &s.Command}), s.To
+		parts = append(parts, part{text: a.text[at:s.From]}, part{command: &s.Command})
+		at = s.To
 	}
 	return append(parts, part{text: a.text[at:]})
 }
@@ -69,6 +71,8 @@ func Text(text string) Advice { return Advice{text: text} }
 
 // New formats like fmt.Sprintf, but keeps the arguments of type Command and Advice as data.
 func New(format string, args ...any) Advice {
+	// Format each command as a marker that occurs nowhere else in the text, and then split the text at the
+	// markers.
 	mark := "\x00\x01"
 	for plain := fmt.Sprintf(format, args...); strings.Contains(plain, mark); { // a node's log may contain any bytes
 		mark += "\x01"
@@ -77,19 +81,23 @@ func New(format string, args ...any) Advice {
 	slots := slices.Clone(args)
 	for i, arg := range args {
 		if a, ok := asAdvice(arg); ok {
-			slots[i] = slot(func() string { used = append(used, a); return mark })
+			slots[i] = slot(func() string {
+				used = append(used, a)
+				return mark
+			})
 		}
 	}
 	var parts []part
 	for i, text := range strings.Split(fmt.Sprintf(format, slots...), mark) {
-		if parts = append(parts, part{text: text}); i < len(used) {
+		parts = append(parts, part{text: text})
+		if i < len(used) {
 			parts = append(parts, used[i].parts()...)
 		}
 	}
-	return of(parts)
+	return fromParts(parts)
 }
 
-// slot marks the place of an argument, so that fmt interprets the format.
+// slot replaces a Command or Advice argument during formatting, and records when fmt prints it.
 type slot func() string
 
 // String implements fmt.Stringer.
@@ -124,7 +132,7 @@ func Join(separator string, pieces ...Advice) Advice {
 		}
 		parts = append(parts, a.parts()...)
 	}
-	return of(parts)
+	return fromParts(parts)
 }
 
 // Empty reports whether the advice has no text.
@@ -143,7 +151,8 @@ func (a Advice) Commands() (commands []Command) {
 // HasCommandLine reports whether the advice contains a command that a user can paste.
 func (a Advice) HasCommandLine() bool { return slices.ContainsFunc(a.Commands(), Command.hasLine) }
 
-// OnlyCommandLine returns the command that a user can paste, if that is all that the advice asks for; otherwise it is empty.
+// OnlyCommandLine returns the advice's only command if a user can paste it into a shell, and the zero Command
+// otherwise.
 func (a Advice) OnlyCommandLine() Command {
 	if all := slices.CompactFunc(a.Commands(), Command.Equal); len(all) == 1 && all[0].hasLine() {
 		return all[0]
@@ -161,10 +170,10 @@ func (a Advice) Map(replace func(Command) Advice) Advice {
 			parts = append(parts, replace(*p.command).parts()...)
 		}
 	}
-	return of(parts)
+	return fromParts(parts)
 }
 
-// Repeating names the command to run again, for a user who has not typed it.
+// Repeating replaces "run again" with the given command, for a user who did not start the failed run.
 func (a Advice) Repeating(command Command) Advice {
 	return a.Map(func(c Command) Advice {
 		if c.Type == TypeRepeat {
@@ -174,7 +183,8 @@ func (a Advice) Repeating(command Command) Advice {
 	})
 }
 
-// String renders the advice for an unknown caller, as logs and the status have it.
+// String renders the advice without a user's connection flags, as in logs and in the ValidatorNetwork's
+// status.
 func (a Advice) String() string { return a.text }
 
 // MarshalText implements encoding.TextMarshaler.

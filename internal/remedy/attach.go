@@ -5,9 +5,9 @@ import (
 	"unicode"
 )
 
-// Attach is the inverse of Advice.String and Advice.Commands, for advice that was stored or sent in that
-// form. It leaves out a command that the text lacks: the text may have been shortened, or replaced by a
-// release that stores no commands. The result always has the given text.
+// Attach rebuilds Advice from the results of Advice.String and Advice.Commands, the form in which advice is
+// stored. It omits a command that does not occur in the text: the text may have been shortened, or replaced by
+// a release that stores no commands. The result always has the given text.
 func Attach(text string, commands []Command) Advice {
 	rendered := make([]string, len(commands))
 	for i, c := range commands {
@@ -15,14 +15,20 @@ func Attach(text string, commands []Command) Advice {
 	}
 	var parts []part
 	for {
+		// Find the earliest command in the remaining text. Of several at the same position, take the longest.
 		first, at := -1, len(text)
 		for i, words := range rendered {
-			if j := indexWords(text, words); j >= 0 && (j < at || j == at && len(words) > len(rendered[first])) {
+			j := indexWords(text, words)
+			if j < 0 {
+				continue
+			}
+			if j < at || j == at && len(words) > len(rendered[first]) {
 				first, at = i, j
 			}
 		}
-		if parts = append(parts, part{text: text[:at]}); first < 0 {
-			return of(parts)
+		parts = append(parts, part{text: text[:at]})
+		if first < 0 {
+			return fromParts(parts)
 		}
 		parts = append(parts, commands[first].Advice().parts()...)
 		text = text[at+len(rendered[first]):]
@@ -36,7 +42,8 @@ func indexWords(text, words string) int {
 		if at < 0 {
 			break
 		}
-		if end += at + len(words); end == len(text) || unicode.IsSpace(rune(text[end])) || strings.ContainsRune(",;:)", rune(text[end])) {
+		end += at + len(words)
+		if end == len(text) || unicode.IsSpace(rune(text[end])) || strings.ContainsRune(",;:)", rune(text[end])) {
 			return end - len(words)
 		}
 	}

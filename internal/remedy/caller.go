@@ -14,7 +14,8 @@ const (
 	ViaWorkflow = "Workflow"
 )
 
-// Caller is the user who reads advice. A field is empty if that user's default applies.
+// Caller describes how the user who reads advice connects to the network. An empty field means the user's
+// default.
 type Caller struct {
 	Via                                             string
 	Kubeconfig, Context, Server, Namespace, Network string
@@ -24,7 +25,7 @@ type Caller struct {
 	FlagsFirst bool
 }
 
-// Remedy is a command as structured output has it.
+// Remedy is a suggested command in JSON or YAML output.
 type Remedy struct {
 	// Reason is the code of the problem.
 	Reason string `json:"reason,omitempty"`
@@ -37,7 +38,8 @@ type Remedy struct {
 func (to Caller) Render(a Advice) string {
 	var b strings.Builder
 	for _, p := range a.parts() {
-		if b.WriteString(p.text); p.command != nil {
+		b.WriteString(p.text)
+		if p.command != nil {
 			b.WriteString(to.phrase(*p.command))
 		}
 	}
@@ -48,7 +50,8 @@ func (to Caller) Render(a Advice) string {
 func (to Caller) Remedies(reason string, a Advice) (all []Remedy) {
 	for _, c := range a.Commands() {
 		r := Remedy{reason, to.Line(c), c}
-		if c.Type != TypeSetting && !slices.ContainsFunc(all, func(earlier Remedy) bool { return earlier.Is(c) && earlier.Line == r.Line && earlier.Args == c.Args }) {
+		duplicate := func(earlier Remedy) bool { return earlier.Is(c) && earlier.Line == r.Line && earlier.Args == c.Args }
+		if c.Type != TypeSetting && !slices.ContainsFunc(all, duplicate) {
 			all = append(all, r)
 		}
 	}
@@ -95,19 +98,20 @@ func (to Caller) Line(c Command) string {
 	if c.Type == TypeOperation {
 		args = c.submits().CommandLine(c.Values)
 	}
-	own, added := Caller{Context: c.Context, Namespace: c.Namespace, Network: c.Network}.flags(), to.missingIn(c).flags()
+	own := Caller{Context: c.Context, Namespace: c.Namespace, Network: c.Network}.flags()
+	added := to.missingIn(c).flags()
 	switch {
-	case c.Pipe == "" && (to.FlagsFirst || strings.Contains(c.Args, " -- ")): // kubectl exec passes the rest on
+	case c.Pipe == "" && (to.FlagsFirst || strings.Contains(c.Args, " -- ")): // kubectl exec would pass trailing flags to the container
 		return words(binary, added, own, args)
 	case c.Pipe == "":
 		return words(binary, own, args, added)
-	case c.ofPlugin(): // it prints a manifest without a cluster
+	case c.ofPlugin(): // the plugin only prints a manifest, so the flags go to kubectl
 		return words(binary, args, "|", c.Pipe, own, added)
 	}
 	return words(binary, own, args, added, "|", c.Pipe, flag("--context", c.Context), added)
 }
 
-// missingIn returns the part of the caller that a command needs and does not specify.
+// missingIn returns the caller's connection settings that a command needs and does not specify itself.
 func (to Caller) missingIn(c Command) Caller {
 	if c.External {
 		return Caller{}
@@ -115,7 +119,7 @@ func (to Caller) missingIn(c Command) Caller {
 	if c.Context != "" {
 		to.Context, to.Server, to.Flags = "", "", nil
 	}
-	if c.Is(AddCluster("")) { // its own --server is the address that it stores
+	if c.Is(AddCluster("")) { // clusters add uses --server for the address of the new cluster
 		to.Server = ""
 	}
 	if c.Namespace != "" || c.Is(UpdateCRDs()) || slices.ContainsFunc(strings.Fields(c.Args), selectsAllNamespaces) {

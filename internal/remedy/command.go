@@ -14,8 +14,8 @@ const (
 	TypePlugin    = "Plugin"    // another command of the plugin
 	TypeKubectl   = "Kubectl"
 	TypeEdit      = "Edit"    // a kubectl command that changes what a manifest specifies
-	TypeRepeat    = "Repeat"  // the command that has failed
-	TypeSetting   = "Setting" // an input of that command, which each caller spells in its own way
+	TypeRepeat    = "Repeat"  // repeat the command that has failed
+	TypeSetting   = "Setting" // an input of that command: a flag, a workflow parameter or an environment variable
 	TypeTask      = "Task"    // manual work, which has no command line
 )
 
@@ -59,7 +59,9 @@ func Kubectl(format string, args ...any) Command {
 // With sets a parameter of an operation. It ignores a default, and a parameter that the command lacks.
 func (c Command) With(parameter string, value any) Command {
 	text := fmt.Sprint(value)
-	if p, accepted := c.submits().Parameter(parameter); !accepted || p.Implicit || text == "" || text == p.Default {
+	p, accepted := c.submits().Parameter(parameter)
+	isDefault := text == "" || text == p.Default
+	if !accepted || p.Implicit || isDefault {
 		return c
 	}
 	values := map[string]string{}
@@ -69,13 +71,13 @@ func (c Command) With(parameter string, value any) Command {
 	return c
 }
 
-// In names the namespace, so that every reader sees it.
+// In sets the namespace, which is then printed for every caller.
 func (c Command) In(namespace string) Command {
 	c.Namespace = namespace
 	return c
 }
 
-// Of names the network and its namespace, so that every reader sees them.
+// Of sets the network and its namespace, which are then printed for every caller.
 func (c Command) Of(namespace, network string) Command {
 	c.Namespace, c.Network = namespace, network
 	return c
@@ -99,7 +101,7 @@ func (c Command) Into(pipe string) Command {
 	return c
 }
 
-// Is reports whether two commands are the same but for their arguments.
+// Is reports whether two commands have the same type and name, regardless of their arguments.
 func (c Command) Is(other Command) bool { return c.Type == other.Type && c.Name == other.Name }
 
 // Equal reports whether two commands are the same in all fields.
@@ -113,10 +115,10 @@ func (c Command) Advice() Advice {
 	if c.Empty() {
 		return None
 	}
-	return of([]part{{command: &c}})
+	return fromParts([]part{{command: &c}})
 }
 
-// String renders the command for an unknown caller.
+// String renders the command without a user's connection flags.
 func (c Command) String() string { return Caller{}.phrase(c) }
 
 func (c Command) ofPlugin() bool { return c.Type == TypeOperation || c.Type == TypePlugin }

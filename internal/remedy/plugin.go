@@ -7,7 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// This file has every command of the plugin that advice can name. A test of the plugin parses each.
+// This file has a constructor for every kubectl rollcall command that advice can suggest. Each returns the
+// command as data, and its comment describes what the command does. A test of the plugin parses each command.
 // An argument in capitals, such as "IMAGE", is a placeholder for the user.
 
 // Run returns the command that submits an operation. A required argument is a placeholder until With sets it.
@@ -34,7 +35,7 @@ func Roll(names ...string) Command { return On(operation.Roll, names...) }
 // Remove unstakes validators.
 func Remove(names ...string) Command { return On(operation.Remove, names...) }
 
-// Replace gives validators successors.
+// Replace stakes new validators in place of the named validators.
 func Replace(names ...string) Command { return On(operation.Replace, names...) }
 
 // Resync replaces the chain data of a node.
@@ -46,16 +47,16 @@ func Unjail(name string) Command { return On(operation.Unjail, name) }
 // Rotate registers the new consensus key of a validator.
 func Rotate(name string) Command { return On(operation.Rotate, name) }
 
-// Handover moves the key of a validator.
+// Handover moves a validator's consensus key to a remote signer or to another network.
 func Handover(name string) Command { return On(operation.Handover, name) }
 
 // Scale sets the number of validators.
 func Scale[N int | int32](count N) Command { return ScaleN().With(operation.ParamValidators, count) }
 
-// ScaleN leaves the number of validators to the user.
+// ScaleN is Scale with a placeholder for the number of validators.
 func ScaleN() Command { return Run(operation.ScaleUp, nil) }
 
-// Upgrade deploys the upgrade whose image is known.
+// Upgrade deploys a chain upgrade whose image is already specified.
 func Upgrade() Command { return Run(operation.Upgrade, nil) }
 
 // UpgradeTo deploys an upgrade with an image.
@@ -77,7 +78,7 @@ func Doctor() Command { return plugin("doctor") }
 // Status prints the state of the network.
 func Status() Command { return plugin("status") }
 
-// Reinstate brings back retired validators.
+// Reinstate makes retired validators members of the network again.
 func Reinstate(names ...string) Command { return plugin("reinstate", names...) }
 
 // AddCandidate generates and funds the keys of a new validator.

@@ -36,7 +36,7 @@ const (
 // subjectKey is the entry of Command.Values that names the field or the parameter of a task.
 const subjectKey = "name"
 
-// As returns the task with its wording in one message, which must contain no command.
+// As returns the task as a Command with the given wording. The wording must not contain another command.
 func (t Task) As(format string, args ...any) Command {
 	return Command{Type: TypeTask, Name: string(t), Args: fmt.Sprintf(format, args...)}
 }
@@ -47,10 +47,11 @@ func (t Task) about(subject, phrase string) Command {
 	return c
 }
 
-// Field asks to change a field of the ValidatorNetwork. Its wording is the verb and the path.
+// Field returns the task to change a field of the ValidatorNetwork. It is rendered as the verb followed by the
+// path.
 func Field(verb, path string) Command { return SetField.about(path, verb+" "+path) }
 
-// Parameter asks to repeat the command that has failed with a further parameter.
+// Parameter returns the task to repeat the failed command with an additional parameter.
 func Parameter(name, phrase string) Command { return SetParameter.about(name, phrase) }
 
 // Task returns the task; empty for a command of another type.

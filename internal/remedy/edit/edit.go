@@ -1,7 +1,7 @@
-// Package edit builds the remedies that change an object. Flux and Argo CD revert a change in the
-// cluster, so the remedy for one of their objects names Git.
+// Package edit builds the suggested commands that change a Kubernetes object. Flux and Argo CD revert changes
+// in the cluster, so for an object that they manage, the suggestion is to change it in Git.
 //
-// It is apart from the package remedy, which must not link the Kubernetes API into every binary.
+// It is separate from package remedy, which must not link the Kubernetes API into every binary.
 package edit
 
 import (
