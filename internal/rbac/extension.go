@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Extension returns the rules that a customized Role needs for further validators, each with one resource and
-// one verb. It omits a permission that the Role grants for no object, because its author has withheld that.
+// Extension returns the rules that a customized Role needs for additional validators, each with one resource
+// and one verb. It omits a permission that the Role grants on no object, because the Role's author withheld it
+// on purpose.
 func Extension(custom []rbacv1.PolicyRule, n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) (added []rbacv1.PolicyRule) {
 	_, missing := validation.Covers(custom, append(Rules(n, order, ordinals), optionalRules(order, ordinals)...))
 	for _, rule := range missing {

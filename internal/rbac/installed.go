@@ -53,8 +53,8 @@ func Read(dir string) (Manifest, error) {
 	}
 }
 
-// SharedRules returns the rules of the base's Role rollcall without those that the Role of a network
-// replaces: the default names, and the permission to change every StatefulSet.
+// SharedRules returns the rules of the Role "rollcall" in manifests/base, without those that a network's own
+// Role replaces: the rules for the default resource names, and the permission to patch every StatefulSet.
 func SharedRules() ([]rbacv1.PolicyRule, error) {
 	base, err := Read("base")
 	if err != nil {

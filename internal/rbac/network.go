@@ -1,8 +1,8 @@
-// Package rbac builds the Role that gives Rollcall access to one network's workloads, pods and
-// Secrets by name, and reads the permissions that the installation manifests declare.
+// Package rbac builds the Role that gives Rollcall access to one network's workloads, pods and Secrets by
+// name, and reads the permissions that the installation manifests declare.
 //
-// No installation file contains a network's Role, so installing another version cannot reset it.
-// The Role does not follow the network: it must be applied again when validators get new names.
+// No installation file contains a network's Role, so installing another version cannot reset it. The Role is
+// not updated automatically: it must be applied again when validators get new names.
 package rbac
 
 import (
@@ -97,7 +97,8 @@ func validators(n *v1alpha1.ValidatorNetwork, order roster.Order) roster.Ordinal
 func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var sets, deployments, pods, secrets, settings []string
 	for _, o := range ordinals {
-		if v := order.ValidatorOf(o); !roster.IsFollower(o) {
+		if !roster.IsFollower(o) {
+			v := order.ValidatorOf(o)
 			// A validator whose consensus key is in no Secret may still have its operator key in one.
 			if order.PublicKey(v) == nil || order.Node(v).Secret != "" || n.Spec.Keys.OperatorSecret == "" {
 				secrets = append(secrets, census.SecretName(n, v))
@@ -127,8 +128,9 @@ func Rules(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int) []r
 }
 
 // optionalRules returns the permissions with which a run pulls images in advance, and checks the objects that
-// a pod refers to. RBAC cannot restrict a creation by name, and generated ConfigMaps change their names.
-// But the permission to patch a StatefulSet already amounts to any pod.
+// a pod refers to. Some are not restricted by name: RBAC cannot do that for create, and generated ConfigMaps
+// change their names. That adds no privilege, because permission to patch a StatefulSet already allows running
+// any pod.
 func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	var pods []string
 	for _, o := range ordinals {
@@ -139,9 +141,14 @@ func optionalRules(order roster.Order, ordinals []int) []rbacv1.PolicyRule {
 	if len(pods) == 0 {
 		return nil
 	}
+	getReferenced := rbacv1.PolicyRule{
+		APIGroups: []string{""},
+		Resources: []string{"configmaps", "persistentvolumeclaims", "serviceaccounts"},
+		Verbs:     []string{"get"},
+	}
 	return append(byName("", "pods", pods, "delete"),
 		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create"}},
-		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"configmaps", "persistentvolumeclaims", "serviceaccounts"}, Verbs: []string{"get"}},
+		getReferenced,
 	)
 }
 

@@ -17,26 +17,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// The labels by which Argo's controllers know their workflows, and which they give to
-// those that they have taken.
+// An Argo controller selects its Workflows by instanceLabel, and sets phaseLabel on those that it has picked
+// up.
 const (
 	instanceLabel = workflow.WorkflowFullName + "/controller-instanceid"
 	phaseLabel    = workflow.WorkflowFullName + "/phase"
 )
 
-// enoughTaken is how many workflows are looked through for the controller's label.
-const enoughTaken = 500
+// instanceSearchLimit is how many Workflows are searched for the controller's instance ID.
+const instanceSearchLimit = 500
 
-// instance finds the instance id of the controller that serves the namespace: the
-// template's label or, without one, that of the newest workflow that a controller took.
-// If neither has an ID, it is empty, as a stock controller's is.
+// instance returns the instance ID of the Argo controller that serves the namespace. It uses the template's
+// label, or else that of the newest Workflow that a controller has picked up. A default installation has no
+// ID.
 func (c *Workflows) instance(ctx context.Context, t *wfv1.WorkflowTemplate) string {
 	if id := t.Labels[instanceLabel]; id != "" {
 		return id
 	}
 	ctx, cancel := c.bounded(ctx)
 	defer cancel()
-	taken, err := c.labels.List(ctx, metav1.ListOptions{LabelSelector: phaseLabel, Limit: enoughTaken})
+	taken, err := c.labels.List(ctx, metav1.ListOptions{LabelSelector: phaseLabel, Limit: instanceSearchLimit})
 	if err != nil || len(taken.Items) == 0 {
 		return ""
 	}
@@ -55,7 +55,7 @@ func (e *NoControllerError) Error() string {
 	return fmt.Sprintf("no Argo controller has picked up workflow %s/%s", e.Run.Namespace, e.Run.Name)
 }
 
-// explain adds the usual causes, and what became of the Workflow.
+// explain returns the error with its usual causes. consequence describes what happened to the Workflow.
 func (e *NoControllerError) explain(consequence remedy.Advice) error {
 	instance := "requires an instance ID"
 	if e.Instance != "" {
@@ -72,7 +72,7 @@ func NoController(err error) bool { return errors.As(err, new(*NoControllerError
 const (
 	// startPoll is short because a controller normally picks up a Workflow immediately.
 	startPoll = 200 * time.Millisecond
-	// startNotice is after how long a wait for the controller is reported.
+	// startNotice is how long AwaitStart waits before it reports the delay.
 	startNotice = 10 * time.Second
 )
 

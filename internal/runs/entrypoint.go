@@ -19,10 +19,14 @@ const OneContainer = "one-container"
 // memory limit, a node selector or an additional step, and a run must not bypass such a patch.
 func entrypoint(t *wfv1.WorkflowTemplate) string {
 	perStep, single := t.GetTemplateByName(t.Spec.Entrypoint), t.GetTemplateByName(OneContainer)
-	if perStep == nil || single == nil || perStep.ContainerSet == nil || single.ContainerSet == nil || len(single.ContainerSet.Containers) == 0 {
+	if perStep == nil || single == nil {
 		return ""
 	}
-	// Expand the single container into the steps that the table lists, and compare the results.
+	if perStep.ContainerSet == nil || single.ContainerSet == nil || len(single.ContainerSet.Containers) == 0 {
+		return ""
+	}
+	// Expand the single container into one container for each step of the operation, and compare the
+	// templates.
 	expanded := single.DeepCopy()
 	expanded.Name, expanded.Annotations, expanded.ContainerSet.Containers = perStep.Name, perStep.Annotations, nil
 	for _, step := range operation.Of(t.Name).StepNames() {

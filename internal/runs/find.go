@@ -21,7 +21,7 @@ type Found struct {
 	Run
 	Runner    Runner
 	Operation operation.Name
-	// Network is empty if the run takes the only network of its namespace.
+	// Network is empty if the run defaults to the only ValidatorNetwork in its namespace.
 	Network string
 	DryRun  bool
 }
@@ -89,5 +89,11 @@ func (c *Workflows) find(ctx context.Context, name string) (Found, error) {
 
 func found(by Runner, run Run, value func(parameter string) string) Found {
 	dryRun, _ := strconv.ParseBool(value(operation.ParamDryRun)) // a run with an invalid value fails
-	return Found{Run: run, Runner: by, Operation: operation.Name(value(operation.ParamOperation)), Network: value(operation.ParamNetwork), DryRun: dryRun}
+	return Found{
+		Run:       run,
+		Runner:    by,
+		Operation: operation.Name(value(operation.ParamOperation)),
+		Network:   value(operation.ParamNetwork),
+		DryRun:    dryRun,
+	}
 }

@@ -46,7 +46,7 @@ func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
 		return Run{}, kube.Explain(err, "get", "cronjobs.batch", j.Namespace, r.Template)
 	}
 	// The first release ignores noRollback, and its CronJob does not set the variable.
-	if slices.Contains(r.Required, operation.ParamNoRollback) && !sets(c, operation.ParamNoRollback) {
+	if slices.Contains(r.Required, operation.ParamNoRollback) && !hasVariable(c, operation.ParamNoRollback) {
 		return Run{}, unsupported("CronJob", j.Namespace, c.Name, operation.ParamNoRollback)
 	}
 	job := r.job(c)
@@ -58,20 +58,22 @@ func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
 }
 
 // sets reports whether a CronJob sets the variable of a parameter.
-func sets(c *batchv1.CronJob, parameter string) bool {
+func hasVariable(c *batchv1.CronJob, parameter string) bool {
 	return slices.ContainsFunc(c.Spec.JobTemplate.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
 		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == operation.Variable(parameter) })
 	})
 }
 
-// job is what kubectl create job --from makes, with the request's parameters.
+// job returns the Job that kubectl create job --from would create, with the request's parameters added.
 func (r Request) job(c *batchv1.CronJob) *batchv1.Job {
 	t := c.Spec.JobTemplate.DeepCopy()
 	job := &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
 			Name: Short(r.Name, maxName), Labels: t.Labels, Annotations: map[string]string{"cronjob.kubernetes.io/instantiate": "manual"},
-			// By this the CronJob's limits count old Jobs.
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "CronJob", Name: c.Name, UID: c.UID, Controller: ptr.To(true)}},
+			// The owner reference makes the CronJob's history limits apply to this Job.
+			OwnerReferences: []metav1.OwnerReference{{
+				APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "CronJob", Name: c.Name, UID: c.UID, Controller: ptr.To(true),
+			}},
 		},
 		Spec: t.Spec,
 	}
@@ -82,13 +84,13 @@ func (r Request) job(c *batchv1.CronJob) *batchv1.Job {
 	}
 	maps.Copy(values, r.Parameters)
 	for i := range job.Spec.Template.Spec.Containers {
-		set(&job.Spec.Template.Spec.Containers[i], values)
+		setVariables(&job.Spec.Template.Spec.Containers[i], values)
 	}
 	return job
 }
 
-// set gives a container the variables of a workflow's parameters.
-func set(c *corev1.Container, parameters map[string]string) {
+// setVariables sets the environment variable of each parameter in a container.
+func setVariables(c *corev1.Container, parameters map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		v := corev1.EnvVar{Name: operation.Variable(name), Value: parameters[name]}
 		if i := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == v.Name }); i >= 0 {
@@ -107,7 +109,8 @@ func (j Jobs) Follow(ctx context.Context, run Run, watch Watch) (o Outcome, err 
 		if apierrors.IsNotFound(err) {
 			return run.deleted()
 		}
-		if last = err; err != nil {
+		last = err
+		if err != nil {
 			return retry.RetryableError(err)
 		}
 		for _, c := range got.Status.Conditions {
@@ -152,18 +155,18 @@ func (j Jobs) rejected(ctx context.Context, run Run, watch Watch, why string) er
 func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
 	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
 	return err == nil && slices.ContainsFunc(l.Items, func(p corev1.Pod) bool {
-		well := 0
+		succeeded := 0
 		for _, s := range p.Status.ContainerStatuses {
 			if t := s.State.Terminated; t != nil && t.ExitCode == 0 {
-				well++
+				succeeded++
 			}
 		}
-		return well == len(p.Spec.Containers)
+		return succeeded == len(p.Spec.Containers)
 	})
 }
 
-// refused returns why a Job has had no pod so far, such as a quota or an admission rule. Who
-// may not read events waits instead.
+// refused returns why a Job could not create its first pod, such as a quota or an admission policy. Without
+// permission to list events it returns "", and the caller keeps waiting.
 func (j Jobs) refused(ctx context.Context, job *batchv1.Job) string {
 	if job.Status.Active+job.Status.Failed+job.Status.Succeeded > 0 {
 		return ""
@@ -182,7 +185,8 @@ func (j Jobs) Delete(ctx context.Context, run Run) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	background := metav1.DeletePropagationBackground
-	_ = j.Kube.BatchV1().Jobs(j.Namespace).Delete(ctx, run.Name, metav1.DeleteOptions{PropagationPolicy: &background}) // its time to live ends it, too
+	// If this fails, the Job's TTL removes it later.
+	_ = j.Kube.BatchV1().Jobs(j.Namespace).Delete(ctx, run.Name, metav1.DeleteOptions{PropagationPolicy: &background})
 }
 
 // lastFailure returns why a Job's last pod failed.

@@ -30,7 +30,7 @@ type Failure struct {
 	Report fault.Report
 }
 
-// described is a failure that no step has reported.
+// described returns a Failure without an exit code, for a failure that no step has reported.
 func described(text string) Failure { return Failure{Report: fault.Report{Summary: oneLine(text)}} }
 
 // Err returns the error of a run that failed, and nil for a run that succeeded.
@@ -56,12 +56,12 @@ func (f Failure) Explain(headline string) error {
 	return r.Err(cmp.Or(f.Code, fault.Unexpected))
 }
 
-// TryImage is the template by which an upgrade's workflow has a node
-// fetch the new image. It runs no step of Rollcall's.
+// TryImage is the template with which an upgrade's Workflow pulls the new image to a Kubernetes node. It runs
+// no Rollcall step.
 const TryImage = "try-image"
 
-// Busy reports whether the run ended because another one holds the lock, or held
-// it since the run was decided upon.
+// Busy reports whether the run ended because another run holds the lock, or has held it since this run was
+// planned.
 func (o Outcome) Busy() bool { return o.Code == fault.LockBusy }
 
 // outcomeOf reads the outcome of a workflow that has ended. The workflow's own message is
@@ -151,7 +151,7 @@ func containerFailure(reason string, exitCode int, message string) Failure {
 	reported, isReport := termination.Decode(message)
 	if isReport && reported.ExitCode != fault.OK {
 		f := Failure{reported.ExitCode, reported.Report()}
-		if reported.Step != "" && reported.Step != "run" { // run itself names the step that failed
+		if reported.Step != "" && reported.Step != "run" { // the message of "run" already names the failed step
 			f.Report.Summary = reported.Step + ": " + f.Report.Summary
 		}
 		return f

@@ -8,9 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Recorded corrects an outcome with the network's status, which is authoritative. Argo may count a
-// pod that was lost with its node as succeeded, and a run that has done all its work as failed.
-// operation is the one that the run was submitted for. A dry run is not recorded.
+// Recorded corrects an outcome with the ValidatorNetwork's status, which is authoritative. Argo may report
+// success for a pod that was lost with its Kubernetes node, and failure for a run that has done all its work.
+// operation is the operation that the run was submitted for. The status does not record dry runs.
 func (o Outcome) Recorded(n *v1alpha1.ValidatorNetwork, operation string) Outcome {
 	op := recordOf(n, o.UID, operation)
 	switch {

@@ -63,7 +63,7 @@ func Connect(config *rest.Config, namespace string) (*Workflows, error) {
 	}, nil
 }
 
-// bounded is the context of one request that is not a watch.
+// bounded adds the request timeout to ctx. Watches do not use it.
 func (c *Workflows) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.timeout)
 }
@@ -138,8 +138,8 @@ func (c *Workflows) Submit(ctx context.Context, r Request) (Run, error) {
 		Hint("argo list -n %s", c.namespace)
 }
 
-// refuseUnprintable refuses the values that Argo cannot substitute: it quotes them as Go strings,
-// and then reads them as JSON.
+// refuseUnprintable refuses parameter values that Argo cannot substitute. Argo quotes a value as a Go string
+// and parses the result as JSON, which lacks some of Go's escapes.
 func refuseUnprintable(parameters map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		if !json.Valid([]byte(strconv.Quote(parameters[name]))) {
@@ -150,13 +150,15 @@ func refuseUnprintable(parameters map[string]string) error {
 }
 
 func (r Request) workflow(name, entrypoint string) *wfv1.Workflow {
-	w := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{NetworkLabel: Short(r.Network, validation.LabelValueMaxLength)}}}
+	labels := map[string]string{NetworkLabel: Short(r.Network, validation.LabelValueMaxLength)}
+	w := &wfv1.Workflow{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
 	if r.Instance != nil && *r.Instance != "" {
 		w.Labels[instanceLabel] = *r.Instance
 	}
 	w.Spec.WorkflowTemplateRef, w.Spec.Entrypoint = &wfv1.WorkflowTemplateRef{Name: r.Template}, entrypoint
 	add := func(name, value string) {
-		w.Spec.Arguments.Parameters = append(w.Spec.Arguments.Parameters, wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(operation.HideTags(value))})
+		parameter := wfv1.Parameter{Name: name, Value: wfv1.AnyStringPtr(operation.HideTags(value))}
+		w.Spec.Arguments.Parameters = append(w.Spec.Arguments.Parameters, parameter)
 	}
 	add("network", r.Network)
 	for _, name := range slices.Sorted(maps.Keys(r.Parameters)) {
@@ -206,10 +208,11 @@ func (w Watch) notifier() func(*wfv1.Workflow) {
 			phase = &now.Status.Phase
 			w.Phase(string(*phase), string(now.Status.Progress))
 		}
-		// Only the node's message shows that a quota or an admission policy rejects a pod. A single
-		// word, such as PodInitializing, is a normal state.
+		// Only the message of the Workflow's node shows that a quota or an admission policy rejects a pod. A
+		// single word, such as PodInitializing, is a normal state.
 		for _, n := range now.Status.Nodes {
-			if n.Type == wfv1.NodeTypePod && n.Phase == wfv1.NodePending && strings.Contains(n.Message, " ") && !reported[n.Message] {
+			pendingPod := n.Type == wfv1.NodeTypePod && n.Phase == wfv1.NodePending
+			if pendingPod && strings.Contains(n.Message, " ") && !reported[n.Message] {
 				reported[n.Message] = true
 				w.waiting(n.Message)
 			}
