@@ -8,8 +8,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// mergeAnnotations applies the annotations with which users instruct Rollcall, in whichever member they are set.
-// Of two values, the later one counts.
+// mergeAnnotations collects Rollcall's annotations from the copies of a network, because a user may set them
+// in any member cluster. If copies disagree, the value that was written last wins.
 func mergeAnnotations(into *metav1.ObjectMeta, copies []*replica) {
 	holders := map[string][]*replica{}
 	for _, c := range copies {

@@ -15,37 +15,37 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// document is an object as JSON has it.
+// document is a decoded JSON object.
 type document = map[string]any
 
-// replica is the network as one cluster has it.
+// replica is one cluster's copy of the ValidatorNetwork.
 type replica struct {
-	cluster string // empty for the only one
+	cluster string // empty if the network has a single cluster
 	objects dynamic.ResourceInterface
 	stored  document // nil when the cluster has none
 	current document // stored, upgraded to this version's schema
 	network *v1alpha1.ValidatorNetwork
-	err     error // why there is no answer
+	err     error // why the request failed
 
 	// Only for a network with spec.clusters:
-	sections  map[string]section
-	stamp     stamp
-	nextStamp string // to write with the spec
+	sections  map[string]section // the parts of the spec that are versioned separately
+	stamp     stamp              // the versions of those parts
+	nextStamp string             // the encoded stamp to write with the spec
 }
 
-// record is the network as all its clusters together have it.
+// record is the ValidatorNetwork that results from merging the copies in all its clusters.
 type record struct {
 	document document
 	network  *v1alpha1.ValidatorNetwork
 	replicas []replica
 
 	// Only for a network with spec.clusters:
-	own     replica             // in this process's cluster, which need not be a member
-	lister  replica             // has the newest member list
-	current []*replica          // have the newest status
-	sources map[string]*replica // of the spec's sections
-	counter *replica            // the source of spec.validators and of the field managers
-	since   int64               // of the newest stamp; 0 without stamps
+	own         replica             // the copy in this process's cluster, which need not be a member
+	listSource  replica             // the copy with the newest member list
+	current     []*replica          // the copies with the newest status
+	sources     map[string]*replica // the copy that each section of the spec was taken from
+	countSource *replica            // the copy that spec.validators and managedFields were taken from
+	since       int64               // stamp.Since of the newest stamp; 0 if no copy has a stamp
 }
 
 func (s *Store) replica(ctx context.Context, cluster string, c *kube.Clients) replica {
@@ -64,9 +64,11 @@ func (s *Store) replica(ctx context.Context, cluster string, c *kube.Clients) re
 func (s *Store) decode(r *replica, u *unstructured.Unstructured) {
 	cached, _ := s.decoded.Load(r.cluster)
 	last, _ := cached.(*replica)
-	if last == nil || last.network.UID != u.GetUID() || last.network.ResourceVersion != u.GetResourceVersion() || u.GetResourceVersion() == "" {
+	unchanged := last != nil && last.network.UID == u.GetUID() && last.network.ResourceVersion == u.GetResourceVersion()
+	if !unchanged || u.GetResourceVersion() == "" {
 		last = &replica{cluster: r.cluster}
-		if last.set(u, s.upgrades); last.err == nil {
+		last.set(u, s.upgrades)
+		if last.err == nil {
 			s.decoded.Store(r.cluster, last)
 		}
 	}
@@ -74,7 +76,7 @@ func (s *Store) decode(r *replica, u *unstructured.Unstructured) {
 	r.stamp, r.sections = last.stamp, last.sections
 }
 
-// set takes an answer of the API server.
+// set fills the replica from an object that the API server returned.
 func (r *replica) set(u *unstructured.Unstructured, upgrades []Upgrade) {
 	r.stored, r.current = u.Object, upgraded(u.Object, upgrades)
 	r.network, r.err = fromUnstructured(&unstructured.Unstructured{Object: r.current})
@@ -83,25 +85,26 @@ func (r *replica) set(u *unstructured.Unstructured, upgrades []Upgrade) {
 	}
 }
 
-// answered reports whether the cluster said what it has, be it nothing.
+// answered reports whether the cluster returned the object, or confirmed that it does not exist.
 func (r *replica) answered() bool { return r.err == nil || missing(r.err) }
 
 func missing(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
-// read finds the newest record. A network in several clusters is read from a majority of them.
+// read returns the current ValidatorNetwork. A network in several clusters is read from a majority of them.
 func (s *Store) read(ctx context.Context) (*record, error) {
 	own := s.replica(ctx, s.cluster, s.clients)
+	singleCluster := s.cluster == "" || s.members == nil
 	switch {
 	case own.err == nil && (own.network.Spec.Clusters == nil || s.members == nil):
 		return &record{document: own.current, network: own.network, replicas: []replica{own}}, nil
-	case own.err != nil && (!missing(own.err) || s.cluster == "" || s.members == nil):
+	case own.err != nil && (!missing(own.err) || singleCluster):
 		return nil, explain(own.err, "get", s.clients.Namespace, s.name)
 	}
 	members, err := s.members()
 	if err != nil {
-		if own.err != nil { // it may be a network of one cluster after all
+		if own.err != nil { // without a local copy, the network may simply not exist, so report that
 			return nil, explain(own.err, "get", s.clients.Namespace, s.name)
 		}
 		return nil, err
@@ -109,18 +112,17 @@ func (s *Store) read(ctx context.Context) (*record, error) {
 	return s.readMembers(ctx, own, members)
 }
 
-// extent is how much of a network a write is about, beside its status.
+// extent selects what a write changes in addition to the status.
 type extent int
 
 const (
-	statusOnly extent = iota
-	wantedToo         // spec.wanted
-	specToo
+	statusOnly      extent = iota
+	statusAndWanted        // of the spec, only spec.wanted
+	statusAndSpec          // the whole spec
 )
 
-// write brings the clusters from what they have to changed, which was made from
-// r.network. It is done when a majority has it. Another run's write in between
-// is an apierrors.IsConflict; the caller reads again.
+// write stores changed, a modified copy of r.network, in a majority of the clusters. If another client has
+// written since r was read, it returns a Conflict error, and the caller must read again.
 func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.ValidatorNetwork, e extent) (*v1alpha1.ValidatorNetwork, error) {
 	changed.Status.Remedies = Remedies(changed)
 	patch, err := difference(r.document, r.network, changed)
@@ -129,8 +131,8 @@ func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.Validato
 	}
 	want := merged(r.document, patch)
 	switch spec := part(r.document, "spec"); {
-	case e == specToo:
-	case e == wantedToo && changed.Spec.Wanted > 0:
+	case e == statusAndSpec:
+	case e == statusAndWanted && changed.Spec.Wanted > 0:
 		want["spec"] = withCount(spec, "wanted", int64(changed.Spec.Wanted))
 	default:
 		want["spec"] = spec
@@ -143,10 +145,11 @@ func (s *Store) write(ctx context.Context, r *record, changed *v1alpha1.Validato
 	return c.network, err
 }
 
-// put writes what differs in one cluster: the spec, and the status. Each write builds on
-// the version of the one before, so nothing gets between. read is the generation that a
-// status answers which was made from what was read: written, it answers the spec that it
-// is written with.
+// put updates the spec and then the status of one cluster's copy. Each patch requires the resourceVersion of
+// the previous patch, so no other write can come between them.
+//
+// read is the generation that the caller has read. An observedGeneration with that value is rewritten to the
+// copy's generation after the spec patch.
 func (s *Store) put(ctx context.Context, c *replica, want, spec document, read int64) error {
 	if c.stored == nil {
 		u := &unstructured.Unstructured{Object: document{"apiVersion": want["apiVersion"], "kind": want["kind"], "spec": spec}}
@@ -158,7 +161,8 @@ func (s *Store) put(ctx context.Context, c *replica, want, spec document, read i
 		if err != nil {
 			return explain(err, "create", s.clients.Namespace, s.name)
 		}
-		if c.set(u, s.upgrades); c.err != nil {
+		c.set(u, s.upgrades)
+		if c.err != nil {
 			return c.err
 		}
 	}
@@ -173,7 +177,7 @@ func (s *Store) put(ctx context.Context, c *replica, want, spec document, read i
 	if want["status"] == nil {
 		return nil
 	}
-	status := observing(part(want, "status"), func(_ string, was int64) int64 {
+	status := mapObservedGenerations(part(want, "status"), func(_ string, was int64) int64 {
 		if was != read && c.nextStamp == "" {
 			return was
 		}
@@ -182,7 +186,7 @@ func (s *Store) put(ctx context.Context, c *replica, want, spec document, read i
 	return s.patch(ctx, c, mergePatch(document{"status": c.stored["status"]}, document{"status": status}), "status")
 }
 
-// patchSpec brings one cluster's spec to target, together with its stamp.
+// patchSpec sets one cluster's spec to target, and writes the stamp in the same request.
 func (s *Store) patchSpec(ctx context.Context, c *replica, target document) error {
 	patch := mergePatch(document{"spec": c.stored["spec"]}, document{"spec": target})
 	if c.nextStamp != "" && c.nextStamp != c.network.Annotations[stampAnnotation] {
@@ -191,8 +195,8 @@ func (s *Store) patchSpec(ctx context.Context, c *replica, target document) erro
 	return s.patch(ctx, c, patch)
 }
 
-// leaveToManifests takes Rollcall's name off spec.validators, and those of hands whose
-// number was accepted: whoever applies a manifest without force would meet a conflict.
+// leaveToManifests removes Rollcall and manual editors as field managers of spec.validators, once its value is
+// the accepted count. Otherwise a server-side apply of a manifest would conflict with them.
 func (s *Store) leaveToManifests(ctx context.Context, c *replica) error {
 	fields, changed := fieldmanager.Without(c.network.ManagedFields, "spec", "validators")
 	if !changed {
@@ -212,8 +216,9 @@ func (s *Store) patch(ctx context.Context, c *replica, patch document, sub ...st
 	if len(patch) == 0 {
 		return nil
 	}
-	// Only for the very version that it was made for.
-	patch["metadata"] = merged(part(patch, "metadata"), document{"resourceVersion": c.network.ResourceVersion, "uid": string(c.network.UID)})
+	// These preconditions make the patch fail if the object has changed since it was read.
+	preconditions := document{"resourceVersion": c.network.ResourceVersion, "uid": string(c.network.UID)}
+	patch["metadata"] = merged(part(patch, "metadata"), preconditions)
 	p, err := json.Marshal(patch)
 	if err != nil {
 		return fmt.Errorf("encode network: %w", err)

@@ -34,8 +34,8 @@ func CheckCount(n *v1alpha1.ValidatorNetwork, count int) error {
 	return nil
 }
 
-// adviseLimit returns the remedy for a count above spec.safety.maxValidators. The validators in the roster have
-// keys, so add-candidate is advice only for the first validator that is not in it.
+// adviseLimit returns the advice for a count above spec.safety.maxValidators. The validators in status.roster
+// already have keys, so it suggests add-candidate only for the first validator that is not listed there.
 func adviseLimit(n *v1alpha1.ValidatorNetwork, count int) remedy.Advice {
 	order := roster.OrderOf(n)
 	for size := int(n.Spec.Safety.MaxValidators); size < count; size++ {
@@ -58,7 +58,8 @@ func countSetter(n *v1alpha1.ValidatorNetwork, count int32) (setter *v1alpha1.Op
 		}
 		kind := operation.Of(op.Type)
 		changesCount := kind.OnlyStakes() || kind.OnlyUnstakes()
-		if op.Validators == count && changesCount && (!failed || setter == nil) {
+		setsThisCount := op.Validators == count && changesCount
+		if setsThisCount && (!failed || setter == nil) {
 			setter = &op
 		}
 	}

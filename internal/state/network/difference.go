@@ -73,7 +73,8 @@ func merged(object, patch document) document {
 	return result
 }
 
-// keepInLists goes through the lists of a patch.
+// keepInLists copies unknown fields into the entries of every list in a patch. raw is the stored object, and
+// known is the same object with only the fields that this version can decode.
 func keepInLists(patch, raw, known map[string]any) {
 	for k, v := range patch {
 		switch v := v.(type) {
@@ -91,7 +92,8 @@ func keepInLists(patch, raw, known map[string]any) {
 	}
 }
 
-// keepInEntry finds the entry in the old list, which raw and known both are.
+// keepInEntry finds a list entry in the old list, and copies its unknown fields. raw and known are the old
+// list with and without unknown fields.
 func keepInEntry(entry any, raw, known []any) {
 	e, ok := entry.(map[string]any)
 	if !ok || len(raw) != len(known) {
@@ -100,21 +102,21 @@ func keepInEntry(entry any, raw, known []any) {
 	for i := range known {
 		r, _ := raw[i].(map[string]any)
 		if o, ok := known[i].(map[string]any); ok && identity(o) == identity(e) {
-			keep(e, r, o)
+			keepUnknown(e, r, o)
 			return
 		}
 	}
 }
 
-// identity is what tells a list's entries apart: the ordinal in the roster, the
-// type of a condition, the run of an ended operation.
+// identity returns the key of a list entry: the ordinal in status.roster, the type of a condition, or the run
+// and token of an operation.
 func identity(e map[string]any) string {
 	run, _ := e["run"].(map[string]any)
 	return fmt.Sprint(e["ordinal"], e["type"], e["token"], run["uid"])
 }
 
-// keep copies what only raw has.
-func keep(e, raw, known map[string]any) {
+// keepUnknown recursively copies to e the fields of raw that neither known nor e has.
+func keepUnknown(e, raw, known map[string]any) {
 	for k, v := range raw {
 		o, isKnown := known[k]
 		n, isNew := e[k]
@@ -125,7 +127,7 @@ func keep(e, raw, known map[string]any) {
 		nm, _ := n.(map[string]any)
 		om, _ := o.(map[string]any)
 		if vm, ok := v.(map[string]any); ok && nm != nil && om != nil {
-			keep(nm, vm, om)
+			keepUnknown(nm, vm, om)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ScalesDown reports whether reaching the wanted count takes a scale-down. shared is the
-// StatefulSet of all validators, or nil when each has its own workload.
+// ScalesDown reports whether reaching the desired validator count requires a scale-down. shared is the
+// StatefulSet of all validators, or nil if each has its own workload.
 func ScalesDown(n *v1alpha1.ValidatorNetwork, order roster.Order, shared *appsv1.StatefulSet, wanted int) bool {
 	surplus := wanted < int(n.Status.Bonded)
 	if shared == nil {

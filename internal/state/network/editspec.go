@@ -6,9 +6,10 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// EditSpec changes the spec for the holder of the lock with the token. The desired count has SetWanted.
+// EditSpec changes the spec as the lock holder with the given fencing token. Use SetWanted for the desired
+// count.
 func (s *Store) EditSpec(ctx context.Context, token int64, edit func(*v1alpha1.ValidatorNetworkSpec)) error {
-	_, err := s.update(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	_, err := s.update(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		edit(&n.Spec)
 		return true
 	})

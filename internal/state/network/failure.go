@@ -14,14 +14,15 @@ const (
 	maxAwaited          = 256
 )
 
-// Classify follows Fail, and records what the failure was about.
+// Classify is called after Fail. It records what the failed operation was waiting for, and for which
+// validators.
 func Classify(n *v1alpha1.ValidatorNetwork, s fault.Subject) {
 	f := n.Status.LastOperation.Failure
 	f.Awaited, f.Validators = fault.Shorten(s.Awaited, maxAwaited), s.Validators[:min(len(s.Validators), maxFailedValidators)]
 }
 
-// failureOf returns nil if an older CRD has pruned the record, or if an older release has left that of
-// an earlier operation in place.
+// failureOf returns an operation's failure details. It returns nil if an older CRD has pruned them, or if an
+// older release has left the details of an earlier operation in place.
 func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	if op.Failure == nil || op.Failure.Token != op.Token {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file keeps status.followers.
+// This file maintains status.followers. A follower is a full node that signs for no validator, and a
+// transition is a restart in progress.
 
 // Follower returns the status of a follower; nil if it has none.
 func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatus {
@@ -20,7 +21,8 @@ func Follower(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.FollowerStatu
 	return nil
 }
 
-// listFollowers gives the status exactly the followers of the spec. A transition ends with its entry.
+// listFollowers makes status.followers match the spec. A removed follower's transition is dropped with its
+// entry.
 func listFollowers(n *v1alpha1.ValidatorNetwork) {
 	var all []v1alpha1.FollowerStatus
 	for _, o := range roster.FollowersOf(n) {
@@ -38,7 +40,8 @@ func recordFollowers(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	}
 }
 
-// InBlockingTransition is InTransition without the followers that wait for a user: they hold up no validator.
+// InBlockingTransition is like InTransition, but omits followers whose transition is stalled, because they
+// block no validator.
 func InBlockingTransition(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
 	return slices.DeleteFunc(InTransition(n), func(o int) bool { return roster.IsFollower(o) && Transition(n, o).Stalled != "" })
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// ForgetChain makes a network that of a new chain with a count of validators; 0 selects the manifest's count. It lists what
-// the status keeps, so a field that is added later is forgotten too.
+// ForgetChain resets a network's state for a new chain with the given number of validators; 0 selects the
+// manifest's count. It lists the status fields to keep, so a field that is added later is reset by default.
 func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	desired := Target(n, Facts{})
 	Note(n)
 	old := n.Status
 	n.Status = v1alpha1.ValidatorNetworkStatus{
 		Token: old.Token, Revision: old.Revision, Selector: old.Selector, Storage: old.Storage, Roster: keyLocations(old.Roster),
-		// A count of Rollcall would imply accepted members.
+		// A count that Rollcall wrote would imply that a plan was accepted for the new chain.
 		Manifests:  slices.DeleteFunc(old.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager }),
 		Conditions: slices.DeleteFunc(old.Conditions, func(c metav1.Condition) bool { return c.Type != v1alpha1.ConditionKeyReturned }),
 	}
@@ -43,7 +43,8 @@ func ForgetChain(n *v1alpha1.ValidatorNetwork, validators int32) {
 	SetReady(n, false, ReasonUnverified, "the new chain has not been checked yet")
 }
 
-// keyLocations reduces a roster to the facts that keep a key from signing in two places, which hold on any chain.
+// keyLocations reduces status.roster to where each key is. That prevents a key from signing in two places, and
+// remains true on a new chain.
 func keyLocations(all []v1alpha1.RosterEntry) (kept []v1alpha1.RosterEntry) {
 	for _, e := range all {
 		k := v1alpha1.RosterEntry{Ordinal: e.Ordinal, Name: e.Name, Cluster: e.Cluster, RemoteSigner: e.RemoteSigner, State: unknown}
@@ -68,7 +69,8 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		return err
 	}
 	n, objects := r.network, r.replicas[0].objects
-	next := &unstructured.Unstructured{Object: document{"spec": merged(part(r.document, "spec"), document{"chain": document{"chainID": chainID}})}}
+	spec := merged(part(r.document, "spec"), document{"chain": document{"chainID": chainID}})
+	next := &unstructured.Unstructured{Object: document{"spec": spec}}
 	next.SetGroupVersionKind(v1alpha1.NetworkKind)
 	next.SetName(n.Name)
 	next.SetNamespace(n.Namespace)
@@ -90,18 +92,20 @@ func (s *Store) Recreate(ctx context.Context, chainID string, dryRun bool) error
 		options.DryRun = []string{metav1.DryRunAll}
 		return explain(objects.Delete(ctx, n.Name, options), "delete", n.Namespace, n.Name)
 	}
-	// An interruption between the two requests would lose the spec. A deletion without a response may have succeeded.
+	// Ignore cancellation, because an interruption between the delete and the create would lose the spec.
+	// Create even if the delete fails, because only its response may have been lost.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 4*kube.RequestTimeout)
 	defer cancel()
-	undeleted := objects.Delete(ctx, n.Name, options)
+	deleteErr := objects.Delete(ctx, n.Name, options)
 	if err := kube.Repeat(ctx, func() error { return create(ctx) }); err != nil {
 		manifest, _ := json.Marshal(next) // it was decoded from JSON
 		return fault.ReplaceHints(fault.New(fault.CodeOf(err), "ValidatorNetwork %s was not created again", n.Name).Wrap(err).DefaultHint(),
 			"pass this manifest to %s: %s", remedy.Kubectl("create -f -"), manifest)
 	}
-	if n, err = s.Get(ctx); err != nil || n.Spec.Chain.ChainID == chainID {
+	n, err = s.Get(ctx)
+	if err != nil || n.Spec.Chain.ChainID == chainID {
 		return err
 	}
-	return fault.New(fault.Transient, "ValidatorNetwork %s still has chain ID %s", n.Name, n.Spec.Chain.ChainID).Wrap(undeleted).
+	return fault.New(fault.Transient, "ValidatorNetwork %s still has chain ID %s", n.Name, n.Spec.Chain.ChainID).Wrap(deleteErr).
 		Hint("if a tool applies its manifest, change the ID there; then %s", remedy.CommandAgain)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ForgetTxAnnotation on a ValidatorNetwork has the hash of a transaction in flight for which no run
-// is to wait.
+// ForgetTxAnnotation on a ValidatorNetwork holds the hash of a transaction in flight (sent, but not yet seen
+// in a block). Runs stop waiting for that transaction.
 const ForgetTxAnnotation = "rollcall.dev/forget-transaction"
 
 // InFlight returns a copy of a validator's transaction in flight; nil if there is none.
@@ -40,7 +40,7 @@ func WithTxInFlight(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	return ordinals
 }
 
-// StoredTx converts an adapter's transaction for the roster.
+// StoredTx converts a chain adapter's transaction to its form in status.roster.
 func StoredTx(kind v1alpha1.TxKind, tx chain.InFlight) *v1alpha1.InFlightTx {
 	stored := &v1alpha1.InFlightTx{Kind: kind, Hash: tx.Hash, Account: tx.Account, Height: tx.From, Until: tx.Until, Expires: tx.Expires}
 	if tx.Account != "" {
@@ -60,8 +60,8 @@ func SentTx(stored *v1alpha1.InFlightTx) (tx chain.InFlight, err error) {
 	return tx, err
 }
 
-// SettleTx removes a validator's transaction in flight if it has the hash, and reports whether it
-// had. A rotation that has stalled for that transaction can then continue.
+// SettleTx removes a validator's transaction in flight if the hash matches, and reports whether it did. A key
+// rotation that was stalled on that transaction can then continue.
 func SettleTx(n *v1alpha1.ValidatorNetwork, ordinal int, hash string) bool {
 	e := Entry(n, ordinal)
 	if e == nil || e.InFlight == nil || e.InFlight.Hash != hash {
@@ -92,7 +92,8 @@ func TxAdvice(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
 	return remedy.Join("; ", advice, ForgetAdvice(n, tx))
 }
 
-// ForgetAdvice is the command with which a user accepts that a transaction may take effect unnoticed.
+// ForgetAdvice returns the command that ends the wait for a transaction, at the risk that it takes effect
+// unnoticed.
 func ForgetAdvice(n *v1alpha1.ValidatorNetwork, tx *v1alpha1.InFlightTx) remedy.Advice {
 	return remedy.New("if no node has it any more, run: %s", remedy.Kubectl("annotate --overwrite vnet %s %s=%s", n.Name, ForgetTxAnnotation, tx.Hash).In(n.Namespace))
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// KeyReturned returns the message of the condition KeyReturned; empty unless that condition is true.
+// KeyReturned returns the message of the KeyReturned condition; empty unless it is true. The condition means
+// that a Secret again holds a consensus key that has moved to another signer, which risks double signing.
 func KeyReturned(n *v1alpha1.ValidatorNetwork) string {
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionKeyReturned); c != nil && c.Status == metav1.ConditionTrue {
 		return c.Message
@@ -15,10 +16,11 @@ func KeyReturned(n *v1alpha1.ValidatorNetwork) string {
 	return ""
 }
 
-// SetKeyReturned sets that condition and Ready, and reports whether they have changed. An empty message
-// clears the condition; Ready then needs a census.
+// SetKeyReturned sets the KeyReturned and Ready conditions, and reports whether they have changed. An empty
+// message clears KeyReturned. Ready then stays false until the chain is checked again.
 func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool) {
-	if message = clip(message); message == KeyReturned(n) {
+	message = clip(message)
+	if message == KeyReturned(n) {
 		return false
 	}
 	if message == "" {
@@ -32,8 +34,9 @@ func SetKeyReturned(n *v1alpha1.ValidatorNetwork, message string) (changed bool)
 	return true
 }
 
-// SetReady sets the Ready condition from facts. A census does not read Secrets, so a returned key overrides
-// its result. The alert on a halted chain depends on its reasons, which therefore stay.
+// SetReady sets the Ready condition. A true KeyReturned condition overrides the arguments, because a check of
+// the chain does not detect a returned key. The reasons for a halted or unreachable chain are never
+// overridden, because an alert depends on them.
 func SetReady(n *v1alpha1.ValidatorNetwork, ready bool, reason, message string) {
 	if returned := KeyReturned(n); returned != "" && !chainIsDown(reason) {
 		ready, reason, message = false, v1alpha1.ReasonKeyReturned, returned

@@ -34,11 +34,11 @@ func (s *Store) readMembers(ctx context.Context, own replica, members map[string
 		if err := s.ask(ctx, own, names, members, replicas); err != nil {
 			return nil, err
 		}
-		r.lister = newestList(own, replicas)
-		if r.lister.listGeneration() <= generation {
+		r.listSource = newestList(own, replicas)
+		if r.listSource.listGeneration() <= generation {
 			break
 		}
-		generation, names = r.lister.listGeneration(), r.lister.network.Spec.Clusters.Names
+		generation, names = r.listSource.listGeneration(), r.listSource.network.Spec.Clusters.Names
 	}
 	for _, name := range names {
 		r.replicas = append(r.replicas, replicas[name])
@@ -61,31 +61,33 @@ func (s *Store) readMembers(ctx context.Context, own replica, members map[string
 	return r, nil
 }
 
-// ask reads the network from the named clusters that were not asked yet.
+// ask reads the network from those of the named clusters that are not in replicas yet, and adds their
+// responses.
 func (s *Store) ask(ctx context.Context, own replica, names []string, members map[string]*kube.Clients, replicas map[string]replica) error {
-	var open []string
+	var pending []string
 	need := kube.Majority(len(names))
 	for _, name := range names {
 		switch _, asked := replicas[name]; {
 		case asked:
 		case name == s.cluster:
-			if replicas[name] = own; members[name] != nil && !s.named.Load() {
-				open = append(open, name)
+			replicas[name] = own
+			if members[name] != nil && !s.named.Load() {
+				pending = append(pending, name)
 			}
 		case members[name] == nil:
 			return fault.New(fault.Config, "read network %s: no credentials for member cluster %q", s.name, name).
 				Hint("add a context with that name to the member clusters' kubeconfig: %s", remedy.AddCluster(name))
 		default:
-			open = append(open, name)
+			pending = append(pending, name)
 			replicas[name] = replica{cluster: name, err: fault.New(fault.Transient, "no response within %s after the majority responded", kube.Straggle)}
 		}
 		if replicas[name].err == nil {
 			need--
 		}
 	}
-	for _, r := range laggard.Gather(ctx, &s.laggards, s.clients.Timeout(), open,
-		func(ctx context.Context, name string) replica { return s.replica(ctx, name, members[name]) },
-		afterMajority(need, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })) {
+	read := func(ctx context.Context, name string) replica { return s.replica(ctx, name, members[name]) }
+	enough := afterMajority(need, func(r replica) bool { return r.err == nil && r.cluster != s.cluster })
+	for _, r := range laggard.Gather(ctx, &s.laggards, s.clients.Timeout(), pending, read, enough) {
 		if r.cluster != s.cluster {
 			replicas[r.cluster] = sameChain(own, r)
 		} else if err := s.checkOwnName(ctx, own, r); err != nil {
@@ -95,7 +97,7 @@ func (s *Store) ask(ctx context.Context, own replica, names []string, members ma
 	return ctx.Err()
 }
 
-// sameChain turns an unrelated network of the same name into a failed answer.
+// sameChain returns r, or a failed response if r is an unrelated network with the same name.
 func sameChain(own, r replica) replica {
 	if own.network == nil || r.network == nil || own.network.Spec.Chain.ChainID == r.network.Spec.Chain.ChainID {
 		return r
@@ -103,7 +105,8 @@ func sameChain(own, r replica) replica {
 	return replica{cluster: r.cluster, err: apierrors.NewBadRequest(fmt.Sprintf("it describes chain %s instead of %s", r.network.Spec.Chain.ChainID, own.network.Spec.Chain.ChainID))}
 }
 
-// checkOwnName compares this process's own copy with the copy behind the context of its cluster's name.
+// checkOwnName verifies that the kubeconfig context with this cluster's name leads to this cluster. own was
+// read with this process's client, and named through that context. Their UIDs must match.
 func (s *Store) checkOwnName(ctx context.Context, own, named replica) error {
 	if named.answered() && own.uid() != named.uid() {
 		own = s.replica(ctx, s.cluster, s.clients) // it may have been created or deleted between the reads
@@ -140,7 +143,8 @@ func (s *Store) checkMajority(replicas []replica) error {
 			seen[c.uid()] = c.cluster
 		}
 	}
-	// Nothing shows that the members without a copy are distinct clusters, so they count as one.
+	// Without an object UID, two members cannot be shown to be distinct clusters, so all without a copy count
+	// as one.
 	all, need, uncounted := len(replicas), kube.Majority(len(replicas)), max(empty-1, 0)
 	if len(errs) == 0 || all-len(errs)-uncounted >= need {
 		return nil
@@ -176,12 +180,13 @@ func (r *replica) uid() types.UID {
 	return r.network.UID
 }
 
-// afterMajority gives the slower clusters one more moment once need have done well.
-func afterMajority[T any](need int, well func(T) bool) func([]T) <-chan time.Time {
+// afterMajority returns a function for laggard.Gather that starts the grace period for slower clusters once
+// need responses have succeeded.
+func afterMajority[T any](need int, succeeded func(T) bool) func([]T) <-chan time.Time {
 	return func(ts []T) <-chan time.Time {
 		n := 0
 		for _, t := range ts {
-			if well(t) {
+			if succeeded(t) {
 				n++
 			}
 		}

@@ -130,7 +130,7 @@ func TestARecordIsDurableOnceAMajorityHasIt(t *testing.T) {
 		}, false},
 	} {
 		r := &record{replicas: fakeMembers(c.answers)}
-		r.lister = r.replicas[0]
+		r.listSource = r.replicas[0]
 		require.NoError(t, r.merge(nil), name)
 		r.since = 1
 		c.edit(r)

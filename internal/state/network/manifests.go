@@ -16,61 +16,65 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// What a manifest says can't be read from a number alone: the same 4 is an order when
-// somebody has just changed the file, and nothing at all when a tool applies an old file
-// again. So Rollcall remembers what each writer of manifests has said, and a number
-// counts only when its writer has said another one before. Who wrote a field is what the
-// API server notes in metadata.managedFields.
+// This file decides the desired validator count when manifests, users and Rollcall all write it.
+//
+// A count in a manifest is ambiguous. It is a request if the file was just edited, but not if a tool reapplies
+// an old file. Rollcall therefore records each field manager's last count in status.manifests, and treats a
+// count as a request only if the same manager applied a different count before. The managers come from
+// metadata.managedFields.
 
-// lastApplied is who the annotation of client-side tools counts as. It says what their
-// manifest says, also when that is there already and they don't write it.
+// lastApplied is the manager name under which the annotation of client-side apply is recorded. The annotation
+// has the manifest's count even if the field already had that value, and so was not written.
 const lastApplied = "last-applied-configuration"
 
-// saying is a manifest's number for one field.
-type saying struct {
+// manifestCount is the value of spec.validators in one field manager's manifest.
+type manifestCount struct {
 	by     string
 	number int32
-	owner  bool // of the field: it said so after Rollcall wrote there last
-	quiet  bool // leaves no trace when it says what is there already
+	owner  bool // the manager owns the field, so it applied the count after Rollcall's last write
+	quiet  bool // the manager uses Update, which leaves no trace in managedFields if the value is unchanged
 }
 
-// sayings are what manifests say about a number of an object. now is the number that the
-// object has.
-func sayings(o metav1.Object, now int32) (all []saying) {
+// manifestCounts returns the counts that manifests specify for an object. now is its current spec.validators.
+func manifestCounts(o metav1.Object, now int32) (all []manifestCount) {
 	for _, e := range o.GetManagedFields() {
 		w, update := fieldmanager.Of(e), e.Operation == metav1.ManagedFieldsOperationUpdate
-		if w.Kind != fieldmanager.Manifest || now == 0 || !fieldmanager.Has(e, "spec", "validators") || update && fieldmanager.Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) {
+		if w.Kind != fieldmanager.Manifest || now == 0 || !fieldmanager.Has(e, "spec", "validators") {
 			continue
 		}
-		all = append(all, saying{by: w.Name, number: now, owner: true, quiet: update})
+		// The count of a client-side apply is read from its annotation, below.
+		if update && fieldmanager.Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation) {
+			continue
+		}
+		all = append(all, manifestCount{by: w.Name, number: now, owner: true, quiet: update})
 	}
 	var file map[string]map[string]json.RawMessage
 	var number int32
 	text := o.GetAnnotations()[corev1.LastAppliedConfigAnnotation]
-	// Other parts of the file aren't objects: what could be read counts.
+	// Top-level fields such as kind are not objects and cause an error, but spec is still decoded.
 	_ = json.Unmarshal([]byte(text), &file)
 	if json.Unmarshal(file["spec"]["validators"], &number) == nil && number > 0 {
-		all = append(all, saying{by: lastApplied + fieldmanager.Cluster(o.GetManagedFields()), number: number})
+		all = append(all, manifestCount{by: lastApplied + fieldmanager.Cluster(o.GetManagedFields()), number: number})
 	}
 	return all
 }
 
-// isNew reports whether a manifest has changed its number: its writer said another one
-// before, and what manifests said last is another one, too. A writer's first number may be
-// an old one: it isn't new. With a quiet writer around, nor is one that Rollcall has
-// written meanwhile: a manifest may say it since then.
-func isNew(memory []v1alpha1.ManifestNumbers, s saying) bool {
-	quiet := s.quiet || slices.ContainsFunc(memory, func(m v1alpha1.ManifestNumbers) bool { return m.Quiet })
+// isNew reports whether a manifest's count is a new request. It must differ from the same manager's previous
+// count, and from the latest count of any manifest. A manager's first count is never new, because its file may
+// be old. If any manager is quiet, a count that Rollcall has written since is not new either: the manifest may
+// have had that count unnoticed ever since.
+func isNew(recorded []v1alpha1.ManifestNumbers, s manifestCount) bool {
+	quiet := s.quiet || slices.ContainsFunc(recorded, func(m v1alpha1.ManifestNumbers) bool { return m.Quiet })
 	newest, own := int32(0), 0
-	for i := range memory {
-		n := memory[i].Validators
+	for i := range recorded {
+		n := recorded[i].Validators
 		switch {
-		case memory[i].By == fieldManager:
+		case recorded[i].By == fieldManager:
 			own++
 			if quiet && (n == s.number || own >= maxOwn) {
 				return false
 			}
-		case memory[i].By == s.by:
+		case recorded[i].By == s.by:
 			return n != s.number && (newest == 0 || newest != s.number)
 		case newest == 0:
 			newest = n
@@ -79,71 +83,72 @@ func isNew(memory []v1alpha1.ManifestNumbers, s saying) bool {
 	return false
 }
 
-// Limits of the memory: the CRD allows as many numbers, of which some are Rollcall's own.
+// The CRD's limit on the entries of status.manifests, and how many of them may be Rollcall's own counts.
 const (
-	maxMemory = 64
-	maxOwn    = 32
+	maxManifestCounts = 64
+	maxOwn            = 32
 )
 
-// note remembers what was said, the newest first. It reports whether anything is news.
-func note(memory *[]v1alpha1.ManifestNumbers, all []saying) (changed bool) {
+// note adds counts to status.manifests, newest first, and reports whether that changed it.
+func note(recorded *[]v1alpha1.ManifestNumbers, all []manifestCount) (changed bool) {
 	for _, s := range all {
-		own := slices.IndexFunc(*memory, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager })
-		i := slices.IndexFunc(*memory, func(m v1alpha1.ManifestNumbers) bool { return m.By == s.by })
-		again := s.owner && own >= 0 && own < i // said again, after Rollcall's own number
-		if i >= 0 && (*memory)[i].Validators == s.number && !again {
+		own := slices.IndexFunc(*recorded, func(m v1alpha1.ManifestNumbers) bool { return m.By == fieldManager })
+		i := slices.IndexFunc(*recorded, func(m v1alpha1.ManifestNumbers) bool { return m.By == s.by })
+		again := s.owner && own >= 0 && own < i // reapplied after Rollcall wrote its own count
+		if i >= 0 && (*recorded)[i].Validators == s.number && !again {
 			continue
 		}
 		if i >= 0 {
-			*memory = slices.Delete(*memory, i, i+1)
+			*recorded = slices.Delete(*recorded, i, i+1)
 		}
-		*memory = slices.Insert(*memory, 0, v1alpha1.ManifestNumbers{By: s.by, Quiet: s.quiet, Validators: s.number})
+		*recorded = slices.Insert(*recorded, 0, v1alpha1.ManifestNumbers{By: s.by, Quiet: s.quiet, Validators: s.number})
 		changed = true
 	}
-	*memory = (*memory)[:min(len(*memory), maxMemory)]
+	*recorded = (*recorded)[:min(len(*recorded), maxManifestCounts)]
 	return changed
 }
 
-// noteOwn remembers a number that Rollcall writes where manifests have theirs.
-func noteOwn(memory *[]v1alpha1.ManifestNumbers, number int32) {
+// noteOwn adds a count that Rollcall writes to spec.validators to status.manifests.
+func noteOwn(recorded *[]v1alpha1.ManifestNumbers, number int32) {
 	own := 0
-	all := slices.DeleteFunc(slices.Clone(*memory), func(m v1alpha1.ManifestNumbers) bool {
+	all := slices.DeleteFunc(slices.Clone(*recorded), func(m v1alpha1.ManifestNumbers) bool {
 		if m.By != fieldManager {
 			return false
 		}
 		own++
 		return m.Validators == number || own >= maxOwn
 	})
-	*memory = slices.Insert(all, 0, v1alpha1.ManifestNumbers{By: fieldManager, Validators: number})
-	*memory = (*memory)[:min(len(*memory), maxMemory)]
+	*recorded = slices.Insert(all, 0, v1alpha1.ManifestNumbers{By: fieldManager, Validators: number})
+	*recorded = (*recorded)[:min(len(*recorded), maxManifestCounts)]
 }
 
-// Note remembers what manifests say now. It reports whether anything is news.
+// Note records the manifests' current counts in status.manifests, and reports whether that changed it.
 func Note(n *v1alpha1.ValidatorNetwork) (changed bool) {
-	return note(&n.Status.Manifests, sayings(n, n.Spec.Validators))
+	return note(&n.Status.Manifests, manifestCounts(n, n.Spec.Validators))
 }
 
-// Changing says which tool has another number in its manifest than it had; empty when
-// none has. kubectl isn't meant: it changes all of an object at once.
+// Changing describes the tool, such as a GitOps controller, that has applied a count other than its recorded
+// count; empty if there is none. It ignores kubectl, which applies a whole change in one request.
 func Changing(n *v1alpha1.ValidatorNetwork) string {
-	for _, s := range sayings(n, n.Spec.Validators) {
+	for _, s := range manifestCounts(n, n.Spec.Validators) {
 		i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By == s.by })
-		if s.owner && !s.quiet && !strings.HasPrefix(s.by, "kubectl") && i >= 0 && n.Status.Manifests[i].Validators != s.number {
+		byTool := s.owner && !s.quiet && !strings.HasPrefix(s.by, "kubectl")
+		if byTool && i >= 0 && n.Status.Manifests[i].Validators != s.number {
 			return fmt.Sprintf("%s specifies %d", s.by, s.number)
 		}
 	}
 	return ""
 }
 
-// appliers are managers of whole files that the API server takes for any program's.
+// appliers are field managers that write whole manifests, although managedFields records an Update for them.
 var appliers = []string{"kubectl-replace", "helm", "argocd-controller", "Terraform"}
 
-// Scaler tells who set the StatefulSet's replicas to what they are, and whether that
-// means it: a hand does, or a program that is no tool for manifests. A manifest may only
-// repeat an old number, or have none, so that Kubernetes put in its default.
-func Scaler(set *appsv1.StatefulSet) (by string, means bool) {
+// Scaler returns the field manager that set a StatefulSet's replicas, and whether the value is a deliberate
+// request. It is deliberate if it comes from a manual change, or from a controller that does not apply
+// manifests. A manifest may only repeat an old value, or omit the field so that Kubernetes sets the default.
+func Scaler(set *appsv1.StatefulSet) (by string, deliberate bool) {
 	if len(set.ManagedFields) == 0 {
-		return "an unknown client", true // nobody knows
+		return "an unknown client", true
 	}
 	for _, e := range set.ManagedFields {
 		if !fieldmanager.Has(e, "spec", "replicas") {
@@ -154,22 +159,23 @@ func Scaler(set *appsv1.StatefulSet) (by string, means bool) {
 			fieldmanager.Has(e, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
 		return w.Name, w.Kind != fieldmanager.Manifest || !applied
 	}
-	// Where the API server keeps the number, only Rollcall and a hand can change it. Kubernetes
-	// notes the hand's kubectl scale only if the field had an owner, and there it has none.
+	// If an admission policy preserves the replicas, only Rollcall or a manual change can alter them.
+	// Kubernetes records kubectl scale as a manager only if the field already had one, which it does not in
+	// that case.
 	if set.Annotations[workload.KeptAnnotation] != "" {
 		return "kubectl scale", true
 	}
 	return "a manifest without replicas", false
 }
 
-// Facts are what the desired count may depend on besides the network's own object. Zero: not known.
+// Facts are the inputs of the desired count that are not in the ValidatorNetwork. Zero means unknown.
 type Facts struct {
 	Runs  int32 // replicas of the StatefulSet
-	Token int64 // highest fencing token that the lock remembers
+	Token int64 // highest fencing token of the DeploymentLock
 }
 
-// Target is the desired count for callers that observe a running network: if nobody has set a
-// number, it stays.
+// Target returns the desired count. If none was specified, it returns the running count, raised to the safety
+// minimum.
 func Target(n *v1alpha1.ValidatorNetwork, f Facts) int32 {
 	if w := DesiredFor(n, f).Wanted; w > 0 {
 		return w
@@ -185,12 +191,12 @@ type Desired struct {
 	New *fieldmanager.Writer
 	// Overridden is a manifest's count that is not in effect; nil if there is none.
 	Overridden *v1alpha1.ManifestNumbers
-	// Copied is a manifest that says spec.wanted, which is not for manifests; empty when
-	// none does.
+	// Copied is the field manager of a manifest that sets spec.wanted; empty if there is none. That value is
+	// ignored, because manifests must use spec.validators.
 	Copied string
 }
 
-// Advice says what to do about a manifest's number that doesn't count; empty without one.
+// Advice explains how to resolve a manifest's count that is not in effect; empty if there is none.
 func (w Desired) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
 	o := w.Overridden
 	if o == nil {
@@ -204,12 +210,12 @@ func (w Desired) Advice(n *v1alpha1.ValidatorNetwork) remedy.Advice {
 		o.By, o.Validators, w.Wanted, since, w.Wanted, o.Validators, remedy.Scale(o.Validators))
 }
 
-// DesiredFor decides how many validators the network should have. The first of these counts:
+// DesiredFor decides how many validators the network should have. It uses the first of these that applies:
 //
-//  1. spec.wanted, when a hand, an autoscaler or a run has changed it,
-//  2. spec.validators, when a hand or another version's run has changed it, or a manifest
-//     that said another number before,
-//  3. the number that was accepted last.
+//  1. spec.wanted, if a user, an autoscaler or a run has changed it.
+//  2. spec.validators, if a user or a run of another Rollcall version has changed it, or a manifest
+//     that specified a different count before.
+//  3. The count of the last accepted plan.
 func DesiredFor(n *v1alpha1.ValidatorNetwork, f Facts) Desired {
 	w := Desired{Wanted: accepted(n, f)}
 	before := w.Wanted
@@ -222,7 +228,7 @@ func DesiredFor(n *v1alpha1.ValidatorNetwork, f Facts) Desired {
 		case v == before:
 		case i >= 0:
 			w.Wanted, w.New = v, &writers[i]
-		default: // whoever it was has hidden it: only a hand does that
+		default: // managedFields were cleared, which only a manual change does
 			w.Wanted, w.New = v, &fieldmanager.Writer{Name: "an unknown client", Kind: fieldmanager.Manual}
 		}
 	}
@@ -246,14 +252,14 @@ func DesiredFor(n *v1alpha1.ValidatorNetwork, f Facts) Desired {
 	return w
 }
 
-// changedBy is who means the network's spec.validators, if anybody does.
+// changedBy returns the field manager that deliberately changed spec.validators; nil if there is none.
 func changedBy(n *v1alpha1.ValidatorNetwork, writers []fieldmanager.Writer) *fieldmanager.Writer {
 	for _, w := range writers {
 		if w.Kind != fieldmanager.Manifest {
 			return &w
 		}
 	}
-	for _, s := range sayings(n, n.Spec.Validators) {
+	for _, s := range manifestCounts(n, n.Spec.Validators) {
 		if s.number == n.Spec.Validators && isNew(n.Status.Manifests, s) {
 			return &fieldmanager.Writer{Name: s.by, Kind: fieldmanager.Manifest}
 		}
@@ -261,8 +267,7 @@ func changedBy(n *v1alpha1.ValidatorNetwork, writers []fieldmanager.Writer) *fie
 	return nil
 }
 
-// accepted is the number that the last accepted plan had. A network that no plan was
-// accepted for wants what it says.
+// accepted returns the count of the last accepted plan, or spec.validators if there was none.
 func accepted(n *v1alpha1.ValidatorNetwork, f Facts) int32 {
 	if n.Status.Wanted > 0 {
 		return n.Status.Wanted
@@ -270,10 +275,10 @@ func accepted(n *v1alpha1.ValidatorNetwork, f Facts) int32 {
 	known := n.Status.LastOperation != nil || max(n.Status.Token, n.Spec.Token) > 0
 	switch {
 	case !known && f.Token > 0 && f.Runs > 0:
-		// Deleted and made anew: who applies an old file means no change.
+		// The ValidatorNetwork was deleted and recreated. Its manifest may be old, so keep the running count.
 		return max(f.Runs, n.Spec.Safety.MinValidators)
-	case known && !meant(fieldmanager.Writers(n.ManagedFields, "spec", "validators")):
-		// Written by a version without status.wanted, and by a manifest since then.
+	case known && !setDeliberately(fieldmanager.Writers(n.ManagedFields, "spec", "validators")):
+		// A release without status.wanted managed the network, and a manifest has overwritten the count since.
 		if was := lastAccepted(n, f.Runs); was > 0 {
 			return was
 		}
@@ -281,15 +286,16 @@ func accepted(n *v1alpha1.ValidatorNetwork, f Facts) int32 {
 	return n.Spec.Validators
 }
 
-// meant reports whether a hand or a run is among the writers. Without any nobody knows.
-func meant(writers []fieldmanager.Writer) bool {
+// setDeliberately reports whether a user or a run is among the writers of a field, or whether the writers are
+// unknown.
+func setDeliberately(writers []fieldmanager.Writer) bool {
 	return len(writers) == 0 || slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind != fieldmanager.Manifest })
 }
 
-// lastAccepted is the number of the newest operation whose plan was accepted.
+// lastAccepted returns the count of the newest operation whose plan was accepted; 0 if there is none.
 func lastAccepted(n *v1alpha1.ValidatorNetwork, runs int32) int32 {
 	if op := n.Status.LastOperation; op != nil && op.Phase != v1alpha1.OperationSucceeded && op.Plan != "" {
-		if runs > 0 { // it may have been taken back
+		if runs > 0 { // the unfinished operation may have been rolled back
 			return max(runs, n.Spec.Safety.MinValidators)
 		}
 		return op.Validators
@@ -302,7 +308,7 @@ func lastAccepted(n *v1alpha1.ValidatorNetwork, runs int32) int32 {
 	return 0
 }
 
-// Operations that are known, the newest first.
+// Operations returns the last operation followed by the history, newest first.
 func Operations(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operation) {
 	if op := n.Status.LastOperation; op != nil {
 		ops = append(ops, *op)
@@ -310,8 +316,8 @@ func Operations(n *v1alpha1.ValidatorNetwork) (ops []v1alpha1.Operation) {
 	return append(ops, n.Status.History...)
 }
 
-// Says reports whether a manifest says the number now, so that it would be wanted again
-// if Rollcall took it back.
+// Says reports whether the most recently applied manifest specifies the count. That count would then become
+// the desired count again if Rollcall withdrew it.
 func Says(n *v1alpha1.ValidatorNetwork, number int32) bool {
 	i := slices.IndexFunc(n.Status.Manifests, func(m v1alpha1.ManifestNumbers) bool { return m.By != fieldManager })
 	return i >= 0 && n.Status.Manifests[i].Validators == number

@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Membership is who the validators of a network are, by name.
+// Membership lists by name the validators that should be staked (the members), and those that are retired.
 type Membership struct {
 	Members []string
 	Retired []string
@@ -21,8 +21,8 @@ func MembershipOf(o roster.Order, members roster.Ordinals) Membership {
 	return Membership{Members: o.Names(members), Retired: o.RetiredNames()}
 }
 
-// adoptMembers records the members of a network that has none in its status, if that needs no
-// decision: an earlier release accepted them, or exactly the first validators have a stake.
+// adoptMembers fills an empty status.members if the result is unambiguous: an earlier release accepted the
+// members, or exactly the first validators have a stake.
 func adoptMembers(n *v1alpha1.ValidatorNetwork) (changed bool) {
 	if len(n.Status.Members) > 0 || n.Status.Wanted == 0 {
 		return false
@@ -93,18 +93,19 @@ func (s *Store) Request(ctx context.Context, decide func(*v1alpha1.ValidatorNetw
 		if !r.replicated() {
 			return s.patch(ctx, &r.replicas[0], edit)
 		}
-		edit["status"] = nil // it does not answer the edit
+		edit["status"] = nil // the status does not reflect the edit yet, so leave it unchanged
 		_, err = s.replicate(ctx, r, merged(r.document, edit))
 		return err
 	})
 }
 
-// KeepOrder makes later updates present the roster in the order of n's spec.workload.names. A
-// step identifies validators by their index in the list that it read. Without this, an edit of
-// the list during the step would make it write one validator's facts into another's entry. The
-// same holds for the further nodes in spec.workload.nodes.
+// KeepOrder makes later updates present status.roster in the order of n's spec.workload.names. A step
+// identifies validators by their index in the list that it read. Without KeepOrder, an edit of the list during
+// the step would make it write one validator's state into another's entry. The same applies to
+// spec.workload.nodes and spec.workload.followers.
 func (s *Store) KeepOrder(n *v1alpha1.ValidatorNetwork) {
-	order := listOrder{listed: slices.Clone(n.Spec.Workload.Names), nodes: slices.Clone(n.Spec.Workload.Nodes), followers: slices.Clone(n.Spec.Workload.Followers)}
+	w := n.Spec.Workload
+	order := listOrder{listed: slices.Clone(w.Names), nodes: slices.Clone(w.Nodes), followers: slices.Clone(w.Followers)}
 	for _, e := range n.Status.Roster {
 		if len(order.listed) > 0 && int(e.Ordinal) >= len(order.listed) {
 			order.unlisted = append(order.unlisted, e.Name)
@@ -141,7 +142,8 @@ func (o listOrder) differs(w v1alpha1.WorkloadSpec) bool {
 
 func (o listOrder) apply(n *v1alpha1.ValidatorNetwork) {
 	n.Spec.Workload.Followers = slices.Clone(o.followers)
-	if n.Spec.Workload.Nodes = slices.Clone(o.nodes); len(o.listed) == 0 {
+	n.Spec.Workload.Nodes = slices.Clone(o.nodes)
+	if len(o.listed) == 0 {
 		return
 	}
 	n.Spec.Workload.Names = slices.Clone(o.listed)

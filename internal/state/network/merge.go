@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 )
 
-// This file combines the copies of a network. Once they have stamps, the result does not depend on the
-// cluster of the reader, so that watchers in several members agree.
+// This file merges the member clusters' copies of a ValidatorNetwork. Once the copies have version stamps (see
+// stamp.go), the result does not depend on the reader's cluster, so readers in different clusters agree.
 
 // copies returns the members' copies that exist, sorted by cluster.
 func (r *record) copies() (all []*replica) {
@@ -34,21 +34,27 @@ func (r *record) merge(upgrades []Upgrade) (err error) {
 	}
 	r.current = newestStatus(copies)
 	spec := r.mergeSpec(copies)
-	r.document = document{"apiVersion": local.current["apiVersion"], "kind": local.current["kind"], "metadata": local.current["metadata"], "spec": spec}
+	r.document = document{
+		"apiVersion": local.current["apiVersion"],
+		"kind":       local.current["kind"],
+		"metadata":   local.current["metadata"],
+		"spec":       spec,
+	}
 	if status := part(r.current[0].stored, "status"); status != nil {
 		edited := slices.ContainsFunc(copies, r.hasEdit)
-		r.document["status"] = observing(status, func(condition string, _ int64) int64 {
-			return generationIf(!edited && !slices.ContainsFunc(r.current, func(c *replica) bool { return !c.observed(condition) }), local.network.Generation)
+		r.document["status"] = mapObservedGenerations(status, func(condition string, _ int64) int64 {
+			outdated := func(c *replica) bool { return !c.observed(condition) }
+			return generationIf(!edited && !slices.ContainsFunc(r.current, outdated), local.network.Generation)
 		})
 	}
-	r.document = upgraded(r.document, upgrades) // the roster follows the names, which may be another copy's
+	r.document = upgraded(r.document, upgrades) // renumber status.roster: the names may come from another copy
 	if r.network, err = fromUnstructured(&unstructured.Unstructured{Object: r.document}); err != nil {
 		return err
 	}
-	r.network.ManagedFields, r.network.Annotations = r.counter.managedFields(), withoutStamp(r.network.Annotations)
+	r.network.ManagedFields, r.network.Annotations = r.countSource.managedFields(), withoutStamp(r.network.Annotations)
 	mergeAnnotations(&r.network.ObjectMeta, copies)
 	delete(r.network.Annotations, corev1.LastAppliedConfigAnnotation)
-	if applied, ok := r.counter.network.Annotations[corev1.LastAppliedConfigAnnotation]; ok {
+	if applied, ok := r.countSource.network.Annotations[corev1.LastAppliedConfigAnnotation]; ok {
 		metav1.SetMetaDataAnnotation(&r.network.ObjectMeta, corev1.LastAppliedConfigAnnotation, applied)
 	}
 	return nil
@@ -63,7 +69,7 @@ func (r *replica) managedFields() []metav1.ManagedFieldsEntry {
 	return fields
 }
 
-// best returns the copies that no other copy exceeds, by the first of the scores that differs.
+// best returns the copies with the highest scores, which are compared lexicographically.
 func best(copies []*replica, scores func(*replica) []int64) (top []*replica) {
 	var highest []int64
 	for _, c := range copies {
@@ -88,8 +94,8 @@ func where(copies []*replica, keep func(*replica) bool) []*replica {
 	return slices.DeleteFunc(slices.Clone(copies), func(c *replica) bool { return !keep(c) })
 }
 
-// prevailing returns the largest group of equal copies. Two writers can use the same version, but only one
-// reaches a majority. If the responses do not show which, it is taken to be the later one.
+// prevailing returns the largest group of equal copies. Two writers can use the same version number, but only
+// one of them reaches a majority. If the groups are equally large, the group that wrote the field last wins.
 func prevailing(copies []*replica, field string, equal func(a, b *replica) bool) []*replica {
 	like := func(a *replica) []*replica {
 		return where(copies, func(b *replica) bool { return a == b || equal(a, b) })
@@ -100,10 +106,14 @@ func prevailing(copies []*replica, field string, equal func(a, b *replica) bool)
 	return like(best(copies, func(c *replica) []int64 { return []int64{int64(len(like(c))), c.writtenAt(field, true)} })[0])
 }
 
-// writtenAt returns the second in which a manager of a field last wrote to the copy. It only breaks ties.
-func (r *replica) writtenAt(field string, runsToo bool) (last int64) {
+// writtenAt returns the Unix time of the last write by a manager of a field. It is only used to break ties.
+// Writes by Rollcall's runs count only with includeRuns.
+func (r *replica) writtenAt(field string, includeRuns bool) (last int64) {
 	for _, e := range r.network.ManagedFields {
-		if e.Time != nil && (runsToo || fieldmanager.Of(e).Kind != fieldmanager.Run) && strings.Contains(e.FieldsV1.GetRawString(), `"f:`+field+`"`) {
+		if e.Time == nil || !includeRuns && fieldmanager.Of(e).Kind == fieldmanager.Run {
+			continue
+		}
+		if strings.Contains(e.FieldsV1.GetRawString(), `"f:`+field+`"`) {
 			last = max(last, e.Time.Unix())
 		}
 	}
@@ -114,7 +124,7 @@ func (r *replica) writtenAt(field string, runsToo bool) (last int64) {
 func newestStatus(copies []*replica) []*replica {
 	copies = best(copies, func(c *replica) []int64 { return []int64{c.network.Status.Token, c.network.Status.Revision} })
 	plain := func(c *replica) document {
-		return observing(part(c.stored, "status"), func(string, int64) int64 { return 0 })
+		return mapObservedGenerations(part(c.stored, "status"), func(string, int64) int64 { return 0 })
 	}
 	return prevailing(copies, "status", func(a, b *replica) bool { return equalJSON(plain(a), plain(b)) })
 }
@@ -132,7 +142,8 @@ func equalJSON(a, b any) bool {
 	return a == b
 }
 
-// mergeSpec takes each section from the copy with its highest version, and prefers an edit of that version.
+// mergeSpec takes each section of the spec from the copy with its highest version. Among those copies, it
+// prefers one in which a user has edited the section.
 func (r *record) mergeSpec(copies []*replica) document {
 	spec, names := document{}, map[string]bool{membership: true}
 	if token := best(copies, func(c *replica) []int64 { return []int64{c.network.Spec.Token} })[0].network.Spec.Token; token > 0 {
@@ -150,27 +161,36 @@ func (r *record) mergeSpec(copies []*replica) document {
 			v := c.stamp.Sections[name]
 			return []int64{v.Token, v.Revision, score(c.edited(name))}
 		}), name, func(a, b *replica) bool { return a.sections[name].digest == b.sections[name].digest })
-		if r.sources[name] = newest[0]; name == membership {
-			r.counter = r.counting(newest)
+		r.sources[name] = newest[0]
+		if name == membership {
+			r.countSource = r.pickCountSource(newest)
 		}
 		maps.Copy(spec, newest[0].sections[name].fields)
 	}
-	if source := r.sources["clusters"]; source == nil || source.listGeneration() < r.lister.listGeneration() {
-		maps.Copy(spec, r.lister.sections["clusters"].fields) // the list whose majority was read
+	if source := r.sources["clusters"]; source == nil || source.listGeneration() < r.listSource.listGeneration() {
+		maps.Copy(spec, r.listSource.sections["clusters"].fields) // the list whose majority was read
 	}
-	if count := r.counter.network.Spec.Validators; count > 0 {
+	if count := r.countSource.network.Spec.Validators; count > 0 {
 		spec["validators"] = int64(count)
 	}
 	return spec
 }
 
-// stamped returns the copies whose spec counts. An old manifest in a rebuilt cluster does not. Before the
-// first stamp, only one copy counts: that with the highest token, and then with the last edit.
+// stamped returns the copies whose spec takes part in the merge. That excludes a copy without a stamp, such as
+// an old manifest applied to a rebuilt cluster. If no copy has a stamp yet, it returns only the copy with the
+// highest token, and among those the copy that was edited last.
 func (r *record) stamped(copies []*replica) []*replica {
 	last := best(copies, func(c *replica) []int64 { return []int64{c.stamp.Since} })[0].stamp
-	if r.since = last.Since; last.Sections == nil {
+	r.since = last.Since
+	if last.Sections == nil {
 		return best(copies, func(c *replica) []int64 {
-			return []int64{score(c.sections != nil), c.network.Spec.Token, score(slices.Contains(r.current, c)), c.writtenAt("spec", false), score(c.uid() == r.own.uid())}
+			return []int64{
+				score(c.sections != nil),
+				c.network.Spec.Token,
+				score(slices.Contains(r.current, c)),
+				c.writtenAt("spec", false),
+				score(c.uid() == r.own.uid()),
+			}
 		})[:1]
 	}
 	for _, c := range copies {
@@ -181,8 +201,10 @@ func (r *record) stamped(copies []*replica) []*replica {
 	return where(copies, func(c *replica) bool { return c.stamp.Sections != nil })
 }
 
-// counting returns the copy whose spec.validators and field managers need attention first.
-func (r *record) counting(copies []*replica) *replica {
+// pickCountSource selects the copy that provides spec.validators and managedFields. It prefers a copy with a
+// newly requested count, then with an unrecorded manifest count, then with an overridden count, then the
+// latest write.
+func (r *record) pickCountSource(copies []*replica) *replica {
 	return best(copies, func(c *replica) []int64 {
 		n := *c.network
 		n.ManagedFields, n.Status = c.managedFields(), r.current[0].network.Status
@@ -192,7 +214,7 @@ func (r *record) counting(copies []*replica) *replica {
 	})[0]
 }
 
-// hasEdit reports whether the record has taken an edit from the copy.
+// hasEdit reports whether the merged spec includes a user's edit from the copy.
 func (r *record) hasEdit(c *replica) bool {
 	for name, source := range r.sources {
 		if source.cluster == c.cluster && source.edited(name) {
@@ -202,7 +224,8 @@ func (r *record) hasEdit(c *replica) bool {
 	return false
 }
 
-// observed reports whether a condition, or the status for an empty name, answers the copy's spec.
+// observed reports whether a condition's observedGeneration is the copy's generation. An empty name selects
+// status.observedGeneration.
 func (r *replica) observed(condition string) bool {
 	for _, c := range r.network.Status.Conditions {
 		if c.Type == condition {
@@ -212,13 +235,15 @@ func (r *replica) observed(condition string) bool {
 	return r.network.Status.ObservedGeneration == r.network.Generation
 }
 
-// generationIf translates an observedGeneration: each copy counts its own generations.
+// generationIf returns the observedGeneration for a copy: its generation if observed, and the one before
+// otherwise. The value cannot be copied between clusters, because each cluster counts generations separately.
 func generationIf(observed bool, generation int64) int64 {
 	return max(generation-score(!observed), 0)
 }
 
-// observing returns a status with other values for its own observedGeneration and those of its conditions.
-func observing(status document, generation func(condition string, was int64) int64) document {
+// mapObservedGenerations returns a copy of a status in which generation has replaced the observedGeneration of
+// the status and of each condition.
+func mapObservedGenerations(status document, generation func(condition string, was int64) int64) document {
 	const field = "observedGeneration"
 	translate := func(o document) document {
 		condition, _ := o["type"].(string)

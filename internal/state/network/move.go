@@ -7,7 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Move returns a copy of a validator's transition if that moves it to another member cluster; otherwise nil.
+// Move returns a copy of a validator's transition (its restart in progress) if that moves it to another member
+// cluster; otherwise nil.
 func Move(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
 	if t := Transition(n, ordinal); t != nil && t.ToCluster != "" {
 		return t

@@ -40,7 +40,7 @@ const resource = "validatornetworks.rollcall.dev"
 // conflictRetries bounds how often a write that lost a race is tried again.
 const conflictRetries = 8
 
-// fieldManager owns what Rollcall writes.
+// fieldManager is the field manager of Rollcall's writes.
 const fieldManager = fieldmanager.Rollcall
 
 // Store reads and writes one ValidatorNetwork, in one cluster or in several.
@@ -56,9 +56,9 @@ type Store struct {
 	members func() (map[string]*kube.Clients, error)
 	log     *slog.Logger
 
-	named     atomic.Bool // cluster is confirmed to be the name of the clients' cluster
-	last      *atomic.Pointer[memory]
-	continues bool // see Continue
+	named     atomic.Bool                   // checkOwnName has confirmed that cluster names this process's cluster
+	last      *atomic.Pointer[cachedCopies] // the members' latest responses; see recall.go
+	continues bool                          // see Continue
 	laggards  laggard.Set
 	outdated  sync.Map // by cluster, the resource version that Sync last found outdated
 	failing   sync.Map // the clusters whose failure has been logged
@@ -72,15 +72,21 @@ func (s *Store) Laggards() *laggard.Set {
 	return &s.laggards
 }
 
-// Open returns the store of the named network, without looking whether it exists.
+// Open returns the store of the named network, without checking that it exists.
 func Open(c *kube.Clients, name string) *Store {
-	return &Store{clients: c, name: name, now: time.Now, upgrades: Upgrades, log: slog.New(slog.DiscardHandler), last: new(atomic.Pointer[memory])}
+	return &Store{
+		clients:  c,
+		name:     name,
+		now:      time.Now,
+		upgrades: Upgrades,
+		log:      slog.New(slog.DiscardHandler),
+		last:     new(atomic.Pointer[cachedCopies]),
+	}
 }
 
-// Across lets the store keep a network with spec.clusters in all of them.
-// cluster is the name of the one that the store's clients speak to, members
-// gives the clients of all by name, and is asked only for such a network. A
-// store without this keeps to its own cluster.
+// Across makes the store replicate a network with spec.clusters to all member clusters. cluster is the name of
+// the store's own cluster. members returns the clients of all members by name, and is called only for such a
+// network. Without Across, the store uses only its own cluster.
 func (s *Store) Across(cluster string, members func() (map[string]*kube.Clients, error), log *slog.Logger) {
 	s.cluster, s.members, s.log = cluster, members, log
 }
@@ -121,7 +127,8 @@ func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork
 			continue
 		}
 		var r replica
-		if r.set(&l.Items[i], s.upgrades); r.err != nil {
+		r.set(&l.Items[i], s.upgrades)
+		if r.err != nil {
 			return nil, r.err
 		}
 		others = append(others, r.network)
@@ -129,13 +136,13 @@ func (s *Store) Others(ctx context.Context) (others []*v1alpha1.ValidatorNetwork
 	return others, nil
 }
 
-// Name of the network.
+// Name returns the name of the ValidatorNetwork.
 func (s *Store) Name() string { return s.name }
 
-// ErrNone is in the error of Find where no network has been created yet.
+// ErrNone is wrapped by Find if the namespace has no ValidatorNetwork.
 var ErrNone = errors.New("there is no ValidatorNetwork")
 
-// ErrNotFound is in the error of a network that isn't there.
+// ErrNotFound is wrapped by errors about a named ValidatorNetwork that does not exist.
 var ErrNotFound = errors.New("does not exist")
 
 // fencedCode starts the message of the CRD's fencing rules in every release.
@@ -166,7 +173,7 @@ func explain(err error, verb, namespace, name string) error {
 	return kube.Explain(err, verb, resource, namespace, name)
 }
 
-// Get reads the network; one in several clusters from a majority of them.
+// Get reads the network. A network in several clusters is read from a majority of them.
 func (s *Store) Get(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	r, err := s.read(ctx)
 	if err != nil {
@@ -175,8 +182,8 @@ func (s *Store) Get(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	return r.network, nil
 }
 
-// Document is Get with the object as it is stored, brought to this version's
-// schema, with the fields that this version doesn't know.
+// Document is like Get, but also returns the unstructured object. That object is upgraded to this version's
+// schema, and includes the fields that are unknown to this version.
 func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.ValidatorNetwork, error) {
 	r, err := s.read(ctx)
 	if err != nil {
@@ -185,9 +192,8 @@ func (s *Store) Document(ctx context.Context) (map[string]any, *v1alpha1.Validat
 	return runtime.DeepCopyJSON(r.document), r.network, nil
 }
 
-// Create makes the network from its description, without a status, in this
-// run's cluster; one that exists already stays as it is. UpdateStatus and
-// Replace bring it to the other clusters.
+// Create creates the network, without a status, in this process's cluster. It leaves an existing network
+// unchanged. UpdateStatus and Replace replicate it to the other clusters.
 func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error {
 	object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&v1alpha1.ValidatorNetwork{
 		ObjectMeta: metav1.ObjectMeta{Name: s.name, Labels: n.Labels, Annotations: withoutStamp(n.Annotations)}, Spec: n.Spec,
@@ -198,7 +204,8 @@ func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error 
 	delete(object, "status")
 	u := &unstructured.Unstructured{Object: object}
 	u.SetGroupVersionKind(v1alpha1.NetworkKind)
-	_, err = s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace).Create(ctx, u, metav1.CreateOptions{FieldManager: fieldManager})
+	objects := s.clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.clients.Namespace)
+	_, err = objects.Create(ctx, u, metav1.CreateOptions{FieldManager: fieldManager})
 	if err == nil || apierrors.IsAlreadyExists(err) {
 		return nil
 	}
@@ -207,7 +214,7 @@ func (s *Store) Create(ctx context.Context, n *v1alpha1.ValidatorNetwork) error 
 
 // Replace writes a spec and a status as the run with the token.
 func (s *Store) Replace(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	return s.update(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	return s.update(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := mutate(n)
 		n.Spec.Token, n.Status.Token = token, token
 		n.Status.Revision++
@@ -223,8 +230,7 @@ func fromUnstructured(u *unstructured.Unstructured) (*v1alpha1.ValidatorNetwork,
 	return n, nil
 }
 
-// Token returns the highest fencing token that the network remembers; 0 when
-// it remembers none.
+// Token returns the highest fencing token in the ValidatorNetwork; 0 if it has none.
 func (s *Store) Token(ctx context.Context) (int64, error) {
 	n, err := s.Get(ctx)
 	if err != nil {
@@ -235,10 +241,9 @@ func (s *Store) Token(ctx context.Context) (int64, error) {
 
 func highestToken(n *v1alpha1.ValidatorNetwork) int64 { return max(n.Status.Token, n.Spec.Token) }
 
-// UpdateStatus changes the status as the run with the given token. mutate may
-// be called several times, each time on a fresh copy; it returns false when
-// there is nothing to write. It sends a patch of the difference only, so fields
-// that this version doesn't know stay.
+// UpdateStatus changes the status as the run with the given fencing token. mutate may be called several times,
+// each time on a fresh copy, and returns false if there is nothing to write. Only the difference is sent, so
+// fields that are unknown to this version are preserved.
 func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
 	return s.updateInKeptOrder(ctx, token, statusOnly, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := mutate(n)
@@ -252,14 +257,15 @@ func (s *Store) UpdateStatus(ctx context.Context, token int64, mutate func(*v1al
 // SetWanted records the members, their count and the retired validators as the run with the
 // token, together with the counts that manifests have specified until then.
 func (s *Store) SetWanted(ctx context.Context, token int64, m Membership) (*v1alpha1.ValidatorNetwork, error) {
-	return s.updateInKeptOrder(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, m) })
+	return s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool { return accept(n, token, m) })
 }
 
-// SetWantedOfRepair is SetWanted for a repair, with the number of validators that run. Reconcile has chosen its count some seconds
-// earlier, so the repair is refused if that would overwrite a later edit.
+// SetWantedOfRepair is SetWanted for a repair that reconcile has started. running is the number of running
+// validators. Reconcile chose its count some seconds earlier, so the repair is refused if it would overwrite a
+// later edit.
 func (s *Store) SetWantedOfRepair(ctx context.Context, token int64, m Membership, running int) (*v1alpha1.ValidatorNetwork, error) {
 	var refusal error
-	n, err := s.updateInKeptOrder(ctx, token, specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	n, err := s.updateInKeptOrder(ctx, token, statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		refusal = refuseOutdatedRepair(n, len(m.Members), running)
 		return refusal == nil && accept(n, token, m)
 	})
@@ -268,7 +274,8 @@ func (s *Store) SetWantedOfRepair(ctx context.Context, token int64, m Membership
 
 func refuseOutdatedRepair(n *v1alpha1.ValidatorNetwork, count, running int) error {
 	desired := DesiredFor(n, Facts{})
-	if adopts := desired.New == nil && count == running; adopts || n.Status.Wanted == 0 || count == int(desired.Wanted) {
+	adoptsRunning := desired.New == nil && count == running
+	if adoptsRunning || n.Status.Wanted == 0 || count == int(desired.Wanted) {
 		return nil
 	}
 	return fault.New(fault.Refused, "the count was edited after the repair to %d validators began", count).
@@ -280,7 +287,7 @@ func Accepted(n *v1alpha1.ValidatorNetwork, m Membership) bool {
 	return !accept(n.DeepCopy(), n.Spec.Token, m)
 }
 
-// accept makes a membership the desired one.
+// accept records a membership as the desired state.
 func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bool) {
 	before, validators := n.DeepCopy(), int32(len(m.Members))
 	if !slices.Equal(m.Retired, n.Spec.Retired) || !slices.Equal(m.Retired, n.Status.Retired) {
@@ -291,8 +298,8 @@ func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bo
 	if len(n.Status.Manifests) == 0 || n.Status.Manifests[0].By != fieldManager || n.Status.Manifests[0].Validators != validators {
 		noteOwn(&n.Status.Manifests, validators)
 	}
-	// In spec.validators for those who read the number there; put leaves the field to
-	// manifests.
+	// Also set spec.validators, for clients that read the count there. Store.put then gives up the field's
+	// ownership, so that manifests can still set it.
 	n.Spec.Wanted, n.Status.Wanted, n.Spec.Validators, n.Spec.Token = validators, validators, validators, token
 	if reflect.DeepEqual(before, n) {
 		return false
@@ -302,11 +309,11 @@ func accept(n *v1alpha1.ValidatorNetwork, token int64, m Membership) (changed bo
 	return true
 }
 
-// Settle writes down, without a run, what a look has found: mutate is that of
-// UpdateStatus. When nobody has said a new number, the accepted one is put back where a
-// tool has taken it away, and what manifests say is noted.
+// Settle records the result of a check that starts no operation. mutate is as in UpdateStatus. Unless a new
+// count was requested, Settle also restores the accepted count if a tool has removed it, and records the
+// manifests' counts.
 func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v1alpha1.ValidatorNetwork) bool) (*v1alpha1.ValidatorNetwork, error) {
-	return s.updateInKeptOrder(ctx, token, wantedToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	return s.updateInKeptOrder(ctx, token, statusAndWanted, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := settle(n, f)
 		changed = mutate(n) || changed
 		changed = adoptMembers(n) || changed // after mutate, which may record the first roster
@@ -316,22 +323,25 @@ func (s *Store) Settle(ctx context.Context, token int64, f Facts, mutate func(*v
 	})
 }
 
-// settle is what Settle changes by itself.
+// settle makes the changes of Settle that do not come from mutate.
 func settle(n *v1alpha1.ValidatorNetwork, f Facts) (changed bool) {
 	w := DesiredFor(n, f)
 	if w.Wanted == 0 || w.New != nil && w.Wanted != f.Runs {
-		return false // nobody has said one, or a plan accepts it
+		return false // there is no count, or it is a new request that a plan must accept
 	}
 	if n.Status.Wanted == 0 && f.Runs > 0 && f.Runs != w.Wanted {
-		return false // what runs may be what is meant: the first plan tells
+		return false // the running count may be the intended count; the first plan decides
 	}
 	_, owned := fieldmanager.Without(n.ManagedFields, "spec", "validators")
-	changed = Note(n) || owned && n.Spec.Validators == w.Wanted || n.Spec.Wanted != w.Wanted || n.Status.Wanted != w.Wanted
+	noted := Note(n)
+	mustDisown := owned && n.Spec.Validators == w.Wanted // see leaveToManifests
+	countDiffers := n.Spec.Wanted != w.Wanted || n.Status.Wanted != w.Wanted
+	changed = noted || mustDisown || countDiffers
 	n.Spec.Wanted, n.Status.Wanted = w.Wanted, w.Wanted
 	return changed
 }
 
-// Unsettled reports whether Settle would change the network by itself.
+// Unsettled reports whether Settle would change the network even if mutate changed nothing.
 func Unsettled(n *v1alpha1.ValidatorNetwork, f Facts) bool {
 	n = n.DeepCopy()
 	return settle(n, f) || adoptMembers(n)
@@ -361,7 +371,7 @@ func (s *Store) readAndUpdate(ctx context.Context, token int64, e extent, mutate
 			out, err = s.write(ctx, r, changed, e)
 		case r.durable():
 			out = r.network
-		default: // the caller relies on what it has read, which may be its own incomplete write
+		default: // nothing changed, but the caller relies on a state that a majority may not have yet
 			out, err = s.replicate(ctx, r, r.document)
 		}
 		return err
@@ -369,7 +379,7 @@ func (s *Store) readAndUpdate(ctx context.Context, token int64, e extent, mutate
 	return out, err
 }
 
-// retryConflicts repeats a read and a write while another writer gets between them.
+// retryConflicts repeats a read-modify-write attempt after a conflict.
 func (s *Store) retryConflicts(ctx context.Context, attempt func(context.Context) error) error {
 	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
 	return retry.Do(ctx, b, func(ctx context.Context) error {
@@ -390,8 +400,8 @@ const (
 	Warning EventType = "Warning"
 )
 
-// Event records an event about the network. Events are for people: a failure
-// is returned for the log, and never stops an operation.
+// Event records a Kubernetes Event about the network. Events are informational: callers log the error and
+// continue.
 func (s *Store) Event(ctx context.Context, n *v1alpha1.ValidatorNetwork, t EventType, reason, action, note string) error {
 	e := kube.Event{
 		Regarding: corev1.ObjectReference{

@@ -23,13 +23,13 @@ const maxHistory = 20
 // maxMessage is the CRD's limit for an operation's message, in bytes.
 const maxMessage = 1024
 
-// Begin records that op runs now. An operation that was left running by
-// another run is moved to the history as failed: its run can't end it any more.
+// Begin records op as the running operation. If another run has left an operation running, Begin moves it to
+// the history as failed, because that run can no longer end it.
 func Begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 	begin(n, op, true, now)
 }
 
-// BeginAnew is Begin for a run that is no retry, although its process may have run the last operation.
+// BeginAnew is like Begin, but never treats op as a retry, even if the same process ran the last operation.
 func BeginAnew(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Time) {
 	begin(n, op, false, now)
 }
@@ -37,15 +37,17 @@ func BeginAnew(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, now time.Tim
 func begin(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation, mayRetry bool, now time.Time) {
 	op.Retries = earlierAttempts(n, op)
 	if last := n.Status.LastOperation; last != nil {
-		// A process that runs one operation after the other has one UID for all.
-		if last.Run.UID == op.Run.UID && (last.Token == op.Token || mayRetry && last.Phase != v1alpha1.OperationSucceeded) {
+		// A process that runs several operations in sequence uses the same run UID for all of them.
+		sameOperation := last.Token == op.Token || mayRetry && last.Phase != v1alpha1.OperationSucceeded
+		if last.Run.UID == op.Run.UID && sameOperation {
 			op.StartedAt, op.Plan = last.StartedAt, last.Plan
 		} else {
-			// The facts alone do not show whether a validator was restarted, or a key let go, nor,
-			// afterwards, at which height an upgrade was: the plan does.
-			// A run without a request of its own, as reconcile starts it, continues only a run that died.
+			// Inherit the plan of an unfinished operation of the same type. Only the plan shows which
+			// validators were restarted, which key was given up, or at which height an upgrade took place. A
+			// run that reconcile starts without a request of its own continues only a run that died.
 			continues := op.Plan != "" || !operation.Of(op.Type).Resumes || Died(last)
-			if operation.Of(op.Type).Restarts && last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded && continues {
+			unfinished := last.Type == op.Type && last.Phase != v1alpha1.OperationSucceeded
+			if operation.Of(op.Type).Restarts && unfinished && continues {
 				op.Plan = last.Plan
 			}
 			archive(n, now, diedMessage(last.Step).String())
@@ -109,8 +111,9 @@ func archive(n *v1alpha1.ValidatorNetwork, now time.Time, ending string) {
 	n.Status.History = bounded(slices.Insert(n.Status.History, 0, last))
 }
 
-// bounded cuts a history to its limit. Reconcile can repeat a refused plan without end, and decides by the runs that
-// have changed something. Such repetitions in the older half therefore go before the oldest entry.
+// bounded truncates a history to maxHistory. Reconcile can repeat a refused plan indefinitely, but bases its
+// decisions on the runs that changed something. So repeated refusals in the older half are dropped before the
+// oldest entry.
 func bounded(history []v1alpha1.Operation) []v1alpha1.Operation {
 	for i := len(history) - 1; i >= maxHistory/2 && len(history) > maxHistory; i-- {
 		if repeatsRefusal(history[i-1], history[i]) {
@@ -126,22 +129,26 @@ func repeatsRefusal(a, b v1alpha1.Operation) bool {
 		f := failureOf(op)
 		return op.Step == "plan" && f != nil && f.Reason == fault.Refused.String()
 	}
-	return refused(a) && refused(b) && a.Type == b.Type && a.Validators == b.Validators && a.User == b.User
+	sameRequest := a.Type == b.Type && a.Validators == b.Validators && a.User == b.User
+	return refused(a) && refused(b) && sameRequest
 }
 
-// Reach records the step that the run is in; it returns false when that is
-// known already or the operation isn't this run's.
+// Reach records the run's current step. It returns false if the step is already recorded, or if the operation
+// belongs to another run.
 func Reach(n *v1alpha1.ValidatorNetwork, uid, step string) bool {
 	op := n.Status.LastOperation
-	if op == nil || op.Run.UID != uid || (op.Step == step && op.Phase == v1alpha1.OperationRunning) {
+	if op == nil || op.Run.UID != uid {
+		return false
+	}
+	if op.Step == step && op.Phase == v1alpha1.OperationRunning {
 		return false
 	}
 	op.Step, op.Phase, op.FinishedAt, op.Failure = step, v1alpha1.OperationRunning, nil, nil
 	return true
 }
 
-// Planned records the plan of the run's operation; it returns false when that
-// is known already or the operation isn't this run's.
+// Planned records the plan of the run's operation. It returns false if the plan is already recorded, or if the
+// operation belongs to another run.
 func Planned(n *v1alpha1.ValidatorNetwork, uid, text string) bool {
 	op := n.Status.LastOperation
 	if op == nil || op.Run.UID != uid || op.Plan == text {
@@ -199,8 +206,8 @@ func Succeed(n *v1alpha1.ValidatorNetwork, uid, step, message string, now time.T
 	}
 }
 
-// stallForTransitions sets the Stalled condition if a transition waits for a user, and reports
-// whether one does.
+// stallForTransitions sets the Stalled condition if a transition (a node restart in progress) needs a user's
+// action, and reports whether one does.
 func stallForTransitions(n *v1alpha1.ValidatorNetwork) bool {
 	why := stalledTransitions(n)
 	if why != "" {
@@ -220,15 +227,15 @@ func end(op *v1alpha1.Operation, p v1alpha1.OperationPhase, step, message string
 	}
 }
 
-// SetDrifted sets the Drifted condition from a comparison; it returns false when
-// that changes nothing. A network as it should be isn't stalled either, however the
-// last operation ended.
+// SetDrifted sets the Drifted condition, and reports whether any condition has changed. Without drift it also
+// clears Stalled, regardless of how the last operation ended.
 func SetDrifted(n *v1alpha1.ValidatorNetwork, drifted bool, reason string, report remedy.Advice) bool {
 	message := clip(report.String())
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionDrifted)
 	if drifted {
 		stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
-		if c != nil && c.Status == metav1.ConditionTrue && c.Reason == reason && c.Message == message {
+		isDrifted := c != nil && c.Status == metav1.ConditionTrue
+		if isDrifted && c.Reason == reason && c.Message == message {
 			return stalls
 		}
 		advise(n, v1alpha1.ConditionDrifted, true, reason, report)
@@ -262,7 +269,8 @@ func validatorOf(n *v1alpha1.ValidatorNetwork, ordinal int) int {
 	return ordinal
 }
 
-// Entry returns the roster's entry of a validator, or of the validator of a further node; nil if there is none.
+// Entry returns a validator's entry in status.roster; nil if there is none. For a redundant node of a
+// validator, it returns that validator's entry.
 func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	ordinal = validatorOf(n, ordinal)
 	if all := n.Status.Roster; ordinal >= 0 && ordinal < len(all) && int(all[ordinal].Ordinal) == ordinal { // a roster usually has no gaps
@@ -276,10 +284,10 @@ func Entry(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	return nil
 }
 
-// unknown is the bond state of a validator that no census has included yet.
+// unknown is the bond state of a validator that has not been queried on the chain yet.
 const unknown = v1alpha1.BondUnknown
 
-// Ensure returns the roster's entry of an ordinal, made in its place if need be.
+// Ensure is like Entry, but inserts a missing entry in the order of ordinals.
 func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	if e := Entry(n, ordinal); e != nil {
 		return e
@@ -294,8 +302,7 @@ func Ensure(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.RosterEntry {
 	return &n.Status.Roster[i]
 }
 
-// Enroll records the public identities of validators; it returns false when
-// the roster has them already.
+// Enroll records the public identities of validators in status.roster, and reports whether that changed it.
 func Enroll(n *v1alpha1.ValidatorNetwork, ids map[int]chain.Identity) (changed bool) {
 	spread := roster.OrderOf(n).Spread()
 	for o, id := range ids {
@@ -319,11 +326,11 @@ func NoteSigners(n *v1alpha1.ValidatorNetwork, remote map[int]bool) (changed boo
 	return changed
 }
 
-// SendAway records that another network has a validator's key from now on.
+// SendAway records that a validator's key was handed over to another network.
 func SendAway(n *v1alpha1.ValidatorNetwork, ordinal int) {
 	e := Ensure(n, ordinal)
 	e.State, e.Signing, e.Tx = v1alpha1.BondState(chain.Moved), false, ""
 }
 
-// TakeIn is the opposite: the validator is this network's, and the next census finds its state.
+// TakeIn reverses SendAway. The validator's bond state is unknown until the chain is queried again.
 func TakeIn(n *v1alpha1.ValidatorNetwork, ordinal int) { Ensure(n, ordinal).State = unknown }

@@ -10,9 +10,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// recordPlacement records what the other member clusters must know about a validator.
+// recordPlacement records a validator's cluster and public key in status.roster, because runs in other member
+// clusters need them. c is the census: the observed state of the pods and the chain.
 func recordPlacement(e *v1alpha1.RosterEntry, c *census.Census, v census.Validator) {
-	if e.Cluster = clusterToRecord(e, c, v); v.Member != nil && c.Units.Order.Spread() {
+	e.Cluster = clusterToRecord(e, c, v)
+	if v.Member != nil && c.Units.Order.Spread() {
 		notePublicKey(e, v.Member.PubKey)
 	}
 }
@@ -20,12 +22,17 @@ func recordPlacement(e *v1alpha1.RosterEntry, c *census.Census, v census.Validat
 // clusterToRecord binds a validator to the cluster in which its pod was seen. Only a validator without a
 // stake whose pod is known to be gone follows the spec again.
 func clusterToRecord(e *v1alpha1.RosterEntry, c *census.Census, v census.Validator) string {
-	switch unit := c.Units.Each[v.Ordinal]; {
-	case !c.Units.Order.Spread():
+	if !c.Units.Order.Spread() {
 		return ""
-	case v.Pod != nil:
+	}
+	unit := c.Units.Each[v.Ordinal]
+	if v.Pod != nil {
 		return cmp.Or(e.Cluster, unit.Cluster)
-	case unit.Unknown == nil && !unit.Asked && v.Member == nil && v.Record.Status == chain.Unstaked && e.Transition == nil && e.InFlight == nil:
+	}
+	podGone := unit.Unknown == nil && !unit.Asked
+	unstaked := v.Member == nil && v.Record.Status == chain.Unstaked
+	nothingPending := e.Transition == nil && e.InFlight == nil
+	if podGone && unstaked && nothingPending {
 		return ""
 	}
 	return e.Cluster

@@ -14,7 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Prepared returns the last transaction that was prepared for a validator; nil if there is none.
+// Prepared returns the last transaction that was prepared for a validator to sign offline; nil if there is
+// none.
 func Prepared(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.PreparedTx {
 	if e := Entry(n, ordinal); e != nil {
 		return e.Prepared
@@ -61,14 +62,21 @@ func RefuseSubmission(n *v1alpha1.ValidatorNetwork, ordinal int) error {
 	return nil
 }
 
-// fitsMembers reports whether the accepted members call for a validator's stake or unstake.
+// fitsMembers reports whether a transaction agrees with status.members: only a member may stake, and only a
+// non-member may unstake.
 func fitsMembers(n *v1alpha1.ValidatorNetwork, name string, kind v1alpha1.TxKind) bool {
 	member := slices.Contains(n.Status.Members, name)
-	return (kind != v1alpha1.TxStake || member) && (kind != v1alpha1.TxUnstake || !member)
+	switch kind {
+	case v1alpha1.TxStake:
+		return member
+	case v1alpha1.TxUnstake:
+		return !member
+	}
+	return true
 }
 
-// expirePrepared marks a pending transaction as obsolete once a census shows that it is not needed,
-// so that its signature does not come back into use when the validator's state changes again.
+// expirePrepared marks a pending transaction as obsolete once the validator's observed state no longer needs
+// it. An old signature then cannot be submitted if the state changes back.
 func expirePrepared(n *v1alpha1.ValidatorNetwork, v census.Validator) {
 	p := Prepared(n, v.Ordinal)
 	if !p.Pending() {

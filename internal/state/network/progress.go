@@ -13,9 +13,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file keeps Reconciling and Stalled true to the facts between two runs. GitOps tools show them as a commit's result.
+// This file keeps the Reconciling and Stalled conditions accurate between runs. GitOps tools show them as the
+// result of a commit.
 
-// RolloutState is what becomes of the pending pod templates.
+// RolloutState describes what will happen to pod templates that are not deployed yet.
 type RolloutState int
 
 // The states of a rollout.
@@ -24,10 +25,10 @@ const (
 	RolloutStaged                // the templates wait for a command or for an upgrade, as intended
 	RolloutArriving              // a GitOps tool may still be applying the commit
 	RolloutPending               // reconcile deploys them as soon as it can
-	RolloutBlocked               // reconcile is to deploy them, but a user must act first
+	RolloutBlocked               // reconcile would deploy them, but a user must act first
 )
 
-// RolloutProgress is the state of a rollout, and the response of reconcile.
+// RolloutProgress is the state of a rollout. Answer describes what reconcile does about it.
 type RolloutProgress struct {
 	State  RolloutState
 	Answer remedy.Advice
@@ -53,14 +54,15 @@ func SetRollout(n *v1alpha1.ValidatorNetwork, p RolloutProgress) bool {
 	if !pending && p.Other != "" && n.Spec.Drift.Templates != "" {
 		pending, message = true, remedy.Text(p.Other)
 	}
-	// kstatus reads Reconciling first, which would hide a failure.
+	// kstatus evaluates Reconciling before Stalled, so a true Reconciling would hide the failure.
 	pending = pending && !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 	return setUnlessTaken(n, v1alpha1.ConditionReconciling, pending, v1alpha1.ReasonRolloutPending, message) || stalled || superseded
 }
 
 func stalledByRoll(n *v1alpha1.ValidatorNetwork) bool {
 	op := n.Status.LastOperation
-	return op != nil && op.Type == operation.Roll && op.Phase == v1alpha1.OperationFailed && stalledTransitions(n) == "" &&
+	rollFailed := op != nil && op.Type == operation.Roll && op.Phase == v1alpha1.OperationFailed
+	return rollFailed && stalledTransitions(n) == "" &&
 		meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled)
 }
 
@@ -68,7 +70,9 @@ func stalledByRoll(n *v1alpha1.ValidatorNetwork) bool {
 func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, on bool, reason string, message remedy.Advice) (changed bool) {
 	c := meta.FindStatusCondition(n.Status.Conditions, conditionType)
 	switch was := c != nil && c.Status == metav1.ConditionTrue; {
-	case !was && !on, was && c.Reason != reason, was && on && c.Message == clip(message.String()):
+	case !was && !on, was && c.Reason != reason:
+		return false
+	case was && on && c.Message == clip(message.String()):
 		return false
 	case on:
 		advise(n, conditionType, true, reason, message)
@@ -78,12 +82,13 @@ func setUnlessTaken(n *v1alpha1.ValidatorNetwork, conditionType string, on bool,
 	return true
 }
 
-// KeepStall follows Succeed for a repair. It restores the stall of the latest failed operation, if that has failed for a
-// validator which still does not sign, and the network has not been ready since.
+// KeepStall is called after Succeed for a repair. It sets Stalled again if the latest failed operation failed
+// because of a validator that still does not sign, and the network has not been ready since.
 func KeepStall(n *v1alpha1.ValidatorNetwork) {
 	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
 	i := slices.IndexFunc(n.Status.History, func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationFailed })
-	if i < 0 || ready == nil || ready.Status == metav1.ConditionTrue || stalledTransitions(n) != "" {
+	notReady := ready != nil && ready.Status != metav1.ConditionTrue
+	if i < 0 || !notReady || stalledTransitions(n) != "" {
 		return
 	}
 	op, order := n.Status.History[i], roster.OrderOf(n)

@@ -18,8 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Record writes a census into the status: the roster, the counters, and
-// whether the network is as wanted.
+// Record writes a census (the observed state of the pods and the chain) to the status: status.roster, the
+// counters and the Ready condition.
 func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	st, judged := &n.Status, Verdict(n, c, verdict.Options{})
 	st.Height, st.Block, st.Validators = c.Height, c.Landmark(), 0
@@ -37,12 +37,12 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		expirePrepared(n, v)
 		switch {
 		case v.Member != nil && (e.JoinedHeight == 0 || e.LeftHeight > 0):
-			e.JoinedHeight, e.LeftHeight = firstIn(c, e.Address), 0
+			e.JoinedHeight, e.LeftHeight = firstHeightInSet(c, e.Address), 0
 		case v.Member == nil && e.JoinedHeight > 0 && e.LeftHeight == 0:
 			e.LeftHeight = c.Set.Height - int64(c.Out(e.Address))
 		}
 		if e.Signing || (v.Member == nil && e.LeftHeight > 0) {
-			e.Tx = "" // proven
+			e.Tx = "" // the transaction has taken effect
 		}
 		if c.MayRun(c.Serving(v)) && !c.Units.Order.IsRetired(v.Ordinal) && !skipped.Has(v.Ordinal) {
 			st.Validators++
@@ -57,8 +57,8 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	setReadiness(n, c, judged, f)
 }
 
-// Recheck updates only who signs, the Secrets that differ, and Ready from a census. Unlike Record it accepts no validator,
-// key or stake into the roster, which a run that has failed must not do.
+// Recheck updates only the signing state, the keys observed in Secrets, and Ready. Unlike Record, it accepts
+// no new validator, key or stake into status.roster, so a run that has failed may call it.
 func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	judged := Verdict(n, c, verdict.Options{})
 	for i := range n.Status.Roster {
@@ -74,7 +74,7 @@ func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	setReadiness(n, c, judged, Facts{})
 }
 
-// setReadiness sets Ready from the verdict, once the roster and the counters are those of the census.
+// setReadiness sets the Ready condition. status.roster and the counters must already reflect the census.
 func setReadiness(n *v1alpha1.ValidatorNetwork, c *census.Census, judged verdict.Verdict, f Facts) {
 	if judged.State == verdict.Halted {
 		SetReady(n, false, string(judged.Reason), judged.Failure())
@@ -111,7 +111,7 @@ const (
 	ReasonTransitionPending = v1alpha1.ReasonTransitionPending
 	// ReasonTransactionPending: the outcome of a transaction is not known yet.
 	ReasonTransactionPending = v1alpha1.ReasonTransactionPending
-	// ReasonUnreachable: no census is possible, because no node responds or none is synced.
+	// ReasonUnreachable: the chain cannot be queried, because no node responds or none is synced.
 	ReasonUnreachable = v1alpha1.ReasonChainUnreachable
 	// ReasonUnverified: a run has failed and the chain has not been checked since, or the check did not show who signs.
 	ReasonUnverified = v1alpha1.ReasonUnverified
@@ -123,7 +123,9 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 	after := n.DeepCopy()
 	Record(after, c)
 	was, is := &n.Status, &after.Status
-	if was.Validators != is.Validators || was.Bonded != is.Bonded || was.Signing != is.Signing || was.Jailed != is.Jailed || !equality.Semantic.DeepEqual(was.Followers, is.Followers) {
+	countersDiffer := was.Validators != is.Validators || was.Bonded != is.Bonded ||
+		was.Signing != is.Signing || was.Jailed != is.Jailed
+	if countersDiffer || !equality.Semantic.DeepEqual(was.Followers, is.Followers) {
 		return true
 	}
 	// An older CRD prunes the field, and each reconciliation would write it again.
@@ -132,21 +134,26 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 	}
 	for _, e := range was.Roster {
 		now := Entry(after, int(e.Ordinal))
-		if now.State != e.State || now.Signing != e.Signing || now.Cluster != e.Cluster || now.SecretKey != e.SecretKey {
+		if now.State != e.State || now.Signing != e.Signing ||
+			now.Cluster != e.Cluster || now.SecretKey != e.SecretKey {
 			return true
 		}
 	}
-	a, b := meta.FindStatusCondition(was.Conditions, v1alpha1.ConditionReady), meta.FindStatusCondition(is.Conditions, v1alpha1.ConditionReady)
-	return a == nil || a.Status != b.Status || a.Reason != b.Reason || a.Message != b.Message
+	a := meta.FindStatusCondition(was.Conditions, v1alpha1.ConditionReady)
+	b := meta.FindStatusCondition(is.Conditions, v1alpha1.ConditionReady)
+	if a == nil {
+		return true
+	}
+	return a.Status != b.Status || a.Reason != b.Reason || a.Message != b.Message
 }
 
-// RecordUnreachable records that no census is possible, so that no validator is known to sign. It
-// returns false when the status has that already. The first cause is kept: its wording varies
-// from one attempt to the next.
+// RecordUnreachable records that the chain cannot be queried, so no validator is known to sign. It returns
+// false if that is already recorded. It keeps the first cause, because the wording varies between attempts.
 func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
-	// A run that was killed has cleared the condition, and no drift report will restore it.
+	// A run that was killed leaves Stalled cleared, and without the chain no drift check sets it again.
 	stalls := !meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionStalled) && stallForTransitions(n)
-	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && c.Reason == ReasonUnreachable && c.ObservedGeneration == n.Generation {
+	ready := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady)
+	if ready != nil && ready.Reason == ReasonUnreachable && ready.ObservedGeneration == n.Generation {
 		return stalls
 	}
 	for i := range n.Status.Roster {
@@ -157,8 +164,8 @@ func RecordUnreachable(n *v1alpha1.ValidatorNetwork, cause string) bool {
 	return true
 }
 
-// DescribeTransitions names the validators that have a pending transition, such as "restart of
-// validator-2". It is empty when there is none.
+// DescribeTransitions lists the node restarts in progress, such as "restart of validator-2"; empty if there
+// are none.
 func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	const most = 5
 	var all []string
@@ -172,8 +179,8 @@ func DescribeTransitions(n *v1alpha1.ValidatorNetwork) string {
 	return strings.Join(all, ", ")
 }
 
-// count makes the counters those of the roster. Every status write of a run passes here, so Ready
-// becomes false in the write that records a transition.
+// count recomputes the status counters from status.roster. Every status write of a run calls it, so Ready
+// becomes false in the same write that records a transition.
 func count(n *v1alpha1.ValidatorNetwork) {
 	st := &n.Status
 	if len(st.Roster) == 0 {
@@ -195,13 +202,14 @@ func count(n *v1alpha1.ValidatorNetwork) {
 		}
 	}
 	ready := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionReady)
-	if pending := DescribeTransitions(n); pending != "" && ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == ReasonTransitionPending) {
+	replaceable := ready != nil && (ready.Status == metav1.ConditionTrue || ready.Reason == ReasonTransitionPending)
+	if pending := DescribeTransitions(n); pending != "" && replaceable {
 		SetReady(n, false, ReasonTransitionPending, "in progress: "+pending)
 	}
 }
 
-// acknowledge makes the status answer the present spec after a failed run, which has no census.
-// Recorded values can show that the network is not ready, but never that it is.
+// acknowledge updates observedGeneration and Ready after a failed run, without querying the chain. Stored
+// values can show that the network is not ready, but never that it is ready.
 func acknowledge(n *v1alpha1.ValidatorNetwork, f Facts) {
 	observe(n, f)
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil && chainIsDown(c.Reason) {
@@ -214,14 +222,14 @@ func acknowledge(n *v1alpha1.ValidatorNetwork, f Facts) {
 	SetReady(n, false, reason, message)
 }
 
-// observe marks the status as the answer to the present spec: clients wait for that after an edit.
+// observe sets every observedGeneration to the current generation. Clients wait for that after an edit.
 func observe(n *v1alpha1.ValidatorNetwork, f Facts) {
 	st := &n.Status
 	st.ObservedGeneration = n.Generation
 	for i := range st.Conditions {
 		st.Conditions[i].ObservedGeneration = n.Generation
 	}
-	overridden(n, f)
+	setOverridden(n, f)
 }
 
 // readiness compares the roster and the counters with the desired validators.
@@ -234,10 +242,11 @@ func readiness(n *v1alpha1.ValidatorNetwork, f Facts) (ready bool, reason, messa
 	}
 	st, want := &n.Status, Target(n, f)
 	wanted, _ := roster.OrderOf(n).First(int(want)) // Session.Choose reports too few names
-	here := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
+	local := want - int32(len(wanted)-len(wanted.Without(census.Elsewhere(n))))
 	// A validator whose key has moved to another network needs no pod.
-	if here <= st.Validators && st.Validators <= want && st.Bonded == here && st.Signing == here {
-		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", here)
+	podsMatch := local <= st.Validators && st.Validators <= want
+	if podsMatch && st.Bonded == local && st.Signing == local {
+		return true, ReasonAllSigning, fmt.Sprintf("all %d validators are in the consensus set and signing", local)
 	}
 	return false, ReasonNotAllSigning, describeCounts(n, f)
 }
@@ -247,9 +256,9 @@ func describeCounts(n *v1alpha1.ValidatorNetwork, f Facts) string {
 	return fmt.Sprintf("%d desired, %d running, %d in the consensus set, %d signing", Target(n, f), st.Validators, st.Bonded, st.Signing)
 }
 
-// overridden tells in the condition of that name whether a manifest says a number that
-// doesn't count.
-func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
+// setOverridden sets the Overridden condition, which is true if a manifest specifies a count that is not in
+// effect.
+func setOverridden(n *v1alpha1.ValidatorNetwork, f Facts) {
 	w := DesiredFor(n, f)
 	if w.Overridden != nil {
 		advise(n, v1alpha1.ConditionOverridden, true, v1alpha1.ReasonManifestSaysAnother, w.Advice(n))
@@ -260,13 +269,17 @@ func overridden(n *v1alpha1.ValidatorNetwork, f Facts) {
 	}
 }
 
-// Forget removes from the roster who was enrolled and never came: no census was
-// recorded since, no pod runs and the chain knows no stake. It returns false when
-// there is nobody like that.
+// Forget removes from status.roster the validators that were enrolled but never started: their state was never
+// recorded, they have no pod, and they have no stake. It reports whether it removed any.
 func Forget(n *v1alpha1.ValidatorNetwork, c *census.Census) (changed bool) {
 	for _, v := range c.Validators {
 		e := Entry(n, v.Ordinal)
-		if e != nil && e.State == unknown && e.Transition == nil && e.InFlight == nil && v.Pod == nil && v.Member == nil && v.Record.Status == chain.Unstaked {
+		if e == nil || e.State != unknown {
+			continue
+		}
+		nothingPending := e.Transition == nil && e.InFlight == nil
+		unstaked := v.Member == nil && v.Record.Status == chain.Unstaked
+		if nothingPending && v.Pod == nil && unstaked {
 			n.Status.Roster = slices.DeleteFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return int(e.Ordinal) == v.Ordinal })
 			changed = true
 		}
@@ -274,8 +287,8 @@ func Forget(n *v1alpha1.ValidatorNetwork, c *census.Census) (changed bool) {
 	return changed
 }
 
-// firstIn is the first height of the census at which a key was proven in the set.
-func firstIn(c *census.Census, address string) int64 {
+// firstHeightInSet returns the first height in the census at which an address is in the validator set.
+func firstHeightInSet(c *census.Census, address string) int64 {
 	for _, k := range c.Commits {
 		if _, ok := k.Votes[address]; ok {
 			return k.Height

@@ -12,9 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Reinstate returns the edit that adds the named validators to the members and changes no other
-// validator. For validators that are desired already it returns the current values, so that the
-// command can be repeated. order is the network's order as its workloads report it.
+// Reinstate returns the spec edit that makes the named validators members again, and changes no other
+// validator. For validators that are already members it returns the current values, so the command is
+// idempotent. order must be the validator order as read from the network's workloads.
 func Reinstate(n *v1alpha1.ValidatorNetwork, order roster.Order, names []string) (Request, error) {
 	if _, err := order.Retiring(names); err != nil { // rejects unknown names
 		return Request{}, err

@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file keeps the commands of stored messages in status.remedies. An older CRD prunes that field, so
-// each message is complete without it, and a difference in it alone never causes a write.
+// This file maintains status.remedies, the structured form of the commands that status messages suggest. An
+// older CRD prunes that field, so each message is complete without it, and a change in that field alone never
+// causes a write.
 
 // maxRemedies is the CRD's limit.
 const maxRemedies = 32
@@ -25,7 +26,7 @@ func Advice(n *v1alpha1.ValidatorNetwork, message string) remedy.Advice {
 	return remedy.Attach(message, commands)
 }
 
-// Stall records why the transitions of nodes wait for a user.
+// Stall records why the transitions (restarts in progress) of the given nodes need a user's action.
 func Stall(n *v1alpha1.ValidatorNetwork, ordinals []int, why remedy.Advice) {
 	text := why.String()
 	for _, o := range ordinals {

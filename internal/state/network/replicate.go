@@ -21,15 +21,17 @@ import (
 
 // This file writes a network to a majority of its member clusters.
 
-// Sync is Get that also copies edits of the spec to a majority of the member clusters. It needs no lock.
-// It updates a copy that was already outdated at the previous call; before that, a write may be in flight.
+// Sync is like Get, but also replicates edits of the spec to a majority of the member clusters. It needs no
+// lock. It updates an outdated copy only if the previous call saw it unchanged, because a write may still be
+// in flight.
 func (s *Store) Sync(ctx context.Context) (n *v1alpha1.ValidatorNetwork, err error) {
 	err = s.retryConflicts(ctx, func(ctx context.Context) error {
 		r, err := s.read(ctx)
 		if err != nil {
 			return err
 		}
-		if n = r.network; r.replicated() && (s.staysOutdated(r) || r.unshared()) {
+		n = r.network
+		if r.replicated() && (s.staysOutdated(r) || r.unshared()) {
 			n, err = s.replicate(ctx, r, r.document)
 		}
 		return err
@@ -55,10 +57,17 @@ func (r *record) unshared() bool { return r.since == 0 || slices.ContainsFunc(r.
 
 // durable reports whether the record survives the loss of any minority of its clusters.
 func (r *record) durable() bool {
-	return !r.replicated() || !r.unshared() && len(where(r.copies(), func(c *replica) bool { return r.lag(c) == "" })) >= kube.Majority(len(r.replicas))
+	if !r.replicated() {
+		return true
+	}
+	if r.unshared() {
+		return false
+	}
+	upToDate := where(r.copies(), func(c *replica) bool { return r.lag(c) == "" })
+	return len(upToDate) >= kube.Majority(len(r.replicas))
 }
 
-// lag reports in what a copy has missed a write; empty if it has not.
+// lag describes how a copy is outdated; empty if it is up to date.
 func (r *record) lag(c *replica) string {
 	if c.network == nil {
 		return "the ValidatorNetwork does not exist there"
@@ -98,14 +107,17 @@ func (s *Store) replicate(ctx context.Context, r *record, want document) (*v1alp
 		if lag := r.lag(&c); lag != "" && r.since > 0 && !s.isFailing(c.cluster) {
 			s.log.Warn("updating an outdated copy in a member cluster", "cluster", c.cluster, "because", lag)
 		}
-		specs[c.cluster], c.nextStamp = withCount(part(want, "spec"), "validators", r.validatorsFor(&c, want)), string(stamp)
-		// An edited copy comes first. If it missed this write for a second edit, that edit would look outdated.
-		if r.hasEdit(&c) || r.since == 0 && c.cluster == r.counter.cluster {
+		specs[c.cluster] = withCount(part(want, "spec"), "validators", r.validatorsFor(&c, want))
+		c.nextStamp = string(stamp)
+		// Write to an edited copy first. If a second edit made this write fail there while the other copies
+		// got the new version, that edit would appear outdated and be discarded.
+		if r.hasEdit(&c) || r.since == 0 && c.cluster == r.countSource.cluster {
 			if err := s.patchSpec(ctx, &c, specs[c.cluster]); apierrors.IsConflict(err) {
 				return nil, err
 			}
 		}
-		names, targets[c.cluster] = append(names, c.cluster), c
+		names = append(names, c.cluster)
+		targets[c.cluster] = c
 	}
 	acks := laggard.Gather(ctx, &s.laggards, 2*s.clients.Timeout(), names, func(ctx context.Context, name string) replica {
 		c := targets[name]
@@ -115,7 +127,8 @@ func (s *Store) replicate(ctx context.Context, r *record, want document) (*v1alp
 	return s.conclude(ctx, r, acks)
 }
 
-// conclude returns the network as a majority has acknowledged it.
+// conclude evaluates the clusters' responses to a write. It returns the written network if a majority
+// succeeded.
 func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alpha1.ValidatorNetwork, error) {
 	for _, c := range r.replicas {
 		if !c.answered() {
@@ -131,7 +144,8 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 		case a.err == nil:
 			s.failing.Delete(a.cluster)
 			s.reportDiscarded(ctx, r, a.cluster)
-			if done.replicas = append(done.replicas, a); a.cluster == s.cluster || a.uid() == r.own.uid() {
+			done.replicas = append(done.replicas, a)
+			if a.cluster == s.cluster || a.uid() == r.own.uid() {
 				done.own = a
 			}
 		case fault.Is(a.err, fault.LockLost):
@@ -139,7 +153,8 @@ func (s *Store) conclude(ctx context.Context, r *record, acks []replica) (*v1alp
 		case apierrors.IsConflict(a.err):
 			conflict = a.err
 		default:
-			if errs = append(errs, fmt.Errorf("cluster %s: %w", a.cluster, a.err)); fault.Is(a.err, fault.Config) {
+			errs = append(errs, fmt.Errorf("cluster %s: %w", a.cluster, a.err))
+			if fault.Is(a.err, fault.Config) {
 				code = fault.Config
 			}
 			if _, known := s.failing.Swap(a.cluster, true); !known {
@@ -184,8 +199,8 @@ func (s *Store) reportDiscarded(ctx context.Context, r *record, cluster string) 
 	}
 }
 
-// withoutManifestWanted replaces a spec.wanted that is ignored because a manifest wrote it. In the other
-// copies Rollcall would be its writer, and it would count.
+// withoutManifestWanted replaces a spec.wanted that is ignored because a manifest wrote it. If it were
+// replicated, Rollcall would be its field manager in the other copies, and it would take effect there.
 func (r *record) withoutManifestWanted(want document) document {
 	spec := part(want, "spec")
 	if spec["wanted"] != int64(r.network.Spec.Wanted) || DesiredFor(r.network, Facts{}).Copied == "" {
@@ -207,10 +222,13 @@ func (r *record) validatorsFor(c *replica, want document) int64 {
 	count, _ := part(want, "spec")["validators"].(int64)
 	token, _ := part(want, "spec")["token"].(int64)
 	accepted := r.acceptedCount(want)
+	ownVersion := c.stamp.Sections[membership]
+	sameVersion := c.stamp.Sections != nil && ownVersion.compare(r.countSource.stamp.Sections[membership]) == 0
+	acceptsPlan := token > r.network.Spec.Token && count == accepted
 	switch {
-	case c.cluster == r.counter.cluster, token > r.network.Spec.Token && count == accepted, count != int64(r.network.Spec.Validators):
+	case c.cluster == r.countSource.cluster, acceptsPlan, count != int64(r.network.Spec.Validators):
 		return count
-	case c.stamp.Sections != nil && c.stamp.Sections[membership].compare(r.counter.stamp.Sections[membership]) == 0 && c.writtenAt("validators", false) > 0:
+	case sameVersion && c.writtenAt("validators", false) > 0:
 		count = int64(c.network.Spec.Validators)
 	default:
 		count = cmp.Or(accepted, count)
@@ -224,7 +242,8 @@ func (r *record) validatorsFor(c *replica, want document) int64 {
 // withCount returns a spec with a field set, or removed for 0.
 func withCount(spec document, field string, count int64) document {
 	spec = maps.Clone(spec)
-	if spec[field] = count; count == 0 {
+	spec[field] = count
+	if count == 0 {
 		delete(spec, field)
 	}
 	return spec

@@ -15,10 +15,10 @@ import (
 // ReasonRetrying is the reason of Reconciling between two attempts of a run.
 const ReasonRetrying = v1alpha1.ReasonRetrying
 
-// retryLimits are the retries after a transient failure that the templates and CronJobs allow.
+// retryLimits is how often the WorkflowTemplates and CronJobs retry after a transient failure, by kind of run.
 var retryLimits = map[string]int32{"Workflow": 2, "Job": 3}
 
-// retryWithin is longer than the back-off of a last retry, and the start of its pod.
+// retryWithin exceeds the longest backoff before a retry plus the time to start its pod.
 const retryWithin = 2 * time.Minute
 
 // earlierAttempts returns how often the run of an operation has already begun it without success.
@@ -38,8 +38,8 @@ func earlierAttempts(n *v1alpha1.ValidatorNetwork, op v1alpha1.Operation) int32 
 	return 0
 }
 
-// ExpectRetry follows Fail for a transient failure. If the run has a retry left, the network is not
-// stalled: no user has to act.
+// ExpectRetry is called after Fail for a transient failure. If the run has a retry left, it replaces Stalled
+// with Reconciling, because no user has to act.
 func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 	op := n.Status.LastOperation
 	if op.Retries >= retryLimits[op.Run.Kind] {
@@ -55,7 +55,10 @@ func ExpectRetry(n *v1alpha1.ValidatorNetwork) {
 // Retrying reports whether the last operation has failed in an attempt that is to be retried.
 func Retrying(n *v1alpha1.ValidatorNetwork) bool {
 	op, c := n.Status.LastOperation, meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReconciling)
-	return op != nil && op.Phase == v1alpha1.OperationFailed && c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonRetrying
+	if op == nil || op.Phase != v1alpha1.OperationFailed {
+		return false
+	}
+	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonRetrying
 }
 
 // GiveUpRetry makes a failure final if its retry has not begun in time, for example because the run

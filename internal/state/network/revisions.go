@@ -10,12 +10,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file keeps status.provenRevisions and status.supersededRevisions.
+// This file maintains status.provenRevisions, the pod template revision with which each node last worked, and
+// status.supersededRevisions, the revisions that may no longer be able to open a node's data.
 
 // maxRevisions is the CRD's limit for each list of revisions.
 const maxRevisions = 32
 
-// Migrates reports whether a transition deploys a revision after which the previous one may not open the data. t may be nil.
+// Migrates reports whether a transition (a restart in progress) deploys a revision that may migrate the data,
+// so that the previous revision cannot open it. t may be nil.
 func Migrates(t *v1alpha1.Transition) bool {
 	return transition.TriesRevision(t) && t.NoRollback
 }
@@ -26,16 +28,19 @@ func noteProven(n *v1alpha1.ValidatorNetwork, node, previous, revision string, m
 	if st.ProvenRevisions == nil {
 		st.ProvenRevisions = map[string]string{}
 	}
-	if st.ProvenRevisions[node] = revision; previous == "" || previous == revision {
+	st.ProvenRevisions[node] = revision
+	if previous == "" || previous == revision {
 		return
 	}
 	// A node that returns to a superseded revision shows that it opens the data.
-	if st.SupersededRevisions = withoutRevision(st.SupersededRevisions, revision); migrated || Irreversible(n, revision) {
+	st.SupersededRevisions = withoutRevision(st.SupersededRevisions, revision)
+	if migrated || Irreversible(n, revision) {
 		st.SupersededRevisions = withNewest(st.SupersededRevisions, previous)
 	}
 }
 
-// keepEvidence stores what only a node's pending restart shows, before another transition replaces it.
+// keepEvidence saves the revision that a node ran before its pending restart, because the transition next is
+// about to overwrite the only record of it.
 func keepEvidence(n *v1alpha1.ValidatorNetwork, ordinal int, next *v1alpha1.Transition) {
 	t := Transition(n, ordinal)
 	if !transition.TriesRevision(t) || next == nil || next.FromRevision != t.ToRevision {
@@ -66,7 +71,8 @@ func observeRevisions(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 	}
 }
 
-// works reports whether a member has signed from its current pod, or any other node is synced.
+// works reports whether a validator in the consensus set has signed from its current pod. Any other node, or a
+// node that shares its signer, only needs to be synced.
 func works(c *census.Census, v census.Validator) bool {
 	if !workload.Ready(v.Pod) {
 		return false

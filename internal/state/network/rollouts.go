@@ -9,7 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// This file keeps status.rollouts. A revision is in at most one record.
+// This file maintains status.rollouts. Each record tracks one change of the pod templates, as the set of
+// revisions that it produced. A revision is in at most one record.
 
 // maxRollouts is the CRD's limit for status.rollouts.
 const maxRollouts = 1000
@@ -36,7 +37,8 @@ func Irreversible(n *v1alpha1.ValidatorNetwork, revision string) bool {
 	return r != nil && r.Irreversible
 }
 
-// AcceptRollout records the request for a change. A change that has failed stays so until its proof.
+// AcceptRollout records the request for a change. A failed change stays failed until a validator signs with
+// it.
 func AcceptRollout(n *v1alpha1.ValidatorNetwork, revisions []string, irreversible bool) {
 	editRollouts(n, revisions, func(r *v1alpha1.Rollout) { r.Irreversible = r.Irreversible || irreversible })
 }
@@ -58,7 +60,8 @@ func ProveRollout(n *v1alpha1.ValidatorNetwork, revision string) {
 	}
 }
 
-// ProveOnFollower records that a follower works with a new revision. That shows nothing about the validators' part of the change.
+// ProveOnFollower records that a follower (a non-validator node) works with a new revision. The validators'
+// revisions of the same change stay unproven.
 func ProveOnFollower(n *v1alpha1.ValidatorNetwork, revision string) {
 	editRollouts(n, []string{revision}, func(r *v1alpha1.Rollout) { r.State = v1alpha1.RolloutProven })
 	ProveRollout(n, revision)
@@ -71,7 +74,8 @@ func editRollouts(n *v1alpha1.ValidatorNetwork, revisions []string, edit func(*v
 	var all []v1alpha1.Rollout
 	for _, r := range n.Status.Rollouts {
 		own, edited := sets.New(r.Revisions...), r
-		if edit(&edited); edited.State != r.State || edited.Irreversible != r.Irreversible {
+		edit(&edited)
+		if edited.State != r.State || edited.Irreversible != r.Irreversible {
 			edited.Revisions, r.Revisions = sets.List(own.Intersection(chosen)), sets.List(own.Difference(chosen))
 			all = append(all, edited)
 		}
@@ -84,14 +88,17 @@ func editRollouts(n *v1alpha1.ValidatorNetwork, revisions []string, edit func(*v
 	n.Status.Rollouts = all[:min(len(all), maxRollouts)]
 }
 
-// pruneRollouts keeps the revisions that a pod or a template has, until a change is proven and has reached every pod.
+// pruneRollouts drops the revisions that no pod or template has, and the proven changes that have reached
+// every pod.
 func pruneRollouts(n *v1alpha1.ValidatorNetwork, u *workload.Units) {
 	if len(n.Status.Rollouts) == 0 || u.Unobserved() || len(u.Unknown()) > 0 {
 		return
 	}
 	used, open := sets.New[string](), sets.New[string]()
 	for o, unit := range u.Each {
-		if used.Insert(unit.Revision, unit.Template); unit.Old || unit.Asked && unit.Pod == nil || Transition(n, o) != nil {
+		used.Insert(unit.Revision, unit.Template)
+		podMissing := unit.Asked && unit.Pod == nil
+		if unit.Old || podMissing || Transition(n, o) != nil {
 			open.Insert(unit.Revision, unit.Template)
 		}
 	}

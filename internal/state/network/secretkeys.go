@@ -17,8 +17,9 @@ func NoteSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (chan
 	return changed
 }
 
-// SetKeyMismatch shows the findings about keys in the condition Stalled, and reports whether that has changed.
-// Only a user can change a Secret, and until then no rollback, upgrade or repair can replace that pod.
+// SetKeyMismatch reports in the Stalled condition that Secrets hold other keys than their validators use. It
+// returns whether the condition has changed. Only a user can fix a Secret, and until then no rollback, upgrade
+// or repair can replace the pod.
 func SetKeyMismatch(n *v1alpha1.ValidatorNetwork, findings []census.Finding) (changed bool) {
 	var lines []remedy.Advice
 	for _, f := range findings {

@@ -22,7 +22,7 @@ func (s *Store) send(ctx context.Context, c *replica, patch []byte, sub ...strin
 	if c.nextStamp != "" && len(sub) == 0 {
 		options.FieldValidation = metav1.FieldValidationStrict // a field that an older CRD prunes would look like an edit
 	}
-	u, err := s.deliver(ctx, c, patch, options, sub...)
+	u, err := s.patchWithRetry(ctx, c, patch, options, sub...)
 	switch {
 	case err != nil && strings.Contains(err.Error(), "strict decoding error"):
 		_, fields, _ := strings.Cut(err.Error(), "strict decoding error")
@@ -37,17 +37,20 @@ func (s *Store) send(ctx context.Context, c *replica, patch []byte, sub ...strin
 	return c.err
 }
 
-// deliver repeats a patch after a brief failure. The patch names a resource version, so it conflicts with
-// itself if only the reply was lost.
-func (s *Store) deliver(ctx context.Context, c *replica, patch []byte, options metav1.PatchOptions, sub ...string) (u *unstructured.Unstructured, err error) {
+// patchWithRetry retries a patch after a transient failure. The patch requires a resourceVersion, so a retry
+// conflicts with the first attempt if only the response was lost. That case is detected, and counts as
+// success.
+func (s *Store) patchWithRetry(ctx context.Context, c *replica, patch []byte, options metav1.PatchOptions, sub ...string) (u *unstructured.Unstructured, err error) {
 	attempts := 0
 	err = kube.Repeat(ctx, func() (patchErr error) {
 		attempts++
-		if u, patchErr = c.objects.Patch(ctx, s.name, types.MergePatchType, patch, options, sub...); attempts == 1 || !apierrors.IsConflict(patchErr) {
+		u, patchErr = c.objects.Patch(ctx, s.name, types.MergePatchType, patch, options, sub...)
+		if attempts == 1 || !apierrors.IsConflict(patchErr) {
 			return patchErr
 		}
 		var getErr error
-		if u, getErr = c.objects.Get(ctx, s.name, metav1.GetOptions{}); getErr != nil || resultOf(u.Object, c.stored, patch) {
+		u, getErr = c.objects.Get(ctx, s.name, metav1.GetOptions{})
+		if getErr != nil || resultOf(u.Object, c.stored, patch) {
 			return getErr
 		}
 		return patchErr

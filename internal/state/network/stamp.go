@@ -12,9 +12,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fieldmanager"
 )
 
-// Users edit one copy of the spec, in any member. So each copy has a stamp, with the version and a digest
-// of every section as Rollcall last wrote it there. A section that differs from its digest was edited, and
-// a section with a lower version is outdated.
+// Each member cluster has a copy of the ValidatorNetwork, and a user may edit any of them. To merge the
+// copies, the spec is divided into sections, and each copy has a stamp: the version and the digest of every
+// section as Rollcall last wrote it there. A section that differs from its digest was edited. A section with a
+// lower version than in another copy is outdated.
 
 // stampAnnotation holds the stamp. It is written in the same request as the spec.
 const stampAnnotation = "rollcall.dev/replicated"
@@ -39,10 +40,10 @@ func (v version) compare(other version) int {
 	return cmp.Or(cmp.Compare(v.Token, other.Token), cmp.Compare(v.Revision, other.Revision))
 }
 
-// stampOf returns the zero stamp for a copy that has none, or only that of an exported manifest.
+// stampOf returns a copy's stamp. It is zero if there is none, or if it was applied from an exported manifest.
 func stampOf(n *v1alpha1.ValidatorNetwork) (s stamp) {
 	writers := fieldmanager.Writers(n.ManagedFields, "metadata", "annotations", stampAnnotation)
-	if !meant(writers) || json.Unmarshal([]byte(n.Annotations[stampAnnotation]), &s) != nil {
+	if !setDeliberately(writers) || json.Unmarshal([]byte(n.Annotations[stampAnnotation]), &s) != nil {
 		return stamp{}
 	}
 	return s
@@ -55,7 +56,7 @@ func withoutStamp(annotations map[string]string) map[string]string {
 	return annotations
 }
 
-// section is some fields of a spec.
+// section is a group of spec fields that is versioned as a unit.
 type section struct {
 	fields document
 	digest string
@@ -106,8 +107,13 @@ func (r *record) nextStamp(want document) stamp {
 			v = source.stamp.Sections[name]
 		}
 		// An accepted plan supersedes earlier requests, even if it keeps the count.
-		if accepted := name == membership && specToken > r.network.Spec.Token; accepted || v.Revision == 0 || v.Digest != sections[name].digest {
-			v = version{Token: max(v.Token, specToken, statusToken, r.network.Status.Token), Revision: v.Revision + 1, Digest: sections[name].digest}
+		acceptsPlan := name == membership && specToken > r.network.Spec.Token
+		if acceptsPlan || v.Revision == 0 || v.Digest != sections[name].digest {
+			v = version{
+				Token:    max(v.Token, specToken, statusToken, r.network.Status.Token),
+				Revision: v.Revision + 1,
+				Digest:   sections[name].digest,
+			}
 			next.Since = max(next.Since, revision, r.network.Status.Revision)
 		}
 		next.Sections[name] = v

@@ -10,7 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Transition returns a copy of a node's pending transition; nil if there is none.
+// Transition returns a copy of a node's transition; nil if there is none. A transition is a restart in
+// progress, recorded in the status so that a later run can finish it.
 func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition {
 	if roster.IsFollower(ordinal) {
 		return cmp.Or(Follower(n, ordinal), &v1alpha1.FollowerStatus{}).Transition.DeepCopy()
@@ -30,8 +31,8 @@ func Transition(n *v1alpha1.ValidatorNetwork, ordinal int) *v1alpha1.Transition 
 	return nil
 }
 
-// InTransition returns the nodes with a pending transition. That of a further node ends with its
-// entry in the spec.
+// InTransition returns the nodes that have a transition. It omits a redundant node or a follower that was
+// removed from the spec.
 func InTransition(n *v1alpha1.ValidatorNetwork) (ordinals roster.Ordinals) {
 	for _, e := range n.Status.Roster {
 		if e.Transition != nil {
@@ -60,12 +61,14 @@ func furtherNode(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry, name stri
 
 // SetTransition records a node's transition, or removes it when t is nil.
 func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transition) {
-	if t = t.DeepCopy(); t != nil {
+	t = t.DeepCopy()
+	if t != nil {
 		t.Stalled = clip(t.Stalled)
 	}
 	keepEvidence(n, ordinal, t)
 	if roster.IsFollower(ordinal) {
-		if listFollowers(n); Follower(n, ordinal) != nil {
+		listFollowers(n)
+		if Follower(n, ordinal) != nil {
 			Follower(n, ordinal).Transition = t
 		}
 		return
@@ -76,20 +79,21 @@ func SetTransition(n *v1alpha1.ValidatorNetwork, ordinal int, t *v1alpha1.Transi
 		return !described || o == ordinal
 	})
 	if !roster.IsFurther(ordinal) {
-		e.Transition, e.Cluster = t, roster.OrderOf(n).Cluster(ordinal) // an edit of the spec must not redirect it
+		e.Transition, e.Cluster = t, roster.OrderOf(n).Cluster(ordinal) // pin the cluster, so that an edit of the spec cannot change it
 	} else if t != nil {
 		e.FurtherNodes = append(e.FurtherNodes, v1alpha1.FurtherNodeStatus{Name: roster.OrderOf(n).Name(ordinal), Transition: *t})
 		slices.SortFunc(e.FurtherNodes, func(a, b v1alpha1.FurtherNodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	}
 }
 
-// CompleteTransition removes a proven transition and records its result. u has the pod of the proof.
+// CompleteTransition removes a transition that was verified, and records its result. u must contain the
+// verified pod.
 func CompleteTransition(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) {
 	t := Transition(n, ordinal)
 	if t == nil {
 		return
 	}
-	if unit, name := u.Each[ordinal], u.Order.Name(ordinal); workload.Ready(unit.Pod) { // the node of a moved key need not start
+	if unit, name := u.Each[ordinal], u.Order.Name(ordinal); workload.Ready(unit.Pod) { // a node whose key has moved away need not start
 		previous := cmp.Or(n.Status.ProvenRevisions[name], t.FromRevision)
 		if Migrates(t) {
 			previous = t.FromRevision

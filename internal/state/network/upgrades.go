@@ -25,7 +25,7 @@ func (s *Store) SetUpgradeEntry(ctx context.Context, entry v1alpha1.UpgradeSpec)
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.update(ctx, max(before.Status.Token, before.Spec.Token), specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	n, err := s.update(ctx, max(before.Status.Token, before.Spec.Token), statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		if e := UpgradeEntry(n, entry.Name); e != nil {
 			changed := *e != entry
 			*e = entry
@@ -55,7 +55,7 @@ func (s *Store) RemoveUpgradeEntry(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.update(ctx, max(before.Status.Token, before.Spec.Token), specToo, func(n *v1alpha1.ValidatorNetwork) bool {
+	_, err = s.update(ctx, max(before.Status.Token, before.Spec.Token), statusAndSpec, func(n *v1alpha1.ValidatorNetwork) bool {
 		found := UpgradeEntry(n, name) != nil
 		n.Spec.Upgrades = slices.DeleteFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.Name == name })
 		return found
@@ -73,13 +73,15 @@ func SetUpgradeRecord(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatu
 	n.Status.Upgrades = n.Status.Upgrades[:min(len(n.Status.Upgrades), maxUpgradeRecords)]
 }
 
-// SetUpgradeUnprepared sets the condition of that name; an empty reason clears it. With
-// ReasonCosmovisor it is false, and keeps the message. It reports whether the condition changed.
+// SetUpgradeUnprepared sets the UpgradeUnprepared condition, and reports whether it changed. An empty reason
+// clears it. With ReasonCosmovisor the condition is false, but still has the message.
 func SetUpgradeUnprepared(n *v1alpha1.ValidatorNetwork, reason string, message remedy.Advice) bool {
 	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	was := c != nil && (c.Status == metav1.ConditionTrue || c.Reason == v1alpha1.ReasonCosmovisor)
 	switch {
-	case reason == "" && !was, was && c.Reason == reason && c.Message == clip(message.String()):
+	case reason == "" && !was:
+		return false
+	case was && c.Reason == reason && c.Message == clip(message.String()):
 		return false
 	case reason == "":
 		condition(n, v1alpha1.ConditionUpgradeUnprepared, false, v1alpha1.ReasonPrepared, "the chain plans no upgrade that Rollcall cannot carry out")

@@ -6,7 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/verdict"
 )
 
-// Verdict judges a network against its desired count. The census may be nil.
+// Verdict evaluates a network's health against its desired count. c is the observed state of the pods and the
+// chain, and may be nil.
 func Verdict(n *v1alpha1.ValidatorNetwork, c *census.Census, o verdict.Options) verdict.Verdict {
 	f := Facts{Runs: n.Status.Validators}
 	if c != nil {

@@ -10,19 +10,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Upgrade changes an object that an older version of Rollcall stored into the
-// form that this version reads. It must change nothing in an object that has the
-// new form already: it is applied at every read, and the object is stored in
-// the new form with the next write. It reports whether it changed anything.
+// Upgrade converts an object that an older Rollcall version stored to this version's schema, and reports
+// whether it changed anything. It must be idempotent, because it is applied at every read. The next write
+// stores the result.
 type Upgrade func(object map[string]any) bool
 
-// Upgrades of all versions so far, oldest first. There is one schema yet; the roster of a
-// network with names follows its list of names.
+// Upgrades are applied to every object that is read, oldest first. The schema has not changed yet, so the only
+// entry keeps status.roster in the order of spec.workload.names.
 var Upgrades = []Upgrade{followNames}
 
-// followNames gives each validator of the roster the ordinal that is its name's place in
-// spec.workload.names. Who isn't listed any more comes after those who are, in the order of
-// the roster, and is left out once it has neither a stake nor a pending transition.
+// followNames sets the ordinal of each entry in status.roster to the index of its name in spec.workload.names.
+// Validators that are no longer listed follow the listed validators in their previous order. They are dropped
+// once they have neither a stake nor a restart in progress.
 func followNames(object map[string]any) (changed bool) {
 	names, _, _ := unstructured.NestedStringSlice(object, "spec", "workload", "names")
 	field, _, _ := unstructured.NestedFieldNoCopy(object, "status", "roster")
@@ -64,7 +63,7 @@ func followNames(object map[string]any) (changed bool) {
 	return unstructured.SetNestedSlice(object, all, "status", "roster") == nil
 }
 
-// upgraded returns the object in this version's form; the one given stays.
+// upgraded returns the object in this version's schema. It does not modify its argument.
 func upgraded(object document, upgrades []Upgrade) document {
 	if len(upgrades) == 0 {
 		return object
@@ -74,7 +73,7 @@ func upgraded(object document, upgrades []Upgrade) document {
 		changed = u(current) || changed
 	}
 	if !changed {
-		return object // a large roster is then kept once
+		return object // avoid keeping two copies of a large status
 	}
 	return current
 }
