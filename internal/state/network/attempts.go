@@ -12,24 +12,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file maintains status.attempts, whose newest entry is the first. An operation has an entry for each of its
-// inputs, so that a pod that alternates between two states cannot keep resetting the count.
+// This file maintains status.attempts, which counts the repeated runs of an automatic repair, newest entry
+// first. An operation has an entry for each digest of its inputs, so that a pod that alternates between two
+// states cannot keep resetting the count.
 
 const (
 	// maxAttempts is the CRD's limit.
 	maxAttempts = 8
-	// longRun is the time after which a run has kept the lock from a user.
+	// longRun is the duration from which a run counts as having blocked users, because it held the lock.
 	longRun = 30 * time.Second
 )
 
-// Work is a repair, and the digest of the facts on which its result depends.
+// Work identifies a repair. Inputs is a digest of the observed state on which its result depends.
 type Work struct {
 	Operation  string
 	Validators int
 	Inputs     string
 }
 
-// AttemptOf returns the earlier runs of some work. Their count is 0 if the inputs are new.
+// AttemptOf returns the entry that counts the earlier runs of a repair. Its count is 0 if the inputs are new.
 func AttemptOf(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: w.Operation}
 	if i := indexOfWork(n, w); i >= 0 {
@@ -41,7 +42,8 @@ func AttemptOf(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
 	return attempt
 }
 
-// indexOfWork also accepts an entry without inputs: a first failure belongs to the state that it has left.
+// indexOfWork returns the index of a repair's entry, or -1. An entry without inputs also matches: a first
+// failure is recorded without them, and is attributed to the state that the failed run left behind.
 func indexOfWork(n *v1alpha1.ValidatorNetwork, w Work) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool {
 		return a.Operation == w.Operation && (a.Inputs == w.Inputs || a.Inputs == "")
@@ -52,8 +54,8 @@ func newestAttempt(n *v1alpha1.ValidatorNetwork, operation string) int {
 	return slices.IndexFunc(n.Status.Attempts, func(a v1alpha1.Attempt) bool { return a.Operation == operation })
 }
 
-// prunedAttempt replaces the entry that the CRD of an earlier release prunes. Without it, that installation would
-// repeat a failing repair without a pause.
+// prunedAttempt reconstructs an entry from the operation history, because the CRD of an earlier release prunes
+// status.attempts. Otherwise such an installation would repeat a failing repair without a backoff.
 func prunedAttempt(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
 	attempt := v1alpha1.Attempt{Operation: w.Operation}
 	for _, op := range Operations(n) {
@@ -72,8 +74,8 @@ func prunedAttempt(n *v1alpha1.ValidatorNetwork, w Work) v1alpha1.Attempt {
 	return attempt
 }
 
-// BeginAttempt selects the entry that counts the next run of some work, and reports whether the status has
-// changed. Work that repeats nothing needs no entry.
+// BeginAttempt selects the entry that counts the next run of a repair, and reports whether the status has
+// changed. A first run needs no entry.
 func BeginAttempt(n *v1alpha1.ValidatorNetwork, w Work) bool {
 	last := n.Status.LastOperation
 	repeats := newestAttempt(n, w.Operation) >= 0 || last != nil && last.Type == w.Operation
@@ -114,22 +116,24 @@ func ranLong(op *v1alpha1.Operation, now time.Time) bool {
 	return op.StartedAt != nil && now.Sub(op.StartedAt.Time) >= longRun
 }
 
-// CountFailure follows Fail, and counts the last operation.
+// CountFailure is called after Fail, and counts the last operation as a failed attempt.
 func CountFailure(n *v1alpha1.ValidatorNetwork, code fault.Code, now time.Time) {
 	op := n.Status.LastOperation
 	waited := code == fault.TimedOut || code != fault.Transient && ranLong(op, now)
 	countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: code.String(), Message: op.Message, Waited: waited}, now)
 }
 
-// CountSuccess follows Succeed for a repair. Only the next reconciliation shows whether the repair has helped.
+// CountSuccess is called after Succeed for a repair. A success counts too, because only the next
+// reconciliation shows whether the repair has helped.
 func CountSuccess(n *v1alpha1.ValidatorNetwork, now time.Time) {
 	if op := n.Status.LastOperation; op != nil && newestAttempt(n, op.Type) >= 0 {
 		countRun(n, v1alpha1.Attempt{Operation: op.Type, Reason: v1alpha1.ReasonSucceeded, Waited: ranLong(op, now)}, now)
 	}
 }
 
-// FailBeforeLock counts a repair that has failed before it became the last operation, and sets Stalled for a refusal.
-// Reconcile does that for any failure that repeats. It returns false while another run is in progress.
+// FailBeforeLock counts a repair that failed before it acquired the lock, and sets Stalled if it was refused.
+// For other failures, reconcile sets Stalled once they repeat. It returns false while another run holds the
+// lock.
 func FailBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.Code, message remedy.Advice, now time.Time) bool {
 	if n.Status.LockHolder != "" {
 		return false
@@ -141,7 +145,8 @@ func FailBeforeLock(n *v1alpha1.ValidatorNetwork, operation string, code fault.C
 	return true
 }
 
-// ResetAttempts is for a user's command, which may have removed a cause that no digest shows.
+// ResetAttempts clears the counts. Call it for a user's command, which may have fixed a cause that the digest
+// does not cover.
 func ResetAttempts(n *v1alpha1.ValidatorNetwork) { n.Status.Attempts = nil }
 
 // ReviewAttempts drops the entries of the operations that are no longer needed, and sets or clears Stalled for a

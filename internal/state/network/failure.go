@@ -30,8 +30,8 @@ func failureOf(op v1alpha1.Operation) *v1alpha1.Failure {
 	return op.Failure
 }
 
-// FailedFor reports whether an operation has failed because of a validator. Without a record, only the
-// message has the validator, by its title.
+// FailedFor reports whether an operation has failed because of a validator. Without failure details, it
+// searches the operation's message for title, the validator's name as messages print it.
 func FailedFor(op v1alpha1.Operation, name, title string) bool {
 	if f := failureOf(op); f != nil {
 		return slices.Contains(f.Validators, name)
