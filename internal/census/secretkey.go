@@ -33,6 +33,9 @@ const secretsTimeout = 5 * time.Second
 
 // SecretKeyOf returns the value of RosterEntry.SecretKey for the keys in a validator's Secret.
 func SecretKeyOf(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry, k keys.Validator) string {
+	if k.Remote && e.RemoteSigner { // the signer has the key, whichever public key the Secret names
+		return ""
+	}
 	e.SecretKey = keys.Address(k.Consensus)
 	if e.SecretKey == e.Address && k.Remote && signersRecorded(n) {
 		e.SecretKey = SecretPublicOnly

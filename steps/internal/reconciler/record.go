@@ -30,7 +30,11 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 		if r.Repair != nil && r.Backoff == 0 { // this saves the write of recordAttempt
 			network.BeginAttempt(n, r.Work)
 		}
-		keys := network.SetKeyMismatch(n, found.KeyFindings(n))
+		findings := found.KeyFindings(n)
+		if len(findings) > 0 && len(findings) == len(r.Differences) {
+			network.SupersedeFailure(n)
+		}
+		keys := network.SetKeyMismatch(n, findings)
 		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp || keys || reviewed
 	}
 	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
