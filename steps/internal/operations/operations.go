@@ -1,5 +1,5 @@
-// Package operations registers what one operation needs from the others. Each subpackage has the
-// admission, the planner, the effects and the finisher of one operation.
+// Package operations lists the functions that finish the work of an interrupted run. Each subpackage checks, plans,
+// executes and finishes one operation.
 package operations
 
 import (
@@ -13,7 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/pending"
 )
 
-// Finishers has the function that finishes each kind of transition.
+// Finishers maps each kind of transition to the function that finishes it. A transition is an unfinished change of a
+// node, which a run has recorded in the ValidatorNetwork's status.
 var Finishers = pending.Finishers{
 	v1alpha1.TransitionRestart:  roll.FinishRestart,
 	v1alpha1.TransitionRollback: roll.FinishRollback,

@@ -26,24 +26,28 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
+// This file waits for the pods that a scaling run has started or stopped. Validators are identified by ordinal. A
+// unit is the observed pod and workload of one validator, and a census is a snapshot of all pods, nodes and the
+// chain.
+
 // AwaitScale waits until the new pods of the recorded plan are synced, or its removed pods are gone.
-func AwaitScale(ctx context.Context, s *step.Session, patience readiness.Patience) (step.Result, error) {
+func AwaitScale(ctx context.Context, s *step.Session, timeouts readiness.Patience) (step.Result, error) {
 	s.Follow(ctx)
 	p, err := plan.Recorded(s.Network.Status.LastOperation)
 	if err != nil {
 		return step.Result{}, err
 	}
 	if operation.Of(s.Part()).ScalesDown() {
-		return awaitRemoval(ctx, s, patience, p)
+		return awaitRemoval(ctx, s, timeouts, p)
 	}
 	var joining []int
 	for _, v := range p.Changes {
-		// By name: the ordinals change with an edit of spec.workload.names.
+		// The plan identifies validators by name, because an edit of spec.workload.names changes the ordinals.
 		if o, ok := s.Order.Ordinal(v.Pod); ok && s.Wanted.Has(o) {
 			joining = append(joining, o)
 		}
 	}
-	late, err := Await(ctx, s, patience, joining)
+	late, err := Await(ctx, s, timeouts, joining)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -56,29 +60,31 @@ func AwaitScale(ctx context.Context, s *step.Session, patience readiness.Patienc
 
 var errHalted = errors.New("the chain is halted")
 
-// awaitRemoval waits until the removed pods are gone, and the chain has made a block since.
-func awaitRemoval(ctx context.Context, s *step.Session, c readiness.Patience, p plan.Plan) (step.Result, error) {
-	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods", c.ReadyTimeout, c.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
-		units, err := listUnits(ctx, s)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		missing := terminating(units)
-		return step.DoneIf(len(missing) == 0, several(missing)), nil
-	})
+// awaitRemoval waits until the removed pods are gone, and the chain has produced a block since.
+func awaitRemoval(ctx context.Context, s *step.Session, timeouts readiness.Patience, p plan.Plan) (step.Result, error) {
+	err := s.WaitOn(ctx, s.Workload.Changes, "removed pods",
+		timeouts.ReadyTimeout, timeouts.ReadyPoll, func(ctx context.Context) (step.Outcome, error) {
+			units, err := listUnits(ctx, s)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			missing := terminating(units)
+			return step.DoneIf(len(missing) == 0, joinByOrdinal(missing)), nil
+		})
 	if err != nil {
 		return step.Result{}, err
 	}
 	seen := firstHeights{}
-	limit := step.Limit{Blocks: 1, Floor: c.ReadyTimeout} // a halt ends the wait sooner
-	err = s.WaitBlocks(ctx, "the chain to produce a block", limit, c.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-		nodes, _ := s.Nodes(ctx, s.Wanted)
-		first, grew := seen.see(nodes)
-		if pulse.HaltSuspected() {
-			return step.Failed(errHalted), nil
-		}
-		return step.DoneIf(grew || pulse.Idle(), fmt.Sprintf("a block after height %d", first)), nil
-	})
+	limit := step.Limit{Blocks: 1, Floor: timeouts.ReadyTimeout} // a halt ends the wait sooner
+	err = s.WaitBlocks(ctx, "the chain to produce a block",
+		limit, timeouts.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
+			nodes, _ := s.Nodes(ctx, s.Wanted)
+			first, grew := seen.observe(nodes)
+			if pulse.HaltSuspected() {
+				return step.Failed(errHalted), nil
+			}
+			return step.DoneIf(grew || pulse.Idle(), fmt.Sprintf("a block after height %d", first)), nil
+		})
 	switch halted := errors.Is(err, errHalted); {
 	case halted && haltedForUpgrade(ctx, s): // the removed pods are not the cause
 		return step.Result{}, fault.New(fault.TimedOut, "the pods were removed, but the chain has halted for an upgrade since").
@@ -98,14 +104,14 @@ func haltedForUpgrade(ctx context.Context, s *step.Session) bool {
 		return false
 	}
 	u, err := a.PlannedUpgrade(ctx)
-	return err == nil && u.Height > 0 && u.Height <= highest(ctx, s)
+	return err == nil && u.Height > 0 && u.Height <= highestSyncedHeight(ctx, s)
 }
 
-// Await waits until the desired validators' pods are ready and their nodes are synced. Of the joining
-// validators, which have no stake yet, one is enough. It returns those that are late. A new pod that
-// cannot start ends the wait, and is removed again if it never had a stake.
+// Await waits until the desired validators' pods are ready and their nodes are synced. The joining validators have
+// no stake yet, so it suffices that one of them is ready; the others are returned as late. A new pod that cannot
+// start ends the wait, and is removed again if its validator never had a stake.
 func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining []int) (late []int, err error) {
-	known := readiness.NewWatcher(s, p)
+	watcher := readiness.NewWatcher(s, p)
 	var missing map[int]string
 	limit := p.StartLimit(s.Network)
 	err = s.WaitOn(ctx, s.Workload.Changes, "validators ready",
@@ -117,22 +123,22 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 			if blockedByRetired(s, units) {
 				then.HeldBack = units
 			}
-			known.Observe(ctx, units, localMembers(s))
-			advances := slices.ContainsFunc(localMembers(s), known.Advances)
-			missing = podsMissing(units, localMembers(s), known)
-			if !enough(missing, joining) || hasGap(units, localMembers(s)) {
-				if stuck := known.Failed(); stuck != nil {
+			watcher.Observe(ctx, units, localMembers(s))
+			advances := slices.ContainsFunc(localMembers(s), watcher.Advances)
+			missing = describeUnreadyPods(units, localMembers(s), watcher)
+			if !enoughReady(missing, joining) || hasGap(units, localMembers(s)) {
+				if stuck := watcher.Failed(); stuck != nil {
 					return step.Failed(stuck), nil
 				}
-				return step.Waiting(several(missing)).WithProgress(advances), nil
+				return step.Waiting(joinByOrdinal(missing)).WithProgress(advances), nil
 			}
-			err = nodesMissing(ctx, s, missing)
+			err = addUnsyncedNodes(ctx, s, missing)
 			late = slices.Sorted(maps.Keys(missing))
-			return step.DoneIf(enough(missing, joining), several(missing)).WithProgress(advances), err
+			return step.DoneIf(enoughReady(missing, joining), joinByOrdinal(missing)).WithProgress(advances), err
 		}))
 	var stuck *readiness.StuckError
 	if !errors.As(err, &stuck) && ctx.Err() == nil && fault.Is(err, fault.TimedOut) {
-		stuck = known.Overdue(limit)
+		stuck = watcher.Overdue(limit)
 	}
 	switch {
 	case stuck != nil:
@@ -144,8 +150,8 @@ func Await(ctx context.Context, s *step.Session, p readiness.Patience, joining [
 	return late, nil
 }
 
-// adviseRemedy names the remedy for a timeout after which another scale-up would wait in vain: a node
-// resolves its peers' names only at its start, and never recovers from a wrong app hash.
+// adviseRemedy adds a hint to a timeout if another scale-up would time out too. That is so in two cases: a node
+// resolves its peers' names only at startup, and a node never recovers from a wrong app hash.
 func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int) error {
 	if ctx.Err() != nil || !fault.Is(err, fault.TimedOut) {
 		return err
@@ -153,37 +159,39 @@ func adviseRemedy(ctx context.Context, s *step.Session, err error, unready []int
 	nodes, _ := s.Nodes(ctx, unready) // the error names the nodes that do not respond
 	for _, o := range unready {
 		if n, responds := nodes[o]; responds && n.Peers == 0 {
-			return fault.ReplaceHints(err, "%s has no peers; check its peer settings, then restart it: %s", s.Order.Title(o), remedy.Roll(s.Order.Name(o)))
+			return fault.ReplaceHints(err, "%s has no peers; check its peer settings, then restart it: %s",
+				s.Order.Title(o), remedy.Roll(s.Order.Name(o)))
 		}
 	}
-	c, failed := s.Take(ctx, census.Options{Wanted: s.Wanted})
-	if failed != nil {
+	c, censusErr := s.Take(ctx, census.Options{Wanted: s.Wanted})
+	if censusErr != nil {
 		return err
 	}
 	s.CompareAppHashes(ctx, c)
 	for _, o := range unready {
 		if v := c.Get(o); v != nil && v.Divergence != "" {
-			return fault.ReplaceHints(err, "%s has another app hash than the chain; replace its data: %s", s.Order.Title(o), remedy.Resync(s.Order.Name(o)))
+			return fault.ReplaceHints(err, "%s has another app hash than the chain; replace its data: %s",
+				s.Order.Title(o), remedy.Resync(s.Order.Name(o)))
 		}
 	}
 	return err
 }
 
-// blockedByRetired reports whether OrderedReady may hold pods back behind the unready pod of a validator that
-// leaves, or whose key has moved. That pod may never be ready again.
+// blockedByRetired reports whether a validator that is leaving, or whose key has moved, has an unready pod. That pod
+// may never become ready again, and a StatefulSet with OrderedReady does not create the pods above it.
 func blockedByRetired(s *step.Session, u *workload.Units) bool {
 	blocks := func(o int) bool { return u.Each[o].Pod != nil && !workload.Ready(u.Each[o].Pod) }
 	return s.Held != nil && slices.ContainsFunc(u.Asked().Without(localMembers(s)), blocks)
 }
 
-// localMembers returns the desired validators without those whose key another network has: their nodes may
-// have none, and never get ready.
+// localMembers returns the desired validators, except those whose key has moved to another network. Their nodes may
+// have no key, and then never become ready.
 func localMembers(s *step.Session) roster.Ordinals {
 	return s.Wanted.Without(census.Elsewhere(s.Network))
 }
 
-// enough reports whether only joining validators are missing, and not all of them.
-func enough(missing map[int]string, joining []int) bool {
+// enoughReady reports whether the wait can end: no validator is missing, or only some of the joining validators are.
+func enoughReady(missing map[int]string, joining []int) bool {
 	for o := range missing {
 		if !slices.Contains(joining, o) {
 			return false
@@ -192,14 +200,15 @@ func enough(missing map[int]string, joining []int) bool {
 	return len(missing) == 0 || len(missing) < len(joining)
 }
 
-// hasGap reports whether a pod is absent below an existing pod. If Kubernetes refuses it, a stake above it would prevent the rollback.
+// hasGap reports whether a pod is missing at a lower ordinal than an existing pod. If Kubernetes refuses to create
+// the missing pod, a stake for the higher validator would prevent the rollback of the scale-up.
 func hasGap(u *workload.Units, members roster.Ordinals) bool {
 	absent := u.Absent(members)
 	return len(absent) > 0 && slices.ContainsFunc(members, func(o int) bool { return o > absent[0] && u.Each[o].Pod != nil })
 }
 
-// several puts what is missing into one line, by ordinal.
-func several(missing map[int]string) string {
+// joinByOrdinal joins the messages into one line, sorted by ordinal.
+func joinByOrdinal(missing map[int]string) string {
 	var all []string
 	for _, o := range slices.Sorted(maps.Keys(missing)) {
 		all = append(all, missing[o])
@@ -207,23 +216,24 @@ func several(missing map[int]string) string {
 	return fault.Several(all)
 }
 
-// plannedSurplus reports whether the pods above the desired count were already running when a
-// replacement was planned. Its scale-up leaves them alone.
+// plannedSurplus reports whether the pods above the desired count were already running when a replacement was
+// planned. The scale-up part of a replacement does not stop those pods.
 func plannedSurplus(s *step.Session, running int) bool {
 	p, err := plan.Recorded(s.Network.Status.LastOperation)
-	return err == nil && operation.Of(s.Part()).OnlyStakes() && len(s.Wanted) < running && running <= p.Replicas
+	onlyAdds := err == nil && operation.Of(s.Part()).OnlyStakes()
+	return onlyAdds && len(s.Wanted) < running && running <= p.Replicas
 }
 
-// listUnits returns the workloads, and refuses a scale that another client has changed during the run.
+// listUnits returns the validators' pods and workloads. It fails if another client has scaled them during the run.
 func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
 	u, err := s.Workload.List(ctx)
 	if err != nil || u.Foreign() {
 		return u, err
 	}
 	if u.Set != nil {
-		if is := u.Order.Count(workload.Replicas(u.Set)); is != len(s.Wanted) && !plannedSurplus(s, is) {
+		if replicas := u.Order.Count(workload.Replicas(u.Set)); replicas != len(s.Wanted) && !plannedSurplus(s, replicas) {
 			return nil, fault.New(fault.Refused, "StatefulSet %s was scaled to %d by another client while this run was scaling it to %d",
-				u.Set.Name, is, len(s.Wanted)).
+				u.Set.Name, replicas, len(s.Wanted)).
 				Hint("find out which client scaled it, then %s", remedy.ChooseCount.As("run the command again with the intended count"))
 		}
 		return u, nil
@@ -237,18 +247,18 @@ func listUnits(ctx context.Context, s *step.Session) (*workload.Units, error) {
 	return u, nil
 }
 
-// podsMissing returns, by ordinal, what the pods still lack.
-func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Watcher) map[int]string {
+// describeUnreadyPods describes what each pod is waiting for, by ordinal. Ready pods have no entry.
+func describeUnreadyPods(u *workload.Units, wanted roster.Ordinals, watcher *readiness.Watcher) map[int]string {
 	missing := terminating(u)
 	for _, o := range wanted {
 		switch unit := u.Each[o]; {
 		case unit.Pod == nil && unit.Lacks != "":
 			missing[o] = unit.Lacks
 		case unit.Pod == nil:
-			missing[o] = cmp.Or(known.Text(o), fmt.Sprintf("pod %s to be created", u.Order.Pod(o)))
+			missing[o] = cmp.Or(watcher.Text(o), fmt.Sprintf("pod %s to be created", u.Order.Pod(o)))
 		case !workload.Ready(unit.Pod):
 			missing[o] = fmt.Sprintf("pod %s to be ready", unit.Pod.Name)
-			if t := known.Report(o); t != "" {
+			if t := watcher.Report(o); t != "" {
 				missing[o] = t
 			}
 		}
@@ -258,28 +268,28 @@ func podsMissing(u *workload.Units, wanted roster.Ordinals, known *readiness.Wat
 
 // terminating returns, by ordinal, the removed pods that still exist.
 func terminating(u *workload.Units) map[int]string {
-	there := map[int]string{}
+	remaining := map[int]string{}
 	for o, unit := range u.Each {
 		if unit.Pod != nil && !unit.Asked && !roster.IsFollower(o) {
-			there[o] = fmt.Sprintf("pod %s to terminate", unit.Pod.Name)
+			remaining[o] = fmt.Sprintf("pod %s to terminate", unit.Pod.Name)
 		}
 	}
-	return there
+	return remaining
 }
 
-// highest is the latest block that a validator's node reports; 0 when none responds.
-func highest(ctx context.Context, s *step.Session) (height int64) {
+// highestSyncedHeight returns the highest block that a synced validator node reports, or 0 if none responds.
+func highestSyncedHeight(ctx context.Context, s *step.Session) (height int64) {
 	nodes, _ := s.Nodes(ctx, s.Wanted)
 	for _, n := range nodes {
-		if !n.CatchingUp { // its blocks are old ones
+		if !n.CatchingUp { // a node that is catching up reports old blocks
 			height = max(height, n.Height)
 		}
 	}
 	return height
 }
 
-// nodesMissing queries the nodes of the ready pods, and adds those that are not synced.
-func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) error {
+// addUnsyncedNodes queries the nodes of the ready pods, and adds those that are not synced.
+func addUnsyncedNodes(ctx context.Context, s *step.Session, missing map[int]string) error {
 	var ordinals []int
 	for _, o := range localMembers(s) {
 		if missing[o] == "" {
@@ -305,7 +315,8 @@ func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) 
 			v.Node = &n
 		}
 		if v.Node != nil && !v.Node.Runs(v.Identity.Address) {
-			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s", s.Order.Title(o), v.Node.Address, v.Identity.Address)
+			refusal := fault.New(fault.Refused, "%s runs with consensus key %s, but its Secret holds %s",
+				s.Order.Title(o), v.Node.Address, v.Identity.Address)
 			if e := network.Entry(s.Network, o); e != nil && e.RemoteSigner {
 				return refusal.Hint("the Secret holds only a public key: load the matching private key into the remote signer, or put the signer's public key into the Secret")
 			}
@@ -318,13 +329,14 @@ func nodesMissing(ctx context.Context, s *step.Session, missing map[int]string) 
 	return nil
 }
 
-// restorePods starts the pods again that this operation has stopped.
+// restorePods restarts the pods that this operation has stopped, after their removal has halted the chain. It always
+// returns an error, which describes the halt.
 func restorePods(ctx context.Context, s *step.Session, p plan.Plan) error {
-	gone := "pods"
-	if len(p.Removed) > 0 { // a long plan is recorded without them
-		gone = fault.Names(p.Removed)
+	removed := "pods"
+	if len(p.Removed) > 0 { // the status omits the names of a long plan
+		removed = fault.Names(p.Removed)
 	}
-	halt := fault.New(fault.Refused, "the chain halted after the removal of %s", gone)
+	halt := fault.New(fault.Refused, "the chain halted after the removal of %s", removed)
 	retired := s.Order.RetiredNames()
 	dropped := slices.DeleteFunc(slices.Clone(p.Removed), func(name string) bool { return slices.Contains(retired, name) })
 	order := s.Order.Returning(slices.Concat(s.Common.Names, dropped))
@@ -358,15 +370,15 @@ func address(s *step.Session, ordinal int) string {
 	return ""
 }
 
-// mustStay reports whether a validator keeps its pod after a failed scale-up. Under a quota, a higher pod may have taken
-// the room of the refused pod, so its readiness does not count.
+// mustStay reports whether a validator keeps its pod after a failed scale-up. A ready pod normally stays. If the
+// stuck pod was refused, readiness does not count: a higher pod may have used up the ResourceQuota.
 func mustStay(s *step.Session, v census.Validator, stuck *readiness.StuckError) bool {
 	staked := v.Member != nil || v.Record.Status != chain.Unstaked || network.InFlight(s.Network, v.Ordinal) != nil
 	return staked || workload.Ready(v.Pod) && !stuck.Refused
 }
 
-// rollBack takes away the stuck new pod and those above it, if none of them
-// ever had a stake, and lowers the desired count accordingly.
+// rollBack removes the stuck new pod and the pods above it, if none of their validators ever had a stake. It lowers
+// the desired count accordingly.
 func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError) error {
 	if !operation.Of(s.Common.Operation).OnlyStakes() || stuck.NeedsPod {
 		return nil
@@ -378,7 +390,7 @@ func rollBack(ctx context.Context, s *step.Session, stuck *readiness.StuckError)
 	ordinal := stuck.Ordinal
 	for _, v := range c.Validators {
 		if v.Ordinal >= ordinal && mustStay(s, v, stuck) {
-			return nil // part of the network: leave it to its operator
+			return nil // an established validator: the user must decide
 		}
 	}
 	// The new validator replaces a retired one that still has its stake. A lower count would

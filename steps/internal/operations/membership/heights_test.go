@@ -21,7 +21,7 @@ func TestANodeThatRespondsLateShowsNoNewBlock(t *testing.T) {
 		{nodes: map[int]chain.Node{0: {Height: 100}, 2: {Height: 200, CatchingUp: true}}},
 		{nodes: map[int]chain.Node{0: {Height: 101}}, grew: true},
 	} {
-		_, grew := seen.see(poll.nodes)
+		_, grew := seen.observe(poll.nodes)
 		require.Equal(t, poll.grew, grew, poll.nodes)
 	}
 }

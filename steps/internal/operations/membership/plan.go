@@ -1,5 +1,5 @@
-// Package membership admits and plans the operations that change the members: scale-up, scale-down,
-// remove and replace. It starts and stops their pods. The steps stake and unstake move the stakes.
+// Package membership checks and plans the operations that change the set of validators: scale-up, scale-down, remove
+// and replace. It also starts and stops their pods. The steps stake and unstake send the transactions.
 package membership
 
 import (
@@ -36,9 +36,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	if err != nil {
 		return step.Result{}, err
 	}
-	res, err := decide(ctx, s, c, opts, power, abandonDelegations)
+	res, err := planFromCensus(ctx, s, c, opts, power, abandonDelegations)
 	if err != nil && s.Held != nil {
-		// load-keys has enrolled the validators that will not join now.
+		// The step load-keys has added the new validators to status.roster. They will not join now, so remove them.
 		forget := func(n *v1alpha1.ValidatorNetwork) bool { return network.Forget(n, c) }
 		if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), forget); err != nil {
 			s.Log.Warn("cannot remove the validators that did not join from the roster", "error", err)
@@ -47,7 +47,11 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, abandonDe
 	return res, err
 }
 
-func decide(ctx context.Context, s *step.Session, c *census.Census, opts planning.Options, power int64, abandonDelegations bool) (step.Result, error) {
+// planFromCensus builds and checks the plan from a census, which is a snapshot of the pods, the nodes and the chain. It
+// records the plan unless this is a dry run, which holds no lock.
+func planFromCensus(
+	ctx context.Context, s *step.Session, c *census.Census, opts planning.Options, power int64, abandonDelegations bool,
+) (step.Result, error) {
 	if err := plan.CheckFirstPlan(c, s.Order, s.Wanted, s.Common.Wanted > 0); err != nil {
 		return step.Result{}, err
 	}
@@ -112,9 +116,9 @@ func mayChangePods(ctx context.Context, s *step.Session, u *workload.Units, p *p
 	return s.Workload.MayRun(ctx, pods)
 }
 
-// admit checks what a plan needs besides the quorum, and adds the findings to it.
+// admit makes the checks of a plan other than the quorum check, and adds their findings to the plan.
 func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, power int64) error {
-	if len(p.Changes) > 0 && !c.Halted() { // missing pods may always come back
+	if len(p.Changes) > 0 && !c.Halted() { // a halted chain must not be kept from getting its missing pods
 		if _, err := upgrade.RefuseNear(ctx, s, c); err != nil {
 			return err
 		}
@@ -142,12 +146,14 @@ func admit(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan,
 	return examineStakes(ctx, s, c, p)
 }
 
-// RecordMembers records the run's validators as the network's members. running is the number of validators that run now.
+// RecordMembers stores the run's desired validators in the ValidatorNetwork. running is the number of validators
+// that are running now.
 func RecordMembers(ctx context.Context, s *step.Session, running int) (err error) {
 	if s.Network, err = s.Steady(ctx); err != nil {
 		return err
 	}
-	// A manual change reaches one cluster's copy; the run's token makes it the newest everywhere.
+	// A manual edit changes the ValidatorNetwork in only one cluster. A write with the run's fencing token makes
+	// that version the newest in all clusters.
 	manual := s.Network.Spec.Clusters != nil && s.Network.Spec.Token != s.Held.Token()
 	m := network.MembershipOf(s.Order, s.Wanted)
 	if operation.Of(s.Common.Operation).Removes() && s.Order.HasMembers() {
@@ -172,9 +178,9 @@ func RecordMembers(ctx context.Context, s *step.Session, running int) (err error
 	return err
 }
 
-// checkOperators compares the operators of leaving validators with the chain when their keys are
-// in the consensus set without a stake record. Either they have just left, or their Secrets hold
-// the wrong operator keys, and then they cannot be unstaked.
+// checkOperators verifies the operator keys of leaving validators that are in the consensus set, but have no staking
+// record. Either such a validator has just left, or its Secret holds the wrong operator key, in which case it cannot
+// be unstaked.
 func checkOperators(ctx context.Context, s *step.Session, c *census.Census) error {
 	var ids []chain.Identity
 	for _, v := range c.Validators {
@@ -188,8 +194,10 @@ func checkOperators(ctx context.Context, s *step.Session, c *census.Census) erro
 	return s.Adapter.Check(ctx, ids)
 }
 
-// censusOrRestore takes the census of a scaling run. It first starts the members that the roster records if a scale-up finds too
-// few pods for a census, or if the chain has halted before reconcile could unstake validators whose pods are gone.
+// censusOrRestore takes the census of a scaling run. In two cases it first starts the missing pods of the validators
+// in status.roster:
+//   - A scale-up finds too few pods to observe the chain.
+//   - The chain halted before reconcile could unstake validators whose pods are gone.
 func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
 	restore := func() (*census.Census, error) {
 		if err := recovery.RestoreMembers(ctx, s, opts.Patience); err != nil {
@@ -201,7 +209,8 @@ func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options
 	if cause == nil && finishesScaleDown(s) && plan.LacksPods(s.Network, c, s.Wanted) {
 		return restore()
 	}
-	if !errors.Is(cause, census.ErrNoWitness) || !fault.Is(cause, fault.Transient) || !operation.Of(s.Common.Operation).OnlyStakes() {
+	noNodeResponds := errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient)
+	if !noNodeResponds || !operation.Of(s.Common.Operation).OnlyStakes() {
 		return c, cause
 	}
 	u, err := s.Workload.List(ctx)
@@ -213,7 +222,8 @@ func censusOrRestore(ctx context.Context, s *step.Session, opts planning.Options
 	case len(missing) == 0 || len(missing.Without(u.After(s.Wanted))) > 0: // a scale-up starts no more pods than requested
 		return nil, cause
 	case s.Held == nil:
-		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(u.Order.Names(missing), ", ")).Because("%w", cause).
+		return nil, fault.New(fault.Transient, "no plan is possible while %s have no pod", strings.Join(u.Order.Names(missing), ", ")).
+			Because("%w", cause).
 			Hint("start them with: %s", remedy.Scale(len(s.Wanted)))
 	}
 	return restore()
@@ -224,5 +234,6 @@ func finishesScaleDown(s *step.Session) bool {
 	if control.Disabled("scaled-away-while-joining") { // this repair would end the halt that the guard prevents
 		return false
 	}
-	return s.Held != nil && s.ByReconcile() && operation.Of(s.Common.Operation).ScalesDown() && int(s.Network.Status.Wanted) == len(s.Wanted)
+	isRepair := s.Held != nil && s.ByReconcile()
+	return isRepair && operation.Of(s.Common.Operation).ScalesDown() && int(s.Network.Status.Wanted) == len(s.Wanted)
 }

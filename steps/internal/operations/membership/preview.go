@@ -18,14 +18,14 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// preview refuses a plan with the error that a later step would return. A run that has urgent work only
-// warns, and fails in that step.
+// preview refuses a plan with the error that a later step would return. If the run has urgent work, preview only
+// adds a warning, and the run fails when it reaches that step.
 func preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, patience readiness.Patience) error {
-	var sync time.Duration
+	var syncTimeout time.Duration
 	if awaitsSync(s, c) {
-		sync = patience.ReadyTimeout
+		syncTimeout = patience.ReadyTimeout
 	}
-	refused := staking.Preview(ctx, s, c, p, sync)
+	refused := staking.Preview(ctx, s, c, p, syncTimeout)
 	err := cmp.Or(admitPods(ctx, s, c, p), fault.ByOrdinal(refused))
 	if err == nil || s.Held == nil || !isUrgent(s, c, p, refused) {
 		return err
@@ -36,11 +36,12 @@ func preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Pla
 
 // admitPods makes the checks of the step scale for the pods that a plan starts and stops.
 func admitPods(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan) error {
-	asked, after := c.Units.Asked(), c.Units.After(s.Wanted)
-	if err := gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Start, after.Without(asked)); err != nil || len(p.Removed) == 0 {
+	current, after := c.Units.Asked(), c.Units.After(s.Wanted)
+	err := gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Start, after.Without(current))
+	if err != nil || len(p.Removed) == 0 {
 		return err
 	}
-	return gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Stop, asked.Without(after))
+	return gate.AdmitPlanned(ctx, s, c.Units, admission.Scaling, admission.Stop, current.Without(after))
 }
 
 // awaitsSync reports whether a node must sync before its validator joins.
@@ -51,13 +52,14 @@ func awaitsSync(s *step.Session, c *census.Census) bool {
 	})
 }
 
-// isUrgent reports whether a run has work that another validator's refusal must not delay: it starts the missing pod
-// of a member, unjails a member, takes a silent validator out of the set, or sends a transaction that was signed offline.
+// isUrgent reports whether a run has work that must not be delayed because another validator's change is refused.
+// Such a run starts the missing pod of an existing validator, unjails a validator, unstakes a validator that is not
+// signing, or sends a transaction that was signed offline.
 func isUrgent(s *step.Session, c *census.Census, p *plan.Plan, refused map[int]error) bool {
 	if len(p.Added) > 0 && len(plan.MissingPods(s.Network, c.Units, s.Wanted)) > 0 {
 		return true
 	}
-	allJoin := true // a replacement unstakes no validator otherwise
+	allJoin := true // a replacement unstakes validators only after all new ones have joined
 	for _, change := range p.Changes {
 		v, effect := c.Get(change.Ordinal), chain.Effect(change.Transaction)
 		silent := v.Member != nil && !c.Alive(v.Identity.Address)

@@ -20,13 +20,14 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/recovery"
 )
 
-// silenceLimit is the default of the step scale for the double-sign check.
+// silenceLimit bounds the double-sign check. It equals the default of the step scale.
 var silenceLimit = step.Limit{Blocks: 30, Floor: 2 * time.Minute}
 
-// RestoreUnchanged starts the missing pods of the members whose Secrets have their recorded keys. It is for a
-// scale-up that another validator's Secret has stopped: the chain may need those pods, and would jail their validators.
+// RestoreUnchanged starts the missing pods of the validators whose Secrets still hold the keys recorded in the
+// status. It is called when the Secret of another validator has stopped a scale-up. The chain may need the missing
+// pods, and would jail their validators.
 func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) error {
-	missing := unchanged(ctx, s, u)
+	missing := missingWithRecordedKeys(ctx, s, u)
 	if len(missing) == 0 {
 		return nil
 	}
@@ -36,18 +37,19 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) e
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	switch {
 	case errors.Is(err, census.ErrNoWitness) && fault.Is(err, fault.Transient):
-		if err = recovery.RequireHalt(ctx, s); err == nil {
+		err = recovery.RequireHalt(ctx, s)
+		if err == nil {
 			u, err = s.Workload.List(ctx)
 			c = &census.Census{Units: u}
 		}
 	case err == nil:
-		c, err = untilMayStart(ctx, s, c, missing.And(u.Asked()), silenceLimit)
+		c, err = awaitSafeStart(ctx, s, c, missing.And(u.Asked()), silenceLimit)
 	}
 	if err != nil {
 		return err
 	}
 	// A pod that was stopped during the wait has not been checked.
-	if len(u.Asked().Without(c.Units.Asked())) > 0 || !slices.Equal(missing, unchanged(ctx, s, c.Units)) {
+	if len(u.Asked().Without(c.Units.Asked())) > 0 || !slices.Equal(missing, missingWithRecordedKeys(ctx, s, c.Units)) {
 		return fault.New(fault.Transient, "the pods or the Secrets have changed during the double-sign check")
 	}
 	changed, err := runPods(ctx, s, c, missing.And(c.Units.Asked()))
@@ -57,8 +59,9 @@ func RestoreUnchanged(ctx context.Context, s *step.Session, u *workload.Units) e
 	return err
 }
 
-// unchanged returns the missing pods that would get their recorded keys. A shared StatefulSet cannot skip a pod.
-func unchanged(ctx context.Context, s *step.Session, u *workload.Units) (pods roster.Ordinals) {
+// missingWithRecordedKeys returns the missing pods that would start with their recorded keys. A shared StatefulSet cannot skip an
+// ordinal, so the list then ends at the first pod that may not start.
+func missingWithRecordedKeys(ctx context.Context, s *step.Session, u *workload.Units) (pods roster.Ordinals) {
 	for _, o := range plan.MissingPods(s.Network, u, s.Wanted) {
 		e := network.Entry(s.Network, o)
 		// A change of the key or of the data may have stopped the pod on purpose.

@@ -21,13 +21,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Scale starts and stops pods. silence bounds the double-sign check of the new pods.
-func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, patience readiness.Patience, silence step.Limit) (step.Result, error) {
+// Scale starts and stops pods until the desired validators run. silence bounds the double-sign check, which waits
+// until the keys of the new pods have not signed for a number of blocks.
+func Scale(
+	ctx context.Context, s *step.Session, finishers pending.Finishers, patience readiness.Patience, silence step.Limit,
+) (step.Result, error) {
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return step.Result{}, err
 	}
-	if err := direction(s, c); err != nil {
+	if err := checkDirection(s, c); err != nil {
 		return step.Result{}, err
 	}
 	if c.Units.Foreign() {
@@ -41,7 +44,8 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 		if !s.Idle(ctx, c) {
 			return step.Result{}, err
 		}
-		if c, err = s.Take(ctx, census.Options{Wanted: s.Wanted, Next: true}); err == nil {
+		c, err = s.Take(ctx, census.Options{Wanted: s.Wanted, Next: true})
+		if err == nil {
 			err = mayStop(c, pods)
 		}
 		if err != nil {
@@ -51,7 +55,7 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 	if err := refuseCutOff(ctx, s, c, pods); err != nil {
 		return step.Result{}, err
 	}
-	if c, err = untilMayStart(ctx, s, c, pods, silence); err != nil {
+	if c, err = awaitSafeStart(ctx, s, c, pods, silence); err != nil {
 		return step.Result{}, err
 	}
 	changed, err := runPods(ctx, s, c, pods)
@@ -69,7 +73,8 @@ func Scale(ctx context.Context, s *step.Session, finishers pending.Finishers, pa
 	return step.Result{Message: msg}, err
 }
 
-// describeScaling counts pods, and not validators: the pod of a retired validator or a candidate runs too.
+// describeScaling returns the step's message. It counts pods rather than validators, because a removed validator or
+// one that has not joined yet may also have a pod.
 func describeScaling(before *census.Census, pods roster.Ordinals) string {
 	from := len(before.Units.Asked())
 	if set := before.Units.Set; set != nil {
@@ -78,8 +83,8 @@ func describeScaling(before *census.Census, pods roster.Ordinals) string {
 	return fmt.Sprintf("scaled to %d validator pods at height %d, from %d", len(pods), before.Height, from)
 }
 
-// direction checks that the number of pods has not moved past the desired count since the plan.
-func direction(s *step.Session, c *census.Census) error {
+// checkDirection checks that the number of pods has not moved past the desired count since the plan.
+func checkDirection(s *step.Session, c *census.Census) error {
 	err := plan.Direction(string(s.Part()), c, s.Wanted)
 	switch {
 	case err == nil || s.Part() == s.Common.Operation:
@@ -91,21 +96,22 @@ func direction(s *step.Session, c *census.Census) error {
 		Hint("start the missing pods: %s", remedy.Scale(len(s.Wanted)))
 }
 
-// StartPods starts the missing pods of the desired validators by the same rules, and stops no pod.
+// StartPods starts the missing pods of the desired validators, with the double-sign check of Scale. It stops no pod.
 func StartPods(ctx context.Context, s *step.Session, limit step.Limit) error {
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
 		return err
 	}
 	pods := c.Units.After(s.Wanted).And(c.Units.Asked())
-	if c, err = untilMayStart(ctx, s, c, pods, limit); err != nil {
+	if c, err = awaitSafeStart(ctx, s, c, pods, limit); err != nil {
 		return err
 	}
 	_, err = runPods(ctx, s, c, pods)
 	return err
 }
 
-// runPods starts and stops pods. An upgrade may have been staged since the plan, so it checks that again.
+// runPods makes exactly the given pods run. It reads the ValidatorNetwork again, because an upgrade may have been
+// staged since the plan.
 func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) (changed bool, err error) {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
@@ -120,40 +126,43 @@ func runPods(ctx context.Context, s *step.Session, c *census.Census, pods roster
 	return gate.Scale(ctx, s, c.Units, pods)
 }
 
-// mayStop refuses to take away a pod that consensus still counts on.
+// mayStop refuses to stop the pod of a validator that is in the consensus set or still staked. pods are the pods
+// that keep running.
 func mayStop(c *census.Census, pods roster.Ordinals) error {
-	var in, staked []string
+	var inSet, staked []string
 	for _, v := range c.Validators {
 		if pods.Has(v.Ordinal) || !c.Units.Each[v.Ordinal].Asked {
 			continue
 		}
-		// A restart gives a node the key in its Secret, even if no handover has accepted that key.
+		// A restarted node loads the key in its Secret, even if no handover operation has approved that key.
 		if v.Elsewhere() && v.Node != nil && v.Node.Address != v.Identity.Address {
 			if _, member := c.Set.Find(v.Node.Address); member {
-				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set", c.Title(v.Ordinal), v.Node.Address).
+				return fault.New(fault.Refused, "%s is not stopped, because its node runs with key %s of the consensus set",
+					c.Title(v.Ordinal), v.Node.Address).
 					Hint("if the source network still signs, %s and delete the pod now; otherwise finish the move: %s",
-						remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
+						remedy.UseTemporaryKey.As("restore the temporary key in the Secret"),
+						remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT"))
 			}
 		}
 		switch s := v.Record.Status; {
 		case v.Member != nil:
-			in = append(in, fmt.Sprintf("%s (power %d)", c.Title(v.Ordinal), v.Member.Power))
+			inSet = append(inSet, fmt.Sprintf("%s (power %d)", c.Title(v.Ordinal), v.Member.Power))
 		case s == chain.Bonded || s == chain.Waiting: // may be in the set with the next block
 			staked = append(staked, fmt.Sprintf("%s (%s)", c.Title(v.Ordinal), s))
 		}
 	}
-	if len(in) == 0 && len(staked) == 0 {
+	if len(inSet) == 0 && len(staked) == 0 {
 		return nil
 	}
-	why := "they are still in the consensus set: " + strings.Join(in, ", ")
-	if len(in) == 0 {
+	why := "they are still in the consensus set: " + strings.Join(inSet, ", ")
+	if len(inSet) == 0 {
 		why = "they are still staked: " + strings.Join(staked, ", ")
 	}
 	return fault.New(fault.Refused, "cannot stop validator pods at height %d, because %s; %s", c.Height, why, c.Power).
 		Hint("unstake them first with a scale-down: %s", remedy.ScaleN())
 }
 
-// refuseCutOff refuses to keep only some pods if the others connect a validator that stays.
+// refuseCutOff refuses to stop the pods outside pods if a remaining validator needs them to reach its peers.
 func refuseCutOff(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals) error {
 	leaving := c.Units.Asked().Without(pods)
 	if len(leaving) == 0 {
@@ -163,10 +172,12 @@ func refuseCutOff(ctx context.Context, s *step.Session, c *census.Census, pods r
 	return plan.RefuseCutOff(c, leaving)
 }
 
-// untilMayStart waits until the new pods may start and returns the census that
-// shows it. A validator that has just left needs 20 blocks for that.
-func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit) (*census.Census, error) {
-	seen, first := sightings{gone: map[int]int64{}}, c.Height
+// awaitSafeStart waits until the new pods can start without double-signing. It returns the census (the snapshot of
+// pods, nodes and chain) that shows this. For a validator that has just left, the wait takes 20 blocks.
+func awaitSafeStart(
+	ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, limit step.Limit,
+) (*census.Census, error) {
+	history, first := pollHistory{podGoneAt: map[int]int64{}}, c.Height
 	err := s.WaitBlocks(ctx, "the double-sign check of new pods",
 		limit, time.Second, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
 			if c == nil {
@@ -174,9 +185,9 @@ func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods 
 					return step.Outcome{}, err
 				}
 			}
-			seen.grew = c.Height > first || pulse.Blocks() > 0
-			seen.halted = pulse.HaltSuspected()
-			waiting, err := mayStart(ctx, s, c, pods, seen)
+			history.grew = c.Height > first || pulse.Blocks() > 0
+			history.halted = pulse.HaltSuspected()
+			waiting, err := mayStart(ctx, s, c, pods, history)
 			if waiting == "" && err == nil {
 				return step.Done(), nil
 			}
@@ -186,80 +197,83 @@ func untilMayStart(ctx context.Context, s *step.Session, c *census.Census, pods 
 	return c, err
 }
 
-// sightings are the results of the polls so far.
-type sightings struct {
-	grew   bool // a block came since the first poll
+// pollHistory holds what the earlier polls of the double-sign check have observed.
+type pollHistory struct {
+	grew   bool // the chain has produced a block since the first poll
 	halted bool
-	// gone is the height at which a validator was first seen without a pod.
-	gone map[int]int64
+	// podGoneAt is the height at which each validator was first seen without a pod, by ordinal.
+	podGoneAt map[int]int64
 }
 
-// toSilence is how many blocks are left until a signature is plan.Silence old.
-func toSilence(signed, now int64) int { return int(signed + plan.Silence - now) }
+// blocksUntilSilent returns the number of blocks until a signature is plan.Silence blocks old.
+func blocksUntilSilent(signed, now int64) int { return int(signed + plan.Silence - now) }
 
-// mayStart refuses to start a second process for a key that signs elsewhere, and
-// returns what a validator without a pod must wait for; empty if nothing.
-// On a halted chain no key signs: its validators must come back for it to resume.
-func mayStart(ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, seen sightings) (waiting string, err error) {
-	var fresh []census.Validator
+// mayStart refuses to start a second process for a key that is signing elsewhere. It returns what a validator
+// without a pod must wait for, or "" if all may start. On a halted chain no key signs, and the validators must start
+// for the chain to resume.
+func mayStart(
+	ctx context.Context, s *step.Session, c *census.Census, pods roster.Ordinals, history pollHistory,
+) (waiting string, err error) {
+	var starting []census.Validator
 	for _, v := range c.Validators {
 		if v.Elsewhere() && network.Entry(s.Network, v.Ordinal).RemoteSigner {
-			continue // its pod gets no key, and another network signs with that one
+			continue // its pod gets no private key, and another network signs with that key
 		}
-		// A pod that lingers stays as it is, so no process starts.
+		// A surplus pod that the StatefulSet controller has not deleted yet keeps running, so no new process starts.
 		if pods.Has(v.Ordinal) && !c.Units.Each[v.Ordinal].Asked && !c.Units.Lingers(v.Ordinal) {
 			if v.Pod != nil {
 				return fmt.Sprintf("the old pod of %s to terminate, so that no second process starts with its key", c.Title(v.Ordinal)), nil
 			}
-			if seen.gone[v.Ordinal] == 0 {
-				seen.gone[v.Ordinal] = c.Height
+			if history.podGoneAt[v.Ordinal] == 0 {
+				history.podGoneAt[v.Ordinal] = c.Height
 			}
-			fresh = append(fresh, v)
+			starting = append(starting, v)
 		}
 	}
-	if len(fresh) == 0 {
+	if len(starting) == 0 {
 		return "", nil
 	}
 	if len(c.Commits) == 0 {
 		return "", fault.New(fault.Transient, "the chain has no commit yet to check for signatures").
 			Hint("%s after the chain has produced a few blocks", remedy.CommandAgain)
 	}
-	to := c.Commits[len(c.Commits)-1].Height
-	commits, err := s.Recent(ctx, c, to, plan.Silence)
+	lastHeight := c.Commits[len(c.Commits)-1].Height
+	commits, err := s.Recent(ctx, c, lastHeight, plan.Silence)
 	if err != nil {
 		return "", err
 	}
-	if n := int64(len(commits)); n < min(plan.Silence, to) && !seen.halted {
+	if n := int64(len(commits)); n < min(plan.Silence, lastHeight) && !history.halted {
 		return fmt.Sprintf("%d blocks to check for signatures: the nodes have %d, starting at height %d%s",
-			plan.Silence, n, to-n+1, c.Takes(int(plan.Silence-n))), nil
+			plan.Silence, n, lastHeight-n+1, c.Takes(int(plan.Silence-n))), nil
 	}
-	return checkSilence(c, fresh, commits, seen)
+	return checkSilence(c, starting, commits, history)
 }
 
-// checkSilence is mayStart for the recent commits.
-func checkSilence(c *census.Census, fresh []census.Validator, commits []chain.Commit, seen sightings) (waiting string, err error) {
-	to := c.Commits[len(c.Commits)-1].Height
-	for _, v := range fresh {
+// checkSilence searches the recent commits for votes of the starting validators. Its results are those of mayStart.
+func checkSilence(c *census.Census, starting []census.Validator, commits []chain.Commit, history pollHistory) (waiting string, err error) {
+	lastHeight := c.Commits[len(c.Commits)-1].Height
+	for _, v := range starting {
 		title := c.Title(v.Ordinal)
-		for _, k := range slices.Backward(commits) {
-			if !k.Voted(v.Identity.Address) {
+		for _, commit := range slices.Backward(commits) {
+			if !commit.Voted(v.Identity.Address) {
 				continue
 			}
-			switch gone := seen.gone[v.Ordinal]; {
-			case seen.halted && c.Units.Order.IsRetired(v.Ordinal): // the higher pods of its StatefulSet need it, and it is not staked
+			switch podGoneAt := history.podGoneAt[v.Ordinal]; {
+			case history.halted && c.Units.Order.IsRetired(v.Ordinal): // not staked, and the higher pods of its StatefulSet need its pod
 			case v.Member == nil: // it signed while it was in the set, and cannot sign now
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d%s",
-					title, plan.Silence, k.Height, to, c.Takes(toSilence(k.Height, to))), nil
-			case seen.halted:
-			case !seen.grew:
+					title, plan.Silence, commit.Height, lastHeight, c.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
+			case history.halted:
+			case !history.grew:
 				return fmt.Sprintf("a block after height %d; without one, the chain is halted and %s may start", c.Height, title), nil
-			case k.Height <= gone+plan.MaxLate: // while its own pod still ran
+			case commit.Height <= podGoneAt+plan.MaxLate: // while its own pod still ran
 				return fmt.Sprintf("the key of %s to sign nothing for %d blocks: it signed block %d of %d; its pod has been gone since block %d%s",
-					title, plan.Silence, k.Height, to, gone, c.Takes(toSilence(k.Height, to))), nil
+					title, plan.Silence, commit.Height, lastHeight, podGoneAt, c.Takes(blocksUntilSilent(commit.Height, lastHeight))), nil
 			default:
 				return "", fault.New(fault.Refused, "the key %s of %s signed block %d, although %s is not running here: starting it would double-sign",
-					v.Identity.Address, title, k.Height, title).
-					Hint("%s, wait %d blocks, and %s", remedy.StopSigner.As("stop the other process that uses the key"), plan.Silence, remedy.CommandAgain)
+					v.Identity.Address, title, commit.Height, title).
+					Hint("%s, wait %d blocks, and %s", remedy.StopSigner.As("stop the other process that uses the key"), plan.Silence,
+						remedy.CommandAgain)
 			}
 		}
 	}

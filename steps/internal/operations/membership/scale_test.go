@@ -90,7 +90,7 @@ func TestMayStartWaitsForTheOldPod(t *testing.T) {
 	t.Parallel()
 	c := five(census.Validator{Pod: &corev1.Pod{}})
 	c.Units = asked(4)
-	waiting, err := mayStart(t.Context(), nil, c, first(t, 5), sightings{gone: map[int]int64{}})
+	waiting, err := mayStart(t.Context(), nil, c, first(t, 5), pollHistory{podGoneAt: map[int]int64{}})
 	require.NoError(t, err)
 	require.Contains(t, waiting, "the old pod of validator-4 to terminate")
 }
@@ -99,7 +99,7 @@ func TestMayStartNeedsCommitsToJudgeBy(t *testing.T) {
 	t.Parallel()
 	c := five(census.Validator{})
 	c.Units = asked(4)
-	_, err := mayStart(t.Context(), nil, c, first(t, 5), sightings{gone: map[int]int64{}})
+	_, err := mayStart(t.Context(), nil, c, first(t, 5), pollHistory{podGoneAt: map[int]int64{}})
 	require.Equal(t, fault.Transient, fault.CodeOf(err), "a chain at its first block: %v", err)
 }
 
@@ -127,7 +127,7 @@ func (a signed) Commits(_ context.Context, _ chain.Endpoint, from, to int64) (ou
 func TestMayStart(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		at, gone       int64 // heights of the signature, and of the pod's end (100 if not given)
+		at, podGoneAt  int64 // heights of the signature, and of the pod's end (100 if not given)
 		member         *chain.Member
 		stands, halted bool
 		forNil         bool // the signature is a vote for no block
@@ -138,8 +138,8 @@ func TestMayStart(t *testing.T) {
 		"a key that signed and left is waited for":                {at: 81, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 81 of 99"},
 		"a key that signed 20 blocks ago may start":               {at: 79},
 		"a member that signed while its pod ran is waited for":    {at: 98, member: &chain.Member{}, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99; its pod has been gone since block 100"},
-		"a key that signs elsewhere and is in the set is refused": {at: 98, gone: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
-		"a vote for no block is a sign of life, too":              {at: 98, forNil: true, gone: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
+		"a key that signs elsewhere and is in the set is refused": {at: 98, podGoneAt: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
+		"a vote for no block is a sign of life, too":              {at: 98, forNil: true, podGoneAt: 95, member: &chain.Member{}, refuse: "signed block 98, although validator-4 is not running here"},
 		"whether a chain is halted takes a while to tell":         {at: 98, member: &chain.Member{}, stands: true, waits: "a block after height 100; without one, the chain is halted and validator-4 may start"},
 		"a validator of a halted chain comes back":                {at: 98, member: &chain.Member{}, stands: true, halted: true},
 		"one that has left doesn't, halted or not":                {at: 98, stands: true, halted: true, waits: "the key of validator-4 to sign nothing for 20 blocks: it signed block 98 of 99"},
@@ -153,9 +153,9 @@ func TestMayStart(t *testing.T) {
 			n := &v1alpha1.ValidatorNetwork{}
 			a := signed{at: c.at, none: c.forNil}
 			s := &step.Session{Taker: census.Taker{Network: n, Adapter: a}}
-			look := sightings{grew: !c.stands, halted: c.halted, gone: map[int]int64{}}
-			if c.gone > 0 {
-				look.gone[4] = c.gone
+			look := pollHistory{grew: !c.stands, halted: c.halted, podGoneAt: map[int]int64{}}
+			if c.podGoneAt > 0 {
+				look.podGoneAt[4] = c.podGoneAt
 			}
 			waiting, err := mayStart(t.Context(), s, found, first(t, 5), look)
 			if c.refuse != "" {

@@ -12,10 +12,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// examineStakes checks the profiles of the validators that a plan creates, so that a mistake shows
-// before their nodes have synced. It adds the delegations of those that leave to the plan.
+// examineStakes checks the description and commission of each validator that a plan creates, so that a mistake is
+// reported before the node has synced. It also adds the delegations of the leaving validators to the plan.
 func examineStakes(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan) error {
-	if c.Halted() { // no stake moves, and nothing may delay the return of missing pods
+	if c.Halted() { // no transaction is possible, and nothing may delay the start of missing pods
 		return nil
 	}
 	for _, change := range p.Changes {
@@ -44,7 +44,8 @@ func checkProfile(ctx context.Context, s *step.Session, ordinal int) error {
 		return a.CheckProfile(ctx, moniker, profile)
 	}
 	if profile != (chain.Profile{}) {
-		return fault.New(fault.Config, "the %s adapter cannot set the description or commission of %s", s.Network.Spec.Chain.Adapter, s.Order.Title(ordinal)).
+		return fault.New(fault.Config, "the %s adapter cannot set the description or commission of %s",
+			s.Network.Spec.Chain.Adapter, s.Order.Title(ordinal)).
 			Hint("keep only name, operator and moniker in its entry of spec.stake.validators")
 	}
 	return nil

@@ -26,7 +26,7 @@ func refuseWithoutSync(ctx context.Context, s *step.Session, c *census.Census) e
 	if applied < 0 || s.Network.Annotations[ownSyncAnnotation] == "true" {
 		return nil
 	}
-	// The pod of a staked validator may always come back: it has a volume.
+	// A staked validator already has a volume with chain data, so its pod may always start again.
 	joins := slices.ContainsFunc(s.Wanted.Without(c.Units.Asked()), func(o int) bool {
 		v := c.Get(o)
 		return v == nil || !v.Staked()
@@ -51,9 +51,9 @@ func refuseWithoutSync(ctx context.Context, s *step.Session, c *census.Census) e
 		return refusal.Because("the pods run neither rollcall-node, which state-syncs from the other nodes, nor cosmovisor").
 			Hint("if a start script runs Cosmovisor, set spec.workload.cosmovisor to true; %s", otherwise)
 	}
-	var none *fault.Error
-	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, ready), &none) {
-		return refusal.Because("%w", none.Err).Hint("%s; %s", none.Advice, otherwise)
+	var noSnapshots *fault.Error
+	if errors.As(nodepod.RequireSnapshots(ctx, s.Clients, ready), &noSnapshots) {
+		return refusal.Because("%w", noSnapshots.Err).Hint("%s; %s", noSnapshots.Advice, otherwise)
 	}
 	s.Log.Info("the chain was upgraded, so new nodes use state sync; they may wait for the next snapshot", "upgrade", u.Name)
 	return nil
