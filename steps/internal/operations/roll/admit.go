@@ -23,13 +23,14 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// admitRestarts refuses a roll shortly before an upgrade, and a restart that the gate would refuse. It
-// returns the transitions that the roll would record now.
+// admitRestarts refuses a rolling restart shortly before an upgrade, and any restart that fails the safety checks of
+// package gate. It returns the transitions (the status records of the restarts) that the run would write now, by
+// ordinal.
 func admitRestarts(
 	ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, change plan.HaltHeightChange,
 ) (map[int]*v1alpha1.Transition, error) {
-	left := r.Left(c)
-	if len(left) == 0 {
+	remaining := r.Left(c)
+	if len(remaining) == 0 {
 		return nil, nil
 	}
 	planned, err := upgrade.RefuseNear(ctx, s, c)
@@ -39,13 +40,13 @@ func admitRestarts(
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseFailedMigration(s, c, r, left); err != nil {
+	if err := refuseFailedMigration(s, c, r, remaining); err != nil {
 		return nil, err
 	}
 	var checks []func() error
 	var mutex sync.Mutex
 	transitions := map[int]*v1alpha1.Transition{}
-	for _, o := range slices.DeleteFunc(left, func(o int) bool { return c.Get(o) == nil }) {
+	for _, o := range slices.DeleteFunc(remaining, func(o int) bool { return c.Get(o) == nil }) {
 		checks = append(checks, func() error {
 			t, err := gate.PlanRestart(ctx, s, c, *c.Get(o), gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback, Planned: planned})
 			mutex.Lock()
@@ -57,23 +58,28 @@ func admitRestarts(
 	return transitions, s.Overlap(checks...)
 }
 
-// refuseFailedMigration refuses to try an irreversible change again without --no-rollback, after it has
-// failed in a StatefulSet. The consent of the first request would cost one validator after another.
-func refuseFailedMigration(s *step.Session, c *census.Census, r plan.Rolling, left roster.Ordinals) error {
+// refuseFailedMigration refuses to retry an irreversible pod template without --no-rollback, after it has failed in
+// a StatefulSet. If the flag of the first request still counted, each retry would break another validator.
+func refuseFailedMigration(s *step.Session, c *census.Census, r plan.Rolling, remaining roster.Ordinals) error {
 	facts := rollout.Of(s.Network, c.Units)
-	for _, o := range left {
-		if r.Fresh && !r.NoRollback && facts.Irreversible(o) && facts.FailedBefore(o) && facts.Base(o) != c.Units.Each[o].Template {
+	for _, o := range remaining {
+		failedIrreversibly := r.Fresh && !r.NoRollback &&
+			facts.Irreversible(o) && facts.FailedBefore(o)
+		if failedIrreversibly && facts.Base(o) != c.Units.Each[o].Template {
 			return fault.New(fault.Refused, "a validator did not sign with the pod template, which was requested with --no-rollback").
 				Hint("%s, then run: %s; to try the same template again without a rollback, run: %s",
-					remedy.FixTemplate.As("fix the pod template"), remedy.Roll(s.Common.Names...), remedy.Roll(s.Common.Names...).With(operation.ParamNoRollback, true))
+					remedy.FixTemplate.As("fix the pod template"), remedy.Roll(s.Common.Names...),
+					remedy.Roll(s.Common.Names...).With(operation.ParamNoRollback, true))
 		}
 	}
 	return nil
 }
 
-// preview adds the warnings and the trial to a plan. A dry run also gets the checks that a run makes
-// right before its first restart.
-func preview(ctx context.Context, pace *pace, g *restart.Runner, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
+// preview adds warnings to a plan, and the time for which each new pod must stay ready. In a dry run it also makes
+// the checks that a real run makes right before its first restart.
+func preview(
+	ctx context.Context, pace *pace, g *restart.Runner, c *census.Census, p *plan.Plan, transitions map[int]*v1alpha1.Transition,
+) error {
 	s := pace.s
 	if s.Common.Resume || len(p.Changes) == 0 {
 		return nil

@@ -13,11 +13,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// FinishRestart proves the restarts of an earlier run, or rolls them back. It drops a restart whose
-// pod that run has not deleted: the checks that the chain can spare the pod are out of date.
+// FinishRestart completes the restarts that an earlier run has recorded: it waits for the validators to sign, or
+// rolls them back. It drops a restart whose pod that run has not deleted, because the quorum checks are out of date.
 func FinishRestart(ctx context.Context, _ *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	var started roster.Ordinals
-	// That run may have left OnDelete, under which a lost pod has got the template instead.
+	// The earlier run may have left the update strategy OnDelete. A pod that was lost since then has the new
+	// template, so it is verified together with the batch.
 	if g.Last != nil {
 		var err error
 		if started, err = g.ExtendTrial(ctx, g.Last, batch); err != nil {
@@ -45,7 +46,8 @@ func FinishRollback(ctx context.Context, _ *step.Session, g *restart.Runner, bat
 	return g.RollBack(ctx, u, batch, errors.New("an earlier run found that the new pod did not sign"))
 }
 
-// startHeldBack creates the pods of plan.HeldBack in a run of reconcile, before a stalled transition ends that run.
+// startHeldBack creates the pods that a StatefulSet with OrderedReady does not recreate while a lower pod is
+// unready. A run of reconcile does this first, because a restart that cannot continue would end the run.
 func startHeldBack(ctx context.Context, s *step.Session) error {
 	if !s.Common.Resume || s.Held == nil || s.Order.Named() {
 		return nil

@@ -15,15 +15,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// withoutUnfitFollowers returns a roll of all nodes without the followers that would hold up the others, and a warning
-// for each. A roll of nothing else keeps them, and so reports their refusal or failure.
-func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange) (_ plan.Rolling, warnings []remedy.Advice) {
-	left := r.Left(c)
-	followers := roster.FollowersAmong(left)
+// withoutUnfitFollowers removes from a roll of all nodes the followers (nodes without a validator, such as sentries)
+// whose restart would block the others. It returns a warning for each. If only such followers are left, it keeps
+// them, so that the run reports their refusal or failure.
+func withoutUnfitFollowers(
+	ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, halt plan.HaltHeightChange,
+) (_ plan.Rolling, warnings []remedy.Advice) {
+	remaining := r.Left(c)
+	followers := roster.FollowersAmong(remaining)
 	if len(followers) == 0 {
 		return r, nil
 	}
-	if s.ReadMesh(ctx, c); len(s.Common.Names) > 0 {
+	s.ReadMesh(ctx, c)
+	if len(s.Common.Names) > 0 {
 		return r, nil
 	}
 	var unfit roster.Ordinals
@@ -36,15 +40,17 @@ func withoutUnfitFollowers(ctx context.Context, s *step.Session, g *gate.Gate, c
 			unfit, warnings = append(unfit, o), append(warnings, remedy.New("%s is left out: %s", c.Title(o), why))
 		}
 	}
-	if len(unfit) == len(left) {
+	if len(unfit) == len(remaining) {
 		return r, nil
 	}
-	if r.Ordinals = r.Ordinals.Without(unfit); r.Fresh {
+	r.Ordinals = r.Ordinals.Without(unfit)
+	if r.Fresh {
 		r.Template = c.Units.Templates(r.Ordinals)
 	}
 	return r, warnings
 }
 
+// whyUnfit returns why a follower is left out of the roll, or remedy.None if it can be restarted.
 func whyUnfit(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Census, r plan.Rolling, ordinal int) remedy.Advice {
 	v, byName := c.Get(ordinal), remedy.Roll(s.Order.Name(ordinal))
 	t, err := gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: r.Fresh, NoRollback: r.NoRollback})
@@ -60,7 +66,8 @@ func whyUnfit(ctx context.Context, s *step.Session, g *gate.Gate, c *census.Cens
 		return step.Advice(err)
 	case h.State == census.Down && !c.Halted():
 		return remedy.New("%s; to restart it, run: %s", h.Message, byName)
-	// A validator's failure counts for the followers' templates too, and so does its next trial.
+	// If a validator's template has failed, the followers' templates count as failed too. The validator's next
+	// attempt tests them as well, so only a failure of the follower alone excludes it.
 	case r.Fresh && facts.FailedBefore(ordinal) && !facts.FailedBefore(roster.WithoutFollowers(r.Ordinals)...):
 		return remedy.New("its pod template has failed; to try it again, run: %s", byName)
 	}

@@ -18,12 +18,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// refuseTooSlow ends a roll whose restarts have turned out too slow to bring a halt height to every
-// node, while the way back is still the shorter one. The templates are recorded as failed, because
-// reconcile knows only the estimate and would continue. It removes the setting instead.
+// refuseTooSlow ends a roll whose restarts are too slow to give every node the halt height in time. It does so only
+// while more than half of the nodes lack the setting, so that reverting is faster than continuing. It records the
+// templates as failed, which makes reconcile remove the setting. Reconcile has only an estimate of the restart time,
+// and would otherwise continue.
 func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 	height := plan.NextHaltHeight(r.s.Network, c.Height)
-	if height == 0 || !r.Fresh || len(r.times) == 0 || c.Interval <= 0 || control.Disabled("halt-height-pace") {
+	if height == 0 || !r.Fresh || len(r.restartCount) == 0 {
+		return nil
+	}
+	if c.Interval <= 0 || control.Disabled("halt-height-pace") {
 		return nil
 	}
 	var templates []string
@@ -32,19 +36,21 @@ func (r *roller) refuseTooSlow(ctx context.Context, c *census.Census) error {
 			templates = append(templates, unit.Template)
 		}
 	}
-	each := r.gate.RestartBlocks(c) + int64(census.ProofBlocks(r.s.Network))
-	if 2*len(templates) <= len(c.Units.Pods()) || int64(len(templates))*each <= height-c.Height {
+	blocksPerRestart := r.gate.RestartBlocks(c) + int64(census.ProofBlocks(r.s.Network))
+	if 2*len(templates) <= len(c.Units.Pods()) || int64(len(templates))*blocksPerRestart <= height-c.Height {
 		return nil
 	}
 	if err := r.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.FailRollout(n, templates...) }); err != nil {
 		return err
 	}
-	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s", height, plan.Count(len(templates), "more validator"), census.Blocks(int(each), c.Interval)).
-		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s", edit.Network(r.s.Network))
+	return fault.New(fault.Refused, "halt height %d cannot reach %s in time: a restart takes %s",
+		height, plan.Count(len(templates), "more validator"), census.Blocks(int(blocksPerRestart), c.Interval)).
+		Hint("reconcile removes the setting; raise spec.safety.restartSeconds, and choose a later height in spec.upgrades: %s",
+			edit.Network(r.s.Network))
 }
 
-// refuseUnconfirmed ends a roll whose restarted node does not confirm its halt height. A roll that brings the
-// setting to further nodes also ends for the restarts of an earlier run, which may have been killed before this check.
+// refuseUnconfirmed ends a roll if a restarted node does not confirm its halt height. A roll that gives the setting
+// to more nodes also checks the restarts of an earlier run, which may have been killed before this check.
 func (r *roller) refuseUnconfirmed(ctx context.Context, c *census.Census) error {
 	height := plan.NextHaltHeight(r.s.Network, c.Height)
 	if height == 0 || c.Halted() {
@@ -54,22 +60,27 @@ func (r *roller) refuseUnconfirmed(ctx context.Context, c *census.Census) error 
 	lacks := func(o int) bool { return workload.HaltHeight(workload.NodeContainer(u.Each[o].Pod)) != height }
 	spreads := r.Fresh && slices.ContainsFunc(left, func(o int) bool { return u.Each[o].HaltHeight == height && lacks(o) })
 	nodes := slices.DeleteFunc(u.AskedNodes().Without(left), func(o int) bool {
-		return lacks(o) || r.confirmed[u.Each[o].Pod.UID] || !workload.Ready(u.Each[o].Pod) || !spreads && r.times[o] == 0
+		if lacks(o) || r.confirmed[u.Each[o].Pod.UID] || !workload.Ready(u.Each[o].Pod) {
+			return true
+		}
+		return !spreads && r.restartCount[o] == 0
 	})
 	ignored, failed := r.s.ConfirmHaltHeights(ctx, u, nodes)
 	if err := upgrade.RefuseIgnored(r.s.Network, u, height, ignored); err != nil {
 		return err
 	}
 	for _, o := range nodes {
-		if r.confirmed[u.Each[o].Pod.UID] = failed[o] == nil; failed[o] != nil && r.times[o] > 0 {
+		r.confirmed[u.Each[o].Pod.UID] = failed[o] == nil
+		if failed[o] != nil && r.restartCount[o] > 0 {
 			return fault.New(fault.Transient, "%s has not confirmed halt height %d yet", c.Title(o), height).Because("%w", failed[o])
 		}
 	}
 	return nil
 }
 
-// haltHeightPods returns the validators that a run restarts for a change of the halt height. A removal
-// leaves those that the gate refuses to the next run, which reports them: each node that keeps the setting stops.
+// haltHeightPods returns the validators that a run restarts to change the halt height. A removal is urgent, because
+// each node that keeps the setting will stop. It therefore skips the validators whose restart is refused, and the
+// next run reports them.
 func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt plan.HaltHeightChange) roster.Ordinals {
 	if !halt.Removes() {
 		return halt.Pods
@@ -79,7 +90,7 @@ func haltHeightPods(ctx context.Context, s *step.Session, c *census.Census, halt
 		if v := c.Get(o); v != nil {
 			_, err = gate.PlanRestart(ctx, s, c, *v, gate.Intent{Fresh: true})
 		}
-		// The restart of a node that fails anyway would discredit the template for the others.
+		// Restarting a node that fails for another reason would mark the template as failed for all nodes.
 		return fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || plan.FailsOtherwise(c.Units.Each[o].Pod)
 	})
 	if len(admitted) == 0 {

@@ -21,13 +21,15 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// pace decides the batches and the trials of a roll, for its plan and for its run.
+// pace chooses the batches of a roll, and the trial of each restart: the time for which the new pod must stay ready
+// before the roll continues. The plan and the run use the same rules.
 type pace struct {
 	plan.Pace
 	s *step.Session
-	// changes has the edit that each node's restart brings, and passed the nodes whose trials count for others.
+	// changes identifies the edit of the pod spec that each node's restart deploys, by ordinal.
 	changes map[int]string
-	passed  roster.Ordinals
+	// passed are the nodes whose successful trial also counts for other nodes with the same edit.
+	passed roster.Ordinals
 }
 
 func newPace(ctx context.Context, s *step.Session, atOnce operation.AtOnce) *pace {
@@ -38,7 +40,8 @@ func newPace(ctx context.Context, s *step.Session, atOnce operation.AtOnce) *pac
 	return &pace{Pace: plan.Pace{AtOnce: atOnce, DataUnknown: dataUnknown}, s: s, changes: map[int]string{}}
 }
 
-// setTrial sets how long a node's new pod must stay ready. Followers have other templates than validators, and so a trial of their own.
+// setTrial sets how long a node's new pod must stay ready. Followers (nodes without a validator) have other
+// templates than validators, so they get a separate trial.
 func (p *pace) setTrial(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	u, node := c.Units, v.Ordinal
 	first := !p.Tried
@@ -57,7 +60,7 @@ func (p *pace) setTrial(ctx context.Context, c *census.Census, v census.Validato
 	return nil
 }
 
-// pass notes a batch that has returned.
+// pass records that the nodes of a batch have restarted successfully.
 func (p *pace) pass(batch []census.Validator) {
 	p.Pass(batch)
 	for _, v := range batch {
@@ -67,7 +70,8 @@ func (p *pace) pass(batch []census.Validator) {
 	}
 }
 
-// changeOf identifies the edit of the pod spec that a restart brings; empty if it is unknown, or outside the spec.
+// changeOf returns a key for the edit of the pod spec that a restart deploys. The key is empty if the edit is
+// unknown, or does not affect the spec.
 func (p *pace) changeOf(ctx context.Context, u *workload.Units, node int, t *v1alpha1.Transition) string {
 	from, fromErr := p.s.Checks(u).Template(ctx, node, t.FromRevision)
 	to, toErr := p.s.Checks(u).Template(ctx, node, t.ToRevision)
@@ -80,8 +84,8 @@ func (p *pace) changeOf(ctx context.Context, u *workload.Units, node int, t *v1a
 	return ""
 }
 
-// changedLines counts the lines that an edit adds to a spec, and as negative those that it removes. The names that
-// differ between StatefulSets cancel out.
+// changedLines compares two specs as YAML. It returns how often each line was added (positive) or removed
+// (negative). Names that differ between StatefulSets occur in both specs, and so do not appear in the result.
 func changedLines(from, to corev1.PodSpec) map[string]int {
 	counts := map[string]int{}
 	for sign, spec := range map[int]corev1.PodSpec{-1: from, 1: to} {
@@ -94,7 +98,7 @@ func changedLines(from, to corev1.PodSpec) map[string]int {
 	return counts
 }
 
-// preview adds the trials of its batches to a plan.
+// preview adds the trial times of the first and the later batches to a plan.
 func (p *pace) preview(ctx context.Context, c *census.Census, planned *plan.Plan, transitions map[int]*v1alpha1.Transition) error {
 	batches := planned.Batches
 	if len(batches) == 0 { // the run first waits for an unavailable validator

@@ -43,7 +43,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		return step.Result{}, err
 	}
 	before.Rolling = earlierRoll(s, before)
-	continued := s.Common.Resume || before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
+	isRetry := before.Rolling != nil && before.Rolling.Run == s.Common.RunUID
+	continued := s.Common.Resume || isRetry
 	if continued && reverted != nil {
 		return step.Result{}, reverted
 	}
@@ -55,7 +56,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	if err != nil {
 		return step.Result{}, err
 	}
-	r := rolling(s, c, request, before)
+	r := chooseRestarts(s, c, request, before)
 	if s.Common.Resume && len(halt.Pods) > 0 { // spec.upgrades is the request for this roll
 		r = plan.StartRoll(s.Network, c, s.Wanted, haltHeightPods(ctx, s, c, halt), nil)
 		r.Run = s.Common.RunUID
@@ -63,8 +64,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	r.AllowPause = s.MayPause()
 	r, leftOut := withoutUnfitFollowers(ctx, s, gate.New(s, opts.Patience), c, r, halt)
 	if (continued || reverted != nil) && repeatsFailure(s, c, r) {
-		return step.Result{}, cmp.Or[error](reverted, fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
-			Hint("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll()))
+		return step.Result{}, cmp.Or[error](reverted,
+			fault.New(fault.TimedOut, "a validator did not sign with the pod template, so the roll is not continued").
+				Hint("%s, then run: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll()))
 	}
 	if err := cmp.Or(refuseRetry(s, c, before.Rolling), refuseLaterTemplate(ctx, s, c, r, before.Rolling)); err != nil {
 		return step.Result{}, err
@@ -83,7 +85,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 		return step.Result{}, err
 	}
 	p.Warnings = append(p.Warnings, leftOut...)
-	if err := refuseStraggler(s, c); err != nil {
+	if err := refuseOutdatedPod(s, c); err != nil {
 		p.Warnings = append(p.Warnings, step.Advice(err))
 	}
 	p.Predict(c.Placement())
@@ -91,7 +93,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, request R
 	return planning.Accept(ctx, s, p)
 }
 
-// earlierRoll returns the recorded roll that a run may continue. The watcher plans each new roll from the facts.
+// earlierRoll returns the recorded roll that a run may continue. The watcher (the Deployment that runs reconcile)
+// plans each new roll from the observed state, so it gets nil unless it resumes a roll.
 func earlierRoll(s *step.Session, recorded plan.Plan) *plan.Rolling {
 	if s.InWatcher() && !s.Common.Resume {
 		return nil
@@ -104,7 +107,8 @@ func repeatsFailure(s *step.Session, c *census.Census, r plan.Rolling) bool {
 	return r.Fresh && rollout.Of(s.Network, c.Units).FailedBefore(r.Left(c)...) && !control.Disabled("failed-revisions")
 }
 
-// observedCensus returns a census in which the revisions are those of the StatefulSets' current specs.
+// observedCensus returns a snapshot of the pods, the nodes and the chain. It first waits until the StatefulSet
+// controller has observed the current specs, so that the revisions are up to date.
 func observedCensus(ctx context.Context, s *step.Session, opts planning.Options) (*census.Census, error) {
 	if c, err := planning.Census(ctx, s); err != nil || !c.Units.Unobserved() {
 		return c, err
@@ -115,7 +119,7 @@ func observedCensus(ctx context.Context, s *step.Session, opts planning.Options)
 	return planning.Census(ctx, s)
 }
 
-// refuseRetry checks the plan that an earlier pod of this run has recorded, if there is one.
+// refuseRetry checks the plan that an earlier attempt of this run has recorded, if there is one.
 func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error {
 	if earlier == nil || earlier.Run != s.Common.RunUID {
 		return nil
@@ -124,7 +128,7 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 	if templateChanged && !s.Common.Resume && !control.Disabled("retry-keeps-template") {
 		return changedSincePlan()
 	}
-	// That pod may have been killed before it could report this.
+	// The earlier attempt may have been killed before it could report a failed restart.
 	for _, o := range earlier.Ordinals.Without(earlier.Left(c)) {
 		if err := gate.RejectedSettings(c.Units, o); err != nil {
 			return err
@@ -138,13 +142,16 @@ func refuseRetry(s *step.Session, c *census.Census, earlier *plan.Rolling) error
 	return nil
 }
 
-// refuseLaterTemplate checks the template of a retried run whose plan another run has replaced meanwhile.
+// refuseLaterTemplate refuses a retried run if the pod template was written after its first attempt. It applies when
+// another run has overwritten the recorded plan, so that refuseRetry cannot compare the templates.
 func refuseLaterTemplate(ctx context.Context, s *step.Session, c *census.Census, r plan.Rolling, earlier *plan.Rolling) error {
 	attempt := slices.IndexFunc(s.Network.Status.History, func(op v1alpha1.Operation) bool {
 		return op.Run.UID == s.Common.RunUID && op.StartedAt != nil
 	})
 	retried := attempt >= 0 && s.Network.Status.LastOperation != nil && s.Network.Status.LastOperation.Retries > 0
-	if !retried || !r.Fresh || s.Common.Repair || earlier != nil && earlier.Run == s.Common.RunUID {
+	hasOwnPlan := earlier != nil && earlier.Run == s.Common.RunUID
+	needsCheck := retried && r.Fresh && !s.Common.Repair
+	if !needsCheck || hasOwnPlan {
 		return nil
 	}
 	checked := map[string]bool{}
@@ -170,17 +177,21 @@ func changedSincePlan() error {
 		Hint("to deploy the changed template, run: %s", remedy.Roll())
 }
 
-// rolling decides which validators this run restarts.
-func rolling(s *step.Session, c *census.Census, request Request, before plan.Plan) (r plan.Rolling) {
-	names, b := s.Common.Names, before.Rolling
+// chooseRestarts decides which validators this run restarts.
+func chooseRestarts(s *step.Session, c *census.Census, request Request, before plan.Plan) (r plan.Rolling) {
+	names, earlier := s.Common.Names, before.Rolling
 	reportsOnly := s.Network.Spec.Drift.Policy == v1alpha1.DriftReport && !s.Network.Spec.Drift.Rolls()
+	nothingRecorded := earlier == nil && before.Asked == nil
+	templateChanged := func() bool {
+		return earlier != nil && earlier.Fresh && earlier.Template != c.Units.Templates(earlier.Ordinals)
+	}
 	switch resume := s.Common.Resume; {
-	case resume && (reportsOnly || b == nil && before.Asked == nil):
-		// Only transitions were left.
-	case resume && b != nil && b.Fresh && b.Template != c.Units.Templates(b.Ordinals):
-		// No user has asked for the template that is there now.
-	case b != nil && (resume || b.Run == s.Common.RunUID):
-		r = b.Rest(c) // another pod of this run may have restarted some already
+	case resume && (reportsOnly || nothingRecorded):
+	// The run only finishes the restarts that are already recorded.
+	case resume && templateChanged():
+	// No user has requested the current template.
+	case earlier != nil && (resume || earlier.Run == s.Common.RunUID):
+		r = earlier.Rest(c) // an earlier attempt may have restarted some validators
 		if resume {
 			r.Resumptions++
 		}
@@ -193,7 +204,7 @@ func rolling(s *step.Session, c *census.Census, request Request, before plan.Pla
 			o, _ := s.Order.Ordinal(name) // Session.Choose has checked the name
 			named = named.And(roster.Ordinals{o})
 		}
-		r = plan.StartRoll(s.Network, c, s.Wanted, named, b)
+		r = plan.StartRoll(s.Network, c, s.Wanted, named, earlier)
 		r.NoRollback = request.NoRollback
 	}
 	r.Run = s.Common.RunUID

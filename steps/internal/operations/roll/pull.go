@@ -13,9 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// pullImages makes the Kubernetes nodes pull the images of the whole roll, so that no validator misses blocks
-// during a download. It does so once, before the first batch with a working node, and refuses the roll if a
-// pull fails. If it has waited, the batch must be chosen again.
+// pullImages makes the Kubernetes nodes pull the images of the whole roll, so that no validator misses blocks during
+// a download. It does so once, before the first batch that stops a working node, and refuses the roll if a pull
+// fails. If waited is true, the caller must choose the batch again.
 func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transition) (waited bool, _ error) {
 	c := r.gate.Last
 	works := func(o int) bool { return gate.Works(c, c.Units, o) }
@@ -27,7 +27,9 @@ func (r *roller) pullImages(ctx context.Context, batch map[int]*v1alpha1.Transit
 	var restarts []restartcheck.Restart
 	for _, o := range r.Left(c) {
 		target := facts.Target(o, rollout.Request{Fresh: r.Fresh, NoRollback: r.NoRollback})
-		t := &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, FromRevision: target.From, ToRevision: target.Run, NoRollback: target.NoRollback}
+		t := &v1alpha1.Transition{
+			Kind: v1alpha1.TransitionRestart, FromRevision: target.From, ToRevision: target.Run, NoRollback: target.NoRollback,
+		}
 		restarts = append(restarts, gate.RestartOf(o, t))
 	}
 	result, err := r.gate.PullImages(ctx, c.Units, restarts, imagepull.AllImages, r.gate.Patience.ReadyTimeout)

@@ -13,11 +13,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// errRedial marks a batch that is no part of the roll: the next validator of the roll is its only
-// connection to the others.
+// errRedial marks an extra batch. It restarts a validator whose only peer is the next validator of the roll, so that
+// the restarted node dials more peers first.
 var errRedial = errors.New("a dependent validator restarts first")
 
-// keepRevision returns the transition that restarts a validator without the roll's template.
+// keepRevision plans the restart of a validator with its current pod template instead of the new one.
 func (r *roller) keepRevision(ctx context.Context, c *census.Census, v census.Validator) (map[int]*v1alpha1.Transition, error) {
 	t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{})
 	return map[int]*v1alpha1.Transition{v.Ordinal: t}, err
@@ -34,22 +34,23 @@ func (r *roller) redial(ctx context.Context, batch map[int]*v1alpha1.Transition)
 	return err
 }
 
-// futileRolls is after how many failed or interrupted attempts reconcile leaves the redials to a user.
-const futileRolls = 3
+// maxFailedRolls is the number of failed or interrupted rolls after which reconcile stops restarting nodes to redial.
+const maxFailedRolls = 3
 
-// maxRedials is how often this run may restart a dependent validator. Where the settings name no other
-// peer, each of reconcile's attempts would only cost that validator more blocks. The removal of a halt height is worth them.
+// maxRedials returns how often this run may restart a validator so that it dials its peers again. If the node's
+// settings name no other peer, each attempt of reconcile would only cost the validator more blocks. The removal of a
+// halt height is worth that cost.
 func (r *roller) maxRedials(c *census.Census) int {
 	failed := r.Resumptions
 	for i, op := range network.Operations(r.s.Network) {
-		if op.Type != operation.Roll || i > 2*futileRolls { // a run that only proves the last redial may follow each attempt
+		if op.Type != operation.Roll || i > 2*maxFailedRolls { // each attempt may be followed by a run that only verifies its last redial
 			break
 		}
 		if op.Phase == v1alpha1.OperationFailed {
 			failed++
 		}
 	}
-	if r.s.Common.Repair && failed >= futileRolls && !plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Removes() {
+	if r.s.Common.Repair && failed >= maxFailedRolls && !plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Removes() {
 		return 0
 	}
 	return restart.MaxRedials

@@ -1,4 +1,8 @@
-// Package roll admits, plans, carries out and finishes the restart of validators on a running chain.
+// Package roll checks, plans, executes and finishes a rolling restart of validators.
+//
+// Before each batch it takes a census: a snapshot of the pods, the nodes and the chain. Each restart is recorded in
+// the status as a transition, and ends with a proof: new blocks that the validator has signed. A trial is the
+// additional time for which a pod with a new template must stay ready.
 package roll
 
 import (
@@ -37,7 +41,7 @@ type Limits struct {
 func Run(ctx context.Context, s *step.Session, g *restart.Runner, p plan.Rolling, limits Limits) (step.Result, error) {
 	r := roller{
 		s: s, limits: limits, gate: g, Rolling: p, pace: newPace(ctx, s, limits.AtOnce),
-		times: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{},
+		restartCount: map[int]int{}, redialed: map[int]int{}, confirmed: map[types.UID]bool{},
 	}
 	return r.run(ctx)
 }
@@ -48,7 +52,8 @@ func Result(restarted int, g *restart.Runner) step.Result {
 	if g.Last != nil && len(g.Last.Further) > 0 {
 		noun = "node"
 	}
-	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s", plan.Count(restarted, noun), g.Gap.Round(100*time.Millisecond))
+	msg := fmt.Sprintf("%s restarted and signing again; longest gap between blocks %s",
+		plan.Count(restarted, noun), g.Gap.Round(100*time.Millisecond))
 	return step.Result{Message: msg, Outputs: map[string]string{"restarted": strconv.Itoa(restarted)}}
 }
 
@@ -59,12 +64,12 @@ type roller struct {
 	gate   *restart.Runner
 	pace   *pace
 	plan.Rolling
-	times    map[int]int     // how often this run has restarted a validator
-	redialed map[int]int     // how often it has restarted a validator only so that its node dials its peers again
-	signed   roster.Ordinals // those that this run has seen sign
-	jailed   []string        // restarted validators that cannot sign until they are unjailed
-	pulled   bool            // the images were pulled in advance
-	halted   bool            // the last batch was chosen on a halted chain
+	restartCount map[int]int     // how often this run has restarted each validator, by ordinal
+	redialed     map[int]int     // how often it has restarted a validator only so that its node dials its peers again
+	signed       roster.Ordinals // the validators that this run has seen sign
+	jailed       []string        // restarted validators that cannot sign until they are unjailed
+	pulled       bool            // the images were pulled in advance
+	halted       bool            // the last batch was chosen on a halted chain
 
 	confirmed map[types.UID]bool // the pods whose node has confirmed its halt height
 }
@@ -77,7 +82,8 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	for {
 		batch, nodes, err := r.next(ctx)
 		if errors.Is(err, errRedial) {
-			if err = r.redial(ctx, batch); err == nil {
+			err = r.redial(ctx, batch)
+			if err == nil {
 				continue
 			}
 		}
@@ -95,19 +101,20 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 			}
 		}
 		for o := range batch {
-			r.times[o]++
+			r.restartCount[o]++
 		}
 		var more restart.MoreRestarts
 		if r.halted {
-			more = r.failedSince
+			more = r.planNewlyFailed
 		}
 		skipped, err := r.gate.Restart(ctx, batch, more)
 		if err != nil {
 			return step.Result{}, err
 		}
 		for _, o := range skipped {
-			if r.times[o]--; r.times[o] == 0 {
-				delete(r.times, o)
+			r.restartCount[o]--
+			if r.restartCount[o] == 0 {
+				delete(r.restartCount, o)
 			}
 		}
 		warnings.relay(ctx, r.s, r.gate.Last.Units, batch)
@@ -116,12 +123,12 @@ func (r *roller) run(ctx context.Context) (step.Result, error) {
 	if err := r.gate.Settle(ctx); err != nil {
 		return r.result(), err
 	}
-	return r.result(), refuseStraggler(r.s, r.gate.Last)
+	return r.result(), refuseOutdatedPod(r.s, r.gate.Last)
 }
 
-// refuseStraggler denies the success of a user's roll of the whole network if a pod has to keep its revision. The
-// other pods are restarted first, because they may need the template urgently. Reconcile reports that pod as drift.
-func refuseStraggler(s *step.Session, c *census.Census) error {
+// refuseOutdatedPod fails a user's roll of the whole network if a pod had to keep its old revision. It runs last,
+// because the other pods may need the new template urgently. Reconcile reports such a pod as drift instead.
+func refuseOutdatedPod(s *step.Session, c *census.Census) error {
 	wholeNetwork := s.Common.Operation == operation.Roll && len(s.Common.Names) == 0
 	if !wholeNetwork || s.Common.Resume || s.ByReconcile() {
 		return nil
@@ -130,7 +137,7 @@ func refuseStraggler(s *step.Session, c *census.Census) error {
 }
 
 func (r *roller) result() step.Result {
-	restarted := len(r.times)
+	restarted := len(r.restartCount)
 	res := Result(restarted, r.gate)
 	if slices.ContainsFunc(r.Ordinals, roster.IsFollower) {
 		res.Message = fmt.Sprintf("%s restarted and working again; longest gap between blocks %s",
@@ -142,15 +149,17 @@ func (r *roller) result() step.Result {
 	return res
 }
 
-// attempts is how often one run restarts a validator at most.
-const attempts = 3
+// maxRestarts is the maximum number of times that one run restarts a validator.
+const maxRestarts = 3
 
-// proofLife is how long a proof shows that the chain runs. The repair of a cut-off may follow the proof.
-const proofLife = 5 * time.Second
+// proofValidity is how long the proof of a restart counts as evidence that the chain is running. It expires because the
+// run may reconnect a node after the proof, which takes time.
+const proofValidity = 5 * time.Second
 
-// next waits until validators may be restarted, and returns them with their transitions; none when all are done.
+// next waits until a batch of validators may be restarted, and returns their transitions and nodes. The batch is
+// empty when the roll is complete.
 func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, nodes []census.Validator, err error) {
-	t := &turn{roller: r, afterProof: len(r.times) > 0 && time.Since(r.gate.Last.Taken) < proofLife}
+	t := &batchWait{roller: r, afterProof: len(r.restartCount) > 0 && time.Since(r.gate.Last.Taken) < proofValidity}
 	if r.gate.Last == nil {
 		t.first = r.s.PassedHeight(time.Now())
 	}
@@ -161,25 +170,25 @@ func (r *roller) next(ctx context.Context) (batch map[int]*v1alpha1.Transition, 
 	return t.batch, t.nodes, err
 }
 
-// turn is one wait for the next batch.
-type turn struct {
+// batchWait holds the state of the wait for the next batch.
+type batchWait struct {
 	*roller
-	first   int64 // the height of the plan, or at the first poll
+	first   int64 // the height of the plan, or else the height at the first poll
 	batch   map[int]*v1alpha1.Transition
-	nodes   []census.Validator // of the batch
+	nodes   []census.Validator // the nodes of the batch
 	redials bool               // the batch only reconnects a node
 	// afterProof is true if the proof of the previous restart has just seen blocks.
 	afterProof bool
 }
 
-func (t *turn) census(ctx context.Context) (*census.Census, error) {
+func (t *batchWait) census(ctx context.Context) (*census.Census, error) {
 	if t.afterProof && t.first == 0 {
 		return t.gate.DecideAfterProof(ctx)
 	}
 	return t.gate.Decide(ctx)
 }
 
-func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
+func (t *batchWait) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
 	c, err := t.census(ctx)
 	if err != nil {
 		return step.Outcome{}, err
@@ -194,26 +203,28 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err
 	if t.first == 0 {
 		t.first = c.Height
 	}
-	left := t.Left(c).And(t.fellSilent(c))
+	remaining := t.Left(c).And(t.fellSilent(c))
 	t.halted = c.Halted() || pulse.HaltSuspected()
-	moves := t.afterProof || c.Height > t.first || pulse.Idle() || control.Disabled("restart-quorum")
+	chainAdvances := t.afterProof || c.Height > t.first ||
+		pulse.Idle() || control.Disabled("restart-quorum")
+	removesHaltHeight := func() bool { return c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes() }
 	var chosen []census.Validator
 	var refusal error
 	switch {
-	case len(left) == 0:
+	case len(remaining) == 0:
 		t.batch = nil
-		return step.DoneUnless(t.refuseEnd(c)), nil
+		return step.DoneUnless(t.checkAllSigning(c)), nil
 	case t.templateChanged(c):
 		return step.Outcome{}, t.refuseTemplate(ctx)
-	case t.halted && t.s.Common.Resume && !(c.Halted() && plan.PendingHaltHeight(t.s.Network, c, t.s.Wanted).Removes()):
+	case t.halted && t.s.Common.Resume && !removesHaltHeight():
 		return step.Outcome{}, fault.New(fault.Refused, "the chain is halted at height %d, so the roll is not continued", c.Height).
 			Hint("find the cause with: %s", remedy.Doctor())
 	case t.halted:
-		chosen, refusal = t.chooseWhileHalted(c, left)
-	case !moves:
+		chosen, refusal = t.chooseWhileHalted(c, remaining)
+	case !chainAdvances:
 		return step.Waitingf("a block after height %d", c.Height), nil
 	default:
-		chosen, refusal = t.choose(ctx, c, left)
+		chosen, refusal = t.choose(ctx, c, remaining)
 	}
 	if err := t.refuseScaledAway(c); err != nil && refusal != nil {
 		return step.Outcome{}, err
@@ -221,10 +232,10 @@ func (t *turn) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err
 	return t.admit(ctx, pulse, c, chosen, refusal)
 }
 
-// refuseToContinue checks what has happened since the previous restarts.
+// refuseToContinue ends the roll if a validator was jailed, a restarted pod has failed, or a halt height is at risk.
 func (r *roller) refuseToContinue(ctx context.Context, c *census.Census) error {
 	err := r.refuseJailed(c)
-	if err == nil && r.hasTime(c) {
+	if err == nil && r.hasTimeForTrials(c) {
 		err = r.gate.RecheckTrials(ctx, c)
 	}
 	if err == nil {
@@ -236,19 +247,22 @@ func (r *roller) refuseToContinue(ctx context.Context, c *census.Census) error {
 	return r.refuseTooSlow(ctx, c)
 }
 
-// hasTime reports whether the roll can afford trials: it neither resumes a chain, nor must end before a halt height.
-func (r *roller) hasTime(c *census.Census) bool {
+// hasTimeForTrials reports whether the roll can wait for trials: the chain is not halted, and no halt height is pending.
+func (r *roller) hasTimeForTrials(c *census.Census) bool {
 	return !r.halted && !c.Halted() && plan.PendingHaltHeight(r.s.Network, c, r.s.Wanted).Empty()
 }
 
-// admit makes the batch from the chosen validators, or from a node that must reconnect before them. refusal is why
-// no validator was chosen.
-func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator, refusal error) (_ step.Outcome, err error) {
+// admit sets the batch to the chosen validators, or to a node that must reconnect to its peers first. refusal is the
+// reason why no validator was chosen, if any.
+func (t *batchWait) admit(
+	ctx context.Context, pulse *step.Pulse, c *census.Census, chosen []census.Validator, refusal error,
+) (_ step.Outcome, err error) {
 	if v := t.mayResume(c, chosen); v != nil && !pulse.Idle() {
 		return step.Waiting(c.Title(v.Ordinal) + " to sign again after the previous restart").WithProgress(true), nil
 	}
 	dependent := plan.Redial(t.s.Network, c, refusal, t.redialed, t.maxRedials(c))
-	switch t.redials = dependent != nil; {
+	t.redials = dependent != nil
+	switch {
 	case t.redials && restart.FreshAddresses(c.Units, t.s.Now(), dependent.Ordinal):
 		missing := "DNS caches to expire, before " + c.Title(dependent.Ordinal) + " is restarted to connect to more peers"
 		return step.Waiting(missing).WithProgress(true), nil
@@ -272,8 +286,9 @@ func (t *turn) admit(ctx context.Context, pulse *step.Pulse, c *census.Census, c
 	return step.DoneUnless(refusal), nil
 }
 
-// failedSince returns the transitions of the roll's other validators whose pods have become unready.
-func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition, error) {
+// planNewlyFailed returns transitions for the roll's remaining validators whose pods have become unready. On a halted
+// chain, they are added to the batch in progress.
+func (r *roller) planNewlyFailed(ctx context.Context) (map[int]*v1alpha1.Transition, error) {
 	batch := map[int]*v1alpha1.Transition{}
 	c, err := r.gate.Census(ctx)
 	if fault.Is(err, fault.Transient) {
@@ -282,21 +297,21 @@ func (r *roller) failedSince(ctx context.Context) (map[int]*v1alpha1.Transition,
 	if err != nil || c.Units.Unobserved() || r.templateChanged(c) {
 		return batch, err
 	}
-	left := slices.DeleteFunc(r.Left(c), func(o int) bool { return r.times[o] > 0 })
-	chosen, _ := plan.RestartsWhileHalted(c, left) // it refuses only an empty batch
+	remaining := slices.DeleteFunc(r.Left(c), func(o int) bool { return r.restartCount[o] > 0 })
+	chosen, _ := plan.RestartsWhileHalted(c, remaining) // it refuses only an empty batch
 	batch, err = r.transitions(ctx, c, chosen)
 	for o := range batch {
-		r.times[o]++
+		r.restartCount[o]++
 	}
 	return batch, err
 }
 
 // choose returns the next batch on a running chain.
-func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
-	if atOnce := r.pace.Size(c, left); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
+func (r *roller) choose(ctx context.Context, c *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
+	if atOnce := r.pace.Size(c, remaining); atOnce > 1 && plan.NeedsZones(r.s.Network, atOnce) {
 		r.s.ReadZones(ctx, c)
 	}
-	batch, waitFor, err := r.pace.Next(r.s.Network, c.Confirmed(), r.Rolling, left)
+	batch, waitFor, err := r.pace.Next(r.s.Network, c.Confirmed(), r.Rolling, remaining)
 	if waitFor != "" {
 		return nil, fault.New(fault.Refused, "no validator was restarted: timed out waiting for %s", waitFor).
 			Hint("find the cause with %s; to restart the unavailable validator, run: %s", remedy.Status(), remedy.Roll("NAME"))
@@ -304,13 +319,13 @@ func (r *roller) choose(ctx context.Context, c *census.Census, left roster.Ordin
 	return batch, err
 }
 
-// chooseWhileHalted returns the next batch on a halted chain. A node that is just starting may end the
-// halt, and a new template then gets a trial with all checks.
-func (r *roller) chooseWhileHalted(c *census.Census, left roster.Ordinals) ([]census.Validator, error) {
-	if len(r.times) > 0 { // a halt in the middle of a roll is no reason to give all sentries an untried template
-		left = roster.WithoutFollowers(left)
+// chooseWhileHalted returns the next batch on a halted chain. It refuses if all candidates are still starting: they
+// may end the halt, and the new template can then be rolled out with all checks.
+func (r *roller) chooseWhileHalted(c *census.Census, remaining roster.Ordinals) ([]census.Validator, error) {
+	if len(r.restartCount) > 0 { // a halt in the middle of a roll is no reason to give all sentries an untried template
+		remaining = roster.WithoutFollowers(remaining)
 	}
-	batch, err := plan.RestartsWhileHalted(c, left)
+	batch, err := plan.RestartsWhileHalted(c, remaining)
 	failing := func(v census.Validator) bool { return !gate.Returning(c, v.Pod, plan.RestartTime(r.s.Network)) }
 	if err != nil || slices.ContainsFunc(batch, failing) {
 		return batch, err
@@ -319,18 +334,18 @@ func (r *roller) chooseWhileHalted(c *census.Census, left roster.Ordinals) ([]ce
 		Hint("follow the start with %s, then %s", remedy.Status(), remedy.CommandAgain)
 }
 
-// transitions returns what the restart of each validator is to bring.
+// transitions plans the restart of each chosen validator.
 func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []census.Validator) (map[int]*v1alpha1.Transition, error) {
 	batch := map[int]*v1alpha1.Transition{}
 	for _, v := range chosen {
-		if r.times[v.Ordinal] >= attempts {
+		if r.restartCount[v.Ordinal] >= maxRestarts {
 			return nil, fault.New(fault.Refused, "%s was recreated without the current pod template %d times: %s resets the StatefulSet's update strategy",
-				c.Title(v.Ordinal), attempts, c.Units.Each[v.Ordinal].OtherWriter()).
+				c.Title(v.Ordinal), maxRestarts, c.Units.Each[v.Ordinal].OtherWriter()).
 				Hint("set this in its manifest: updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 1000}}; if a GitOps tool self-heals, %s; then run: %s",
 					hazard.SelfHealAdvice, remedy.Roll())
 		}
 		t, err := gate.PlanRestart(ctx, r.s, c, v, gate.Intent{Fresh: r.Fresh && r.Ordinals.Has(v.Ordinal), NoRollback: r.NoRollback})
-		if err == nil && r.hasTime(c) {
+		if err == nil && r.hasTimeForTrials(c) {
 			err = r.pace.setTrial(ctx, c, v, t)
 		}
 		if err != nil {
@@ -345,13 +360,13 @@ func (r *roller) transitions(ctx context.Context, c *census.Census, chosen []cen
 	return batch, nil
 }
 
-// refuseEnd returns why a roll that has restarted every validator is no success yet.
-func (r *roller) refuseEnd(c *census.Census) error {
-	switch quiet := r.quiet(c); {
-	case quiet != "" && r.halted:
+// checkAllSigning fails a roll that has restarted every validator if a validator is not signing.
+func (r *roller) checkAllSigning(c *census.Census) error {
+	switch firstNotSigning := r.firstNotSigning(c); {
+	case firstNotSigning != "" && r.halted:
 		return fault.New(fault.TimedOut, "the chain is halted at height %d", c.Height).Hint("find the cause with: %s", remedy.Doctor())
-	case quiet != "":
-		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", quiet).
+	case firstNotSigning != "":
+		return fault.New(fault.TimedOut, "%s stopped signing after other validators were restarted", firstNotSigning).
 			Hint("%s; to restart it, run: %s", remedy.FixNode.As("check its node's log for peer connections"), remedy.Roll("NAME"))
 	}
 	return nil

@@ -17,7 +17,8 @@ import (
 // each warning is logged for the first node only.
 type settingsWarnings map[remedy.Advice]bool
 
-// relay logs the unknown settings that rollcall-node reports in the pods of a restarted batch.
+// relay logs the unknown configuration keys that rollcall-node, the wrapper of the chain binary, has reported in the
+// pods of a restarted batch.
 func (logged settingsWarnings) relay(ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition) {
 	for _, o := range slices.Sorted(maps.Keys(batch)) {
 		pod := u.Each[o].Pod

@@ -24,7 +24,7 @@ func bystander() (*roller, *census.Census) {
 		Commits:    []chain.Commit{{Votes: votes}, {Votes: votes}, {Votes: votes}},
 		Validators: []census.Validator{{Ordinal: 4, Identity: chain.Identity{Address: "E"}, Member: &chain.Member{}, Node: &chain.Node{}}},
 	}
-	r := &roller{s: &step.Session{Wanted: roster.Ordinals{0, 4}}, Rolling: plan.Rolling{Fresh: true}, times: map[int]int{0: 1}}
+	r := &roller{s: &step.Session{Wanted: roster.Ordinals{0, 4}}, Rolling: plan.Rolling{Fresh: true}, restartCount: map[int]int{0: 1}}
 	r.noteSigning(c)
 	votes["E"] = chain.Absent
 	return r, c
@@ -34,9 +34,9 @@ func TestARestartedValidatorThatStopsSigningIsRestartedAgain(t *testing.T) {
 	t.Parallel()
 	r, c := bystander()
 	require.Empty(t, r.fellSilent(c), "this run has not restarted it")
-	r.times[4] = 1
+	r.restartCount[4] = 1
 	require.Equal(t, roster.Ordinals{4}, r.fellSilent(c))
-	r.times[4] = attempts
+	r.restartCount[4] = maxRestarts
 	require.Empty(t, r.fellSilent(c), "no attempt is left")
 }
 
@@ -73,22 +73,22 @@ func TestARollDoesNotWaitForAPodThatWasScaledAway(t *testing.T) {
 func TestARollWaitsBrieflyForASilentValidatorWithPeers(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change func(*turn, *census.Census)
+		change func(*batchWait, *census.Census)
 		waits  bool
 	}{
-		"right after a restart":      {func(*turn, *census.Census) {}, true},
-		"the last block of the wait": {func(_ *turn, c *census.Census) { c.Height += resumeBlocks - 1 }, true},
-		"the wait is over":           {func(_ *turn, c *census.Census) { c.Height += resumeBlocks }, false},
-		"the validator signs":        {func(_ *turn, c *census.Census) { c.Commits[2].Votes["E"] = chain.ForBlock }, false},
-		"the node has no peer":       {func(_ *turn, c *census.Census) { c.Validators[0].Node.Peers = 0 }, false},
-		"the node does not respond":  {func(_ *turn, c *census.Census) { c.Validators[0].Node = nil }, false},
-		"outside the consensus set":  {func(_ *turn, c *census.Census) { c.Validators[0].Member = nil }, false},
-		"no previous restart":        {func(next *turn, _ *census.Census) { next.afterProof = false }, false},
-		"the chain is halted":        {func(next *turn, _ *census.Census) { next.halted = true }, false},
+		"right after a restart":      {func(*batchWait, *census.Census) {}, true},
+		"the last block of the wait": {func(_ *batchWait, c *census.Census) { c.Height += resumeBlocks - 1 }, true},
+		"the wait is over":           {func(_ *batchWait, c *census.Census) { c.Height += resumeBlocks }, false},
+		"the validator signs":        {func(_ *batchWait, c *census.Census) { c.Commits[2].Votes["E"] = chain.ForBlock }, false},
+		"the node has no peer":       {func(_ *batchWait, c *census.Census) { c.Validators[0].Node.Peers = 0 }, false},
+		"the node does not respond":  {func(_ *batchWait, c *census.Census) { c.Validators[0].Node = nil }, false},
+		"outside the consensus set":  {func(_ *batchWait, c *census.Census) { c.Validators[0].Member = nil }, false},
+		"no previous restart":        {func(next *batchWait, _ *census.Census) { next.afterProof = false }, false},
+		"the chain is halted":        {func(next *batchWait, _ *census.Census) { next.halted = true }, false},
 	} {
 		r, found := bystander()
 		found.Height, found.Validators[0].Node.Peers = 100, 1
-		next := &turn{roller: r, afterProof: true, first: found.Height}
+		next := &batchWait{roller: r, afterProof: true, first: found.Height}
 		c.change(next, found)
 		require.Equal(t, c.waits, next.mayResume(found, found.Validators) != nil, name)
 	}
