@@ -13,10 +13,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// Plan plans the return of one jailed validator.
+// Plan plans the unjailing of one validator.
 func Plan(ctx context.Context, s *step.Session) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
-		return step.Result{}, fault.New(fault.Config, "unjail takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+		return step.Result{}, fault.New(fault.Config, "unjail takes exactly one validator, not %d", len(s.Common.Names)).
+			Hint("name one validator")
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
 	c, err := planning.Census(ctx, s)

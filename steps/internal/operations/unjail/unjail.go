@@ -1,4 +1,4 @@
-// Package unjail admits, plans and carries out the return of a jailed validator.
+// Package unjail checks, plans and executes the unjailing of a validator.
 package unjail
 
 import (
@@ -48,8 +48,8 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 	if len(batch) > 0 {
 		_, failed, err := staking.SendBatch(ctx, s, batch, staking.Move{
 			Reason: "Unjailed", Done: "unjailed", Note: staking.NoteJoined,
-			Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-				return x.Unjail(ctx, k, plan.Displacing(before, v.Record.Power))
+			Send: func(ctx context.Context, sender *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+				return sender.Unjail(ctx, k, plan.Displacing(before, v.Record.Power))
 			},
 		})
 		if err := errors.Join(fault.ByOrdinal(failed), err); err != nil {
@@ -66,6 +66,8 @@ func Validator(ctx context.Context, s *step.Session, ordinal int, limits Limits)
 	return message, nil
 }
 
+// pick selects the validator for an unjail transaction if it is jailed, and reports what that must wait for. c is a
+// snapshot of the pods, the nodes and the chain.
 func pick(c *census.Census, ordinal int) staking.Pick {
 	v := c.Get(ordinal)
 	// A node that fell behind before the jailing still reports its validator as bonded.
@@ -81,10 +83,11 @@ func pick(c *census.Census, ordinal int) staking.Pick {
 	return p
 }
 
-// effectBlocks is more blocks than any node needs to show the effect of an included transaction.
+// effectBlocks is an upper bound on the blocks that a node needs to show the effect of an included transaction.
 const effectBlocks = 4
 
-// prove waits until the validator has signed enough blocks in a row above a height.
+// prove waits until the validator has signed enough consecutive blocks above a height. It returns a description of
+// that evidence.
 func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit step.Limit) (proof string, err error) {
 	need, title := census.ProofBlocks(s.Network), s.Order.Title(ordinal)
 	var first int64
@@ -126,6 +129,7 @@ func prove(ctx context.Context, s *step.Session, ordinal int, above int64, limit
 	return proof, err
 }
 
+// refuseOutside returns the error for a validator that has not joined the consensus set after its unjailing.
 func refuseOutside(c *census.Census, v *census.Validator) error {
 	if v.Record.Status == chain.Waiting {
 		return fault.New(fault.TimedOut, "%s is no longer jailed, but does not sign", c.Title(v.Ordinal)).
