@@ -19,9 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// changeOnChain has the chain take the new key of a Rotate transition, and returns once the old
-// key has signed its last block. limit bounds the wait for that block. With a remote signer it
-// also waits until a user has swapped the signers.
+// changeOnChain registers the new key of a pending rotation with the chain, and returns once the old key has signed
+// its last block. limit bounds the wait for that block. With a remote signer it also waits until a user has swapped
+// the signers.
 func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, limit step.Limit) (message string, err error) {
 	t, title := rot.Pending(ordinal), rot.s.Order.Title(ordinal)
 	message = fmt.Sprintf("the chain has consensus key %s for %s", t.ToKey, title)
@@ -45,15 +45,15 @@ func (rot *rotation) changeOnChain(ctx context.Context, ordinal int, limit step.
 	if err := rot.noteRotated(ctx, ordinal); err != nil {
 		return "", err
 	}
-	// A node with a key of its own does not listen for a signer until it is restarted.
+	// A node with a local key does not listen for a remote signer until it is restarted.
 	if t.RemoteSigner && network.Entry(rot.s.Network, ordinal).RemoteSigner {
 		err = rot.awaitSwap(ctx, ordinal)
 	}
 	return message, err
 }
 
-// noteRotated records that the chain has the new key. The validator's outage starts here, however
-// long the run has waited before, so its deadline is computed again.
+// noteRotated records that the chain has the new key. The validator starts to miss blocks only now, however long the
+// run has waited, so the height at which it would be jailed is computed again.
 func (rot *rotation) noteRotated(ctx context.Context, ordinal int) error {
 	t := rot.Pending(ordinal)
 	if t.JailHeight > 0 {
@@ -87,7 +87,7 @@ func (rot *rotation) jailWindow(ctx context.Context, ordinal int) (height, block
 	return r.Height, min(withNew, withOld), errors.Join(errRecord, errNew, errOld)
 }
 
-// rotated reports whether the chain is known to have the transition's new key.
+// rotated reports whether the chain is known to have the rotation's new key.
 func (rot *rotation) rotated(ctx context.Context, ordinal int) bool {
 	e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
 	if e.Address == t.ToKey {
@@ -102,39 +102,49 @@ func (rot *rotation) rotated(ctx context.Context, ordinal int) bool {
 func (rot *rotation) runsNewKey(ctx context.Context, ordinal int) bool {
 	t := rot.Pending(ordinal)
 	u, err := rot.s.Workload.List(ctx)
-	if err != nil || t.RemoteSigner || gate.Untouched(u.Each[ordinal], t) || control.Disabled("rotation-after-a-lost-pod") {
+	if err != nil || t.RemoteSigner {
+		return false
+	}
+	if gate.Untouched(u.Each[ordinal], t) || control.Disabled("rotation-after-a-lost-pod") {
 		return false
 	}
 	node, responds := rot.NodesOf(ctx, nil, roster.Ordinals{ordinal})[ordinal]
 	return responds && node.Address == t.ToKey
 }
 
-// inFlight is how many blocks a transaction that an earlier release has sent, and not recorded, may
-// take to show in the record.
-const inFlight = 10
+// unrecordedTxBlocks is the number of blocks to wait for a transaction that an earlier release of Rollcall may have sent
+// without recording it.
+const unrecordedTxBlocks = 10
 
-// send sends the transaction. It drops the transition if the key stays as it is.
+// send sends the rotation transaction. If the key is not going to change, it removes the pending rotation from the
+// status.
 func (rot *rotation) send(ctx context.Context, ordinal int) (chain.Receipt, error) {
 	t := rot.Pending(ordinal)
-	_, ok := rot.s.Adapter.(chain.Rotator)
+	_, canRotate := rot.s.Adapter.(chain.Rotator)
 	key, remote, err := admission.SecretKey(ctx, rot.s, ordinal)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if !ok || key != t.ToKey || remote != t.RemoteSigner ||
-		rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline) { // no user is there to swap the signers, or to sign
+	secretChanged := key != t.ToKey || remote != t.RemoteSigner
+	// No user attends a rotation that an earlier run has left, so nothing can be signed offline and no signer is
+	// swapped.
+	lacksUser := rot.Inherited && (t.RemoteSigner || rot.s.Network.Spec.Keys.Offline)
+	if !canRotate || secretChanged || lacksUser {
 		return chain.Receipt{}, rot.abandon(ctx, ordinal)
 	}
+	// The quorum check is pointless once the validator has stopped signing with the old key.
 	moot := func(ctx context.Context) bool { return rot.rotated(ctx, ordinal) || rot.runsNewKey(ctx, ordinal) }
 	if err := rot.AwaitSpare(ctx, ordinal, moot); err != nil {
 		return chain.Receipt{}, err
 	}
 	r, err := transact(ctx, rot.s, ordinal)
-	if fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) || fault.Is(err, fault.SignatureRequired) {
-		if abandoned := rot.abandon(ctx, ordinal); abandoned != nil || rot.Pending(ordinal) == nil {
-			return r, errors.Join(err, abandoned)
+	rejected := fault.Is(err, fault.Chain) || fault.Is(err, fault.Refused) ||
+		fault.Is(err, fault.Config) || fault.Is(err, fault.SignatureRequired)
+	if rejected {
+		if abandonErr := rot.abandon(ctx, ordinal); abandonErr != nil || rot.Pending(ordinal) == nil {
+			return r, errors.Join(err, abandonErr)
 		}
-		return r, nil // refused because an earlier transaction was effective
+		return r, nil // rejected because an earlier transaction has already rotated the key
 	}
 	return r, err
 }
@@ -153,19 +163,19 @@ func transact(ctx context.Context, s *step.Session, ordinal int) (chain.Receipt,
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	x := staking.NewSender(s, ordinal)
-	r, err := x.Transact(ctx, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
+	sender := staking.NewSender(s, ordinal)
+	r, err := sender.Transact(ctx, k, v1alpha1.TxRotate, func(origin chain.Origin) (chain.Receipt, error) {
 		return rotator.Rotate(ctx, chain.UnstakeRequest{Keys: k, Origin: origin})
 	})
-	// A transaction that stays in the roster is settled by the next run, and must not delay the restart.
-	if err := x.Close(ctx, func(*v1alpha1.ValidatorNetwork) bool { return false }); err != nil {
+	// If the transaction stays recorded as pending, the next run settles it. That must not delay the restart.
+	if err := sender.Close(ctx, func(*v1alpha1.ValidatorNetwork) bool { return false }); err != nil {
 		s.Log.Warn("cannot record the outcome of the transaction", "validator", s.ID(ordinal), "error", err)
 	}
 	return r, err
 }
 
-// abandon drops the transition unless a transaction of an interrupted run takes effect.
-// The transition stalls while such a transaction is pending.
+// abandon removes the pending rotation from the status, unless a transaction of an interrupted run takes effect.
+// While such a transaction is pending, the rotation is marked as stalled.
 func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 	if err := staking.AwaitTx(ctx, rot.s, ordinal); err != nil {
 		return err
@@ -174,14 +184,15 @@ func (rot *rotation) abandon(ctx context.Context, ordinal int) error {
 		return rot.Stall(ctx, roster.Ordinals{ordinal}, staking.RefusePending(rot.s, ordinal))
 	}
 	var rotated bool
-	limit := step.Limit{Blocks: 2 * inFlight, Floor: time.Minute}
+	limit := step.Limit{Blocks: 2 * unrecordedTxBlocks, Floor: time.Minute}
 	err := rot.s.WaitBlocks(ctx, "a rotation that may have been sent",
 		limit, rot.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 			e, t := network.Entry(rot.s.Network, ordinal), rot.Pending(ordinal)
 			r, err := rot.s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address})
 			rotated = r.Address == t.ToKey
-			done := err == nil && (rotated || pulse.Blocks() >= inFlight || pulse.Idle())
-			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", inFlight)), err
+			done := err == nil &&
+				(rotated || pulse.Blocks() >= unrecordedTxBlocks || pulse.Idle())
+			return step.DoneIf(done, fmt.Sprintf("%d blocks without it", unrecordedTxBlocks)), err
 		})
 	if err != nil || rotated {
 		return err

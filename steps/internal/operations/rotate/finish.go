@@ -10,7 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// lastBlockLimit is the default of the step's rotateTimeout, for a rotation that another run finishes.
+// lastBlockLimit bounds the wait for the old key's last block when a later run finishes the rotation. It equals the
+// default of the step's rotateTimeout.
 var lastBlockLimit = step.Limit{Blocks: 10, Floor: time.Minute}
 
 // Finish continues the rotation of an earlier run.

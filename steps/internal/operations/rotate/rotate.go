@@ -1,4 +1,4 @@
-// Package rotate admits, plans, carries out and finishes the change of a validator's consensus key.
+// Package rotate checks, plans, executes and finishes the rotation of a validator's consensus key.
 package rotate
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// rotation carries out the Rotate transitions of one run.
+// rotation executes the key rotations of one run. Each is recorded in the ValidatorNetwork's status as a transition
+// of the kind Rotate, so that a later run can finish it.
 type rotation struct {
 	*restart.Runner
 	s *step.Session
@@ -33,13 +34,14 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 		return step.Result{Message: "the plan has no key to rotate"}, nil
 	}
 	o, rot := p.Subject(s.Order), &rotation{restart.New(s, patience), s}
-	// No transition is recorded yet: the validator signs with its old key until the signature arrives.
+	// With offline signing, no transition is recorded yet: the validator keeps its old key until the user supplies
+	// the signed transaction.
 	if s.Network.Spec.Keys.Offline && s.Common.SignedTx.Validator == "" && network.Transition(s.Network, o) == nil {
 		if _, err := transact(ctx, s, o); err != nil {
 			return step.Result{}, err
 		}
 	}
-	t, err := intend(ctx, s, rot.Runner, o, p.Key)
+	t, err := planTransition(ctx, s, rot.Runner, o, p.Key)
 	if err == nil {
 		err = rot.Begin(ctx, map[int]*v1alpha1.Transition{o: t})
 	}
@@ -54,8 +56,8 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, last
 	return step.Result{Message: msg, Outputs: map[string]string{"key": p.Key}}, err
 }
 
-// intend returns the transition of the rotation: a new one, or the one that an earlier run left.
-func intend(ctx context.Context, s *step.Session, g *restart.Runner, ordinal int, key string) (*v1alpha1.Transition, error) {
+// planTransition returns the transition of the rotation: a new one, or the one that an earlier run left.
+func planTransition(ctx context.Context, s *step.Session, g *restart.Runner, ordinal int, key string) (*v1alpha1.Transition, error) {
 	if t := network.Transition(s.Network, ordinal); t != nil && t.Kind == v1alpha1.TransitionRotate && t.ToKey == key {
 		if t.Stalled != "" { // its deadline has passed
 			t.Stalled, t.JailHeight = "", 0
