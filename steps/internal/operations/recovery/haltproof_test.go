@@ -85,9 +85,9 @@ func TestANewPodMayStillEndAHalt(t *testing.T) {
 			require.NoError(t, err)
 			p := &haltProof{recovery: &recovery{s: s}}
 			time.Sleep(c.limit - time.Second)
-			require.Contains(t, p.starting(u), "validator-1")
+			require.Contains(t, p.describeStartingPod(u), "validator-1")
 			time.Sleep(time.Second)
-			require.Empty(t, p.starting(u))
+			require.Empty(t, p.describeStartingPod(u))
 		})
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// startMissing starts the pods of the members that have none, and returns them.
+// startMissing starts the missing pods of the network's validators, and returns their ordinals.
 func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
 	u, err := r.s.Workload.List(ctx)
 	if err != nil {
@@ -31,15 +31,15 @@ func (r *recovery) startMissing(ctx context.Context) (roster.Ordinals, error) {
 	return missing, err
 }
 
-// RequireHalt returns an error unless the chain is proven to be halted. It needs no census.
+// RequireHalt returns an error unless the chain is proven to be halted. It works even if no node responds.
 func RequireHalt(ctx context.Context, s *step.Session) error {
-	r := &recovery{restart.New(s, readiness.Patience{}), s} // the proof has its own limits
+	r := &recovery{restart.New(s, readiness.Patience{}), s} // proveHalt has its own timeout
 	_, err := r.proveHalt(ctx)
 	return err
 }
 
-// RestoreMembers starts the missing pods of a network whose remaining nodes are too few for a
-// census, as after the recreation of a StatefulSet. It returns once a census is possible.
+// RestoreMembers starts the missing pods of a network that has too few nodes left to observe the chain, for example
+// after a StatefulSet was recreated. It returns once a synced node responds.
 func RestoreMembers(ctx context.Context, s *step.Session, p readiness.Patience) error {
 	r := &recovery{restart.New(s, p), s}
 	if _, err := r.proveHalt(ctx); err != nil {

@@ -28,18 +28,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// maxImage is the CRD's limit.
+// maxImage is the CRD's limit for the length of an image reference.
 const maxImage = 512
 
-// Plan proves that the chain is halted, and plans the restart of all validators. A recovery
-// supersedes the pending restarts, which no block could prove.
+// Plan proves that the chain is halted, and plans the restart of all validators. A recovery supersedes the pending
+// restarts, which cannot be verified without new blocks.
 func Plan(ctx context.Context, s *step.Session, opts planning.Options, image string) (step.Result, error) {
 	if s.Common.Resume {
 		return planning.Resume(ctx, s, opts)
 	}
 	image = strings.TrimSpace(image)
 	if len(image) > maxImage || strings.ContainsFunc(image, unicode.IsSpace) {
-		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q", maxImage, image)
+		return step.Result{}, fault.New(fault.Config, "the image must be a reference of at most %d characters without spaces, not %+.80q",
+			maxImage, image)
 	}
 	if err := adapters.RefuseUnknownApplication(s.Network.Spec.Chain, "recover with an image"); err != nil && image != "" {
 		return step.Result{}, err
@@ -79,7 +80,9 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, image str
 }
 
 // admit refuses a recovery whose pods could not start, and returns the warnings of its plan.
-func admit(ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition, image string) (warnings []remedy.Advice, err error) {
+func admit(
+	ctx context.Context, s *step.Session, u *workload.Units, batch map[int]*v1alpha1.Transition, image string,
+) (warnings []remedy.Advice, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if missing := plan.MissingPods(s.Network, u, s.Wanted); s.HasRunAccount() && len(missing) > 0 {
 		if err := s.Workload.MayRun(ctx, missing.And(u.Asked())); err != nil {
@@ -95,7 +98,7 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, batch map[in
 		return nil, err
 	}
 	if f, blocks := hazards.Blocking(len(bases) == 0); blocks {
-		// No roll is possible on a halted chain.
+		// A rolling restart is impossible on a halted chain, so the hint names recover instead.
 		fix := f.Fix.Map(func(c remedy.Command) remedy.Advice {
 			if c.Is(remedy.Roll()) {
 				c = remedy.RecoverWith(image)
@@ -122,9 +125,13 @@ func admit(ctx context.Context, s *step.Session, u *workload.Units, batch map[in
 
 // recovering reports whether an interrupted recovery may be why the chain is running.
 func recovering(s *step.Session) bool {
-	before, _ := plan.Recorded(s.Network.Status.LastOperation) // an unreadable plan is not this run's
-	return before.Recovering != nil && before.Recovering.Run == s.Common.RunUID ||
-		slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool { return network.Transition(s.Network, o).Kind == v1alpha1.TransitionRecover })
+	before, _ := plan.Recorded(s.Network.Status.LastOperation) // an unreadable plan does not belong to this run
+	if before.Recovering != nil && before.Recovering.Run == s.Common.RunUID {
+		return true
+	}
+	return slices.ContainsFunc(network.InTransition(s.Network), func(o int) bool {
+		return network.Transition(s.Network, o).Kind == v1alpha1.TransitionRecover
+	})
 }
 
 func finishInterrupted(ctx context.Context, s *step.Session, opts planning.Options, image string) (step.Result, error) {
@@ -150,8 +157,10 @@ func explainHalt(ctx context.Context, s *step.Session, height int64) (*census.Di
 		fmt.Fprintf(s.Out, "  %s\n", d.Describe(g))
 	}
 	declared := plan.NextHaltHeight(s.Network, height)
-	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && declared > 0 && (declared == height || height == 0) {
-		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").Because("%s", d.Message).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
+	atDeclaredHeight := declared > 0 && (declared == height || height == 0)
+	if d.Cause == census.CauseMissedUpgrade || d.Cause == census.CauseHaltHeight && atDeclaredHeight {
+		return nil, fault.New(fault.Refused, "the chain has halted for an upgrade").
+			Because("%s", d.Message).Hint("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return d, nil
 }

@@ -1,5 +1,4 @@
-// Package recovery admits, plans, carries out and finishes the restart of a halted chain, which is
-// the operation recover.
+// Package recovery implements the operation recover, which restarts all nodes of a halted chain.
 package recovery
 
 import (
@@ -21,7 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// recovery carries out the Recover transitions of one run.
+// recovery executes the restarts of one run. Each is recorded in the ValidatorNetwork's status as a transition of
+// the kind Recover, so that a later run can finish it.
 type recovery struct {
 	*restart.Runner
 	s *step.Session
@@ -66,18 +66,23 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience) (ste
 	return step.Result{Message: message, Outputs: map[string]string{"restarted": strconv.Itoa(len(batch))}}, nil
 }
 
-// Verify returns an error if a chain has resumed without a part of the requested recovery.
+// Verify returns an error if the chain has resumed, but a node was not started, or lacks the requested pod template
+// or image.
 func Verify(ctx context.Context, s *step.Session, image string) error {
 	u, err := s.Workload.List(ctx)
 	if err != nil {
 		return err
 	}
 	followers, _ := recoveredFollowers(ctx, s, u, image)
+	lacksImage := func(unit workload.Unit) bool {
+		return unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image
+	}
 	for _, o := range recovered(ctx, s, u).And(followers) {
 		switch unit := u.Each[o]; {
 		case !unit.Asked:
-			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).Hint("run: %s", remedy.Scale(len(s.Wanted)))
-		case unit.Old || unit.Pod != nil && image != "" && workload.NodeContainer(unit.Pod).Image != image:
+			return fault.New(fault.Refused, "the chain has resumed before %s was started", u.Order.Title(o)).
+				Hint("run: %s", remedy.Scale(len(s.Wanted)))
+		case unit.Old || lacksImage(unit):
 			return fault.New(fault.Refused, "the chain has resumed, but %s lacks the pod template or the image", u.Order.Title(o)).
 				Hint("%s, then run: %s", remedy.FixTemplate.As("check the image in the pod template"), remedy.Roll())
 		}
