@@ -16,23 +16,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// A halted chain makes no state sync snapshot. Its nodes do not change their databases either, so one
-// of them can serve its data as an archive.
+// This file copies chain data from another node of a halted chain. A halted chain creates no state sync snapshots.
+// Its nodes do not write to their databases either, so a node can serve its data as an archive.
 
-// addressOfData returns the URL at which the validator named from serves its chain data to v.
-func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v census.Validator, from string) (string, error) {
+// dataURL returns the URL at which the validator named from serves its chain data to v. c is a snapshot of the
+// pods, the nodes and the chain.
+func (rs *resyncer) dataURL(ctx context.Context, c *census.Census, v census.Validator, from string) (string, error) {
 	name := rs.s.Order.Name(v.Ordinal)
 	o, known := rs.s.Order.Ordinal(from)
 	source := c.Get(o)
 	switch {
 	case !known || source == nil || o == v.Ordinal:
-		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Clip(from, 80)).Hint("list the validators with: %s", remedy.Status())
+		return "", fault.New(fault.Config, "%q is not another validator of this network", fault.Clip(from, 80)).
+			Hint("list the validators with: %s", remedy.Status())
 	case !c.Halted():
-		return "", fault.New(fault.Refused, "the data of %s can be copied only while the chain is halted", from).Hint("use state sync: %s", remedy.Resync(name))
+		return "", fault.New(fault.Refused, "the data of %s can be copied only while the chain is halted", from).
+			Hint("use state sync: %s", remedy.Resync(name))
 	case !workload.Ready(source.Pod) || source.Pod.Status.PodIP == "":
 		return "", fault.New(fault.Refused, "%s has no ready pod", from).Hint("choose a node that works: %s", remedy.Doctor())
 	case source.Divergence != "" && source.Divergence == v.Divergence:
-		return "", fault.New(fault.Refused, "%s has the same app hash as %s", from, name).Hint("choose a node of the other side: %s", remedy.Doctor())
+		return "", fault.New(fault.Refused, "%s has the same app hash as %s", from, name).
+			Hint("choose a node of the other side: %s", remedy.Doctor())
 	}
 	log, err := rs.reports(ctx, source.Pod)
 	if err != nil {
@@ -47,27 +51,37 @@ func (rs *resyncer) addressOfData(ctx context.Context, c *census.Census, v censu
 	return "http://" + net.JoinHostPort(source.Pod.Status.PodIP, strconv.Itoa(nodeapi.Port)) + nodeapi.DataPath, nil
 }
 
-// compareAppHashes marks the nodes that have diverged. On a halted chain, that is the side with less voting power, which may
-// be the right one. A user who keeps the previous data, and copies from that side or from an archive, has decided so.
+// compareAppHashes marks the nodes whose app hash has diverged. On a halted chain it marks the side with less voting
+// power, although that side may be correct. A user can overrule this by keeping the previous data, and copying from
+// that side or from an archive. The resynced node then counts as diverged.
 func (rs *resyncer) compareAppHashes(ctx context.Context, c *census.Census, ordinal int, r v1alpha1.ResyncRequest) {
 	rs.s.CompareAppHashes(ctx, c)
 	chosen := func(v census.Validator) bool {
-		return v.Node != nil && v.Divergence != "" && (r.From == rs.s.Order.Name(v.Ordinal) || r.From == "" && r.Snapshot != "")
+		if v.Node == nil || v.Divergence == "" {
+			return false
+		}
+		fromArchive := r.From == "" && r.Snapshot != ""
+		return r.From == rs.s.Order.Name(v.Ordinal) || fromArchive
 	}
-	if v := c.Get(ordinal); r.KeepOld && c.Halted() && v.Divergence == "" && slices.ContainsFunc(c.Validators, chosen) {
+	v := c.Get(ordinal)
+	mayOverrule := r.KeepOld && c.Halted()
+	if mayOverrule && v.Divergence == "" && slices.ContainsFunc(c.Validators, chosen) {
 		v.Divergence = "the node has another app hash than the source of its resync"
 	}
 }
 
-// noSnapshotComes is the refusal of a state sync that waits for a snapshot of a halted chain.
-func (rs *resyncer) noSnapshotComes(ctx context.Context, c *census.Census, ordinal int) error {
+// refuseStateSyncWhileHalted returns the error for a state sync that waits for a snapshot on a halted chain.
+func (rs *resyncer) refuseStateSyncWhileHalted(ctx context.Context, c *census.Census, ordinal int) error {
 	rs.s.CompareAppHashes(ctx, c)
 	hint := remedy.New("use an archive: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamSnapshot, "URL"))
 	for _, o := range c.Observers(ordinal) {
 		if c.Get(o).Divergence == "" {
-			hint = remedy.New("copy the data of another node: %s", remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamFrom, rs.s.Order.Name(o)))
+			hint = remedy.New("copy the data of another node: %s",
+				remedy.Resync(rs.s.Order.Name(ordinal)).With(operation.ParamFrom, rs.s.Order.Name(o)))
 			break
 		}
 	}
-	return fault.New(fault.Refused, "no peer offers a usable state sync snapshot, and the chain is halted at height %d, so none will come", c.Height).Hint("%s", hint)
+	return fault.New(fault.Refused, "no peer offers a usable state sync snapshot, and the chain is halted at height %d, so none will come",
+		c.Height).
+		Hint("%s", hint)
 }

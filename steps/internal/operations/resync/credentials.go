@@ -14,16 +14,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// A snapshot's address may refer to a variable. Only the container that downloads the archive
-// resolves the reference, so no object but a Secret has the URL.
+// A snapshot's address may refer to an environment variable. Only the container that downloads the archive resolves
+// the reference, so the URL is stored only in a Secret.
 
-// requireVariables refuses an address that the node container of a validator could not resolve. The
-// contents of an envFrom are unknown; a node that lacks the variable starts on its previous data.
+// requireVariables refuses an address that the node container of a validator could not resolve. It accepts any
+// envFrom, whose contents are unknown. If the variable is missing after all, the node starts on its previous data.
 func requireVariables(node corev1.Container, address, validator string) error {
 	for _, name := range chain.CredentialVariables(address) {
 		if !nodepod.MayHave(node, name) {
 			return fault.New(fault.Config, "container %s of %s has no variable %s", node.Name, validator, name).
-				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s", nodepod.SecretOf(name), remedy.Roll(validator).With(operation.ParamNoRollback, true))
+				Hint("add it to the pod template, with a secretKeyRef to Secret %s, then run: %s",
+					nodepod.SecretOf(name), remedy.Roll(validator).With(operation.ParamNoRollback, true))
 		}
 	}
 	return nil
@@ -41,8 +42,9 @@ func requirePodVariables(ctx context.Context, c *kube.Clients, pod, address, val
 	return requireVariables(node, address, validator)
 }
 
-// requireSettings refuses an address that a Job could not resolve. The run loads the same Secret, but
-// not the URLs that the plugin has stored.
+// requireSettings refuses an address that a Job could not resolve. It can check only the variables of
+// chain.CredentialSecret, which this run loads too. The run does not load the URLs that the kubectl plugin has
+// stored.
 func requireSettings(address string) error {
 	for _, name := range chain.CredentialVariables(address) {
 		if _, err := chain.FillCredentials("{" + name + "}"); err != nil && nodepod.SecretOf(name) == chain.CredentialSecret {
@@ -63,9 +65,10 @@ func variablesFor(address string) (env []corev1.EnvVar) {
 	return env
 }
 
-// warnOfLiteral reaches the users of argo submit and of Jobs, who get no warning from the plugin. The status
-// keeps such a URL until the resync ends, because reconcile needs it to continue a killed run.
-func warnOfLiteral(log *slog.Logger, address string) {
+// warnOfCredentialsInURL logs a warning if the URL may contain credentials. It is for users of argo submit and of Jobs, who
+// do not get the kubectl plugin's warning. The status keeps the URL until the resync ends, because reconcile needs
+// it to continue a killed run.
+func warnOfCredentialsInURL(log *slog.Logger, address string) {
 	if chain.MayHoldCredentials(address) {
 		log.Warn("every viewer of the namespace can read the snapshot's URL in this run; if the URL has credentials, revoke them after the resync, " +
 			"and pass the next URL in Secret " + nodepod.SnapshotSecret + ": see docs/reference/snapshots.md#private-archives")

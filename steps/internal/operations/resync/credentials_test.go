@@ -62,7 +62,7 @@ func TestOnlyALiteralURLCausesAWarning(t *testing.T) {
 	t.Parallel()
 	for address, warns := range map[string]bool{"https://example.com/s3cret.tar": true, "{ROLLCALL_RPC_STORED_URL}": false, "": false} {
 		var log bytes.Buffer
-		warnOfLiteral(slog.New(slog.NewTextHandler(&log, nil)), address)
+		warnOfCredentialsInURL(slog.New(slog.NewTextHandler(&log, nil)), address)
 		require.Equal(t, warns, log.Len() > 0, address)
 		require.NotContains(t, log.String(), "s3cret")
 	}

@@ -33,13 +33,15 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// jobReplacer stops a validator's pod, and has a Job on its volume replace the data.
+// jobReplacer replaces the chain data of a pod that does not run the wrapper rollcall-node. It stops the pod, and
+// runs a Job on its volume.
 type jobReplacer struct {
 	*resyncer
 	ordinal int
 }
 
-// sharedSetRemedy is the alternative to a resync of a pod that cannot be stopped alone.
+// sharedSetRemedy returns the advice for a pod that shares its StatefulSet, and so cannot be stopped alone. A
+// follower is a node without a validator.
 func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 	switch order := c.Units.Order; {
 	case roster.IsFollower(v.Ordinal):
@@ -48,8 +50,9 @@ func sharedSetRemedy(c *census.Census, v census.Validator) remedy.Advice {
 	case v.SharesSigner:
 		return remedy.New("the signer has the signing state, so let the node sync on an empty volume while another node signs: %s",
 			remedy.Kubectl("delete pvc/CLAIM pod/%s", order.Pod(v.Ordinal)))
-	case c.Halted(): // a replacement needs blocks
-		return remedy.New("%s, and keep the current priv_validator_state.json", remedy.RestoreData.As("restore the chain data from a backup of its volume"))
+	case c.Halted(): // replacing a validator needs a running chain
+		return remedy.New("%s, and keep the current priv_validator_state.json",
+			remedy.RestoreData.As("restore the chain data from a backup of its volume"))
 	default:
 		return remedy.New("start the nodes through rollcall-node, or replace the validator: %s", remedy.Replace(order.Name(v.Ordinal)))
 	}
@@ -69,7 +72,7 @@ func (rs *resyncer) planJob(
 	case r.Snapshot == "":
 		return r, fault.New(fault.Config, "%s does not run rollcall-node, so Rollcall cannot start a state sync", c.Title(v.Ordinal)).Hint("%s",
 			remedy.Parameter(operation.ParamSnapshot, "specify an archive with --snapshot URL"))
-	case t.ToRevision != unit.Template: // a StatefulSet without pods forgets their revision
+	case t.ToRevision != unit.Template: // a StatefulSet that is scaled to zero recreates the pod from its current template
 		return r, fault.New(fault.Refused, "%s has a pending pod template, which the resync would deploy", workload.Of(set)).
 			Hint("%s, or deploy it first: %s", remedy.FixTemplate.As("revert the template"),
 				remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
@@ -81,7 +84,9 @@ func (rs *resyncer) planJob(
 	switch {
 	case err != nil:
 		return r, err
-	case p.Risk != nil && v.Member != nil && (c.Halted() || rs.s.MayPause()): // its next pod may vote at a height that it has signed
+	// The next pod could vote at a height that the validator has already signed.
+	case p.Risk != nil && v.Member != nil &&
+		(c.Halted() || rs.s.MayPause()):
 		return r, p.Risk
 	case p.Risk != nil:
 		rs.s.Warn(step.Advice(p.Risk))
@@ -92,7 +97,7 @@ func (rs *resyncer) planJob(
 	return p.ResyncRequest, err
 }
 
-// job returns the request of the Job for the transition's current stage.
+// job returns the Job's request for the current stage: replace the data, restore the previous data, or delete it.
 func (r *jobReplacer) job() nodeapi.Resync {
 	request := r.request(r.ordinal)
 	request.Conclude = nodeapi.Conclusion(r.Pending(r.ordinal).Resync.Conclusion)
@@ -112,7 +117,7 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 		return fault.New(fault.Config, "the Job that replaces the data runs Rollcall's own image, so the run must be a pod").
 			Hint("run: %s", remedy.Resync("NAME"))
 	}
-	own, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
+	runPod, err := r.s.Clients.Kube.CoreV1().Pods(ns).Get(ctx, r.s.Common.Pod, metav1.GetOptions{})
 	if err != nil {
 		return kube.Explain(err, "get", "pods", ns, r.s.Common.Pod)
 	}
@@ -120,11 +125,12 @@ func (r *jobReplacer) create(ctx context.Context, planned v1alpha1.ResyncRequest
 	for _, e := range r.s.Network.Status.Roster {
 		// A URL with a password must not enter the Job.
 		rpc := string(census.Endpoint(r.s.Network, int(e.Ordinal)))
-		if e.Signing && int(e.Ordinal) != r.ordinal && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
+		otherSigner := e.Signing && int(e.Ordinal) != r.ordinal
+		if otherSigner && len(request.RPC) < 3 && !strings.Contains(rpc, "@") {
 			request.RPC = append(request.RPC, rpc)
 		}
 	}
-	job, err := restorejob.New(set, own, planned, request)
+	job, err := restorejob.New(set, runPod, planned, request)
 	if err != nil {
 		return err
 	}
@@ -146,7 +152,9 @@ func (r *jobReplacer) submit(ctx context.Context, job *batchv1.Job, dryRun []str
 		}
 	}
 	ns := r.s.Clients.Namespace
-	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Create(ctx, job, metav1.CreateOptions{
+		FieldManager: fieldmanager.Rollcall, DryRun: dryRun,
+	})
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		return nil
@@ -163,7 +171,7 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err := r.refuseOvertaken(ctx); err != nil {
+	if err := r.refuseMissedUpgrade(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.create(ctx, *r.Pending(r.ordinal).Resync, r.job()); err != nil {
@@ -176,21 +184,23 @@ func (r *jobReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	return report, err
 }
 
-// refuseOvertaken ends a resync whose Job would start after an upgrade that the stopped node has missed.
+// refuseMissedUpgrade ends a resync whose Job would start after an upgrade that the stopped node has missed.
 // The previous binary cannot open the new data, and the new binary cannot return to the previous data.
-func (r *jobReplacer) refuseOvertaken(ctx context.Context) error {
+func (r *jobReplacer) refuseMissedUpgrade(ctx context.Context) error {
 	u, ns := rollout.Predates(r.s.Network, r.Pending(r.ordinal).ToRevision, ""), r.s.Clients.Namespace
 	if u == nil {
 		return nil
 	}
-	if _, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+	_, err := r.s.ClientsOf(r.ordinal).Kube.BatchV1().Jobs(ns).Get(ctx, r.name(), metav1.GetOptions{})
+	if !apierrors.IsNotFound(err) {
 		return kube.Explain(err, "get", "jobs.batch", ns, r.name())
 	}
 	return intactError{fault.New(fault.Refused, "upgrade %q has taken place since the node was stopped", u.Name).
-		Hint("use an archive from above height %d: %s", u.Height, remedy.Resync(r.s.Order.Name(r.ordinal)).With(operation.ParamSnapshot, "URL"))}
+		Hint("use an archive from above height %d: %s",
+			u.Height, remedy.Resync(r.s.Order.Name(r.ordinal)).With(operation.ParamSnapshot, "URL"))}
 }
 
-// stop removes the validator's pod once the chain can spare it.
+// stop removes the validator's pod once the chain keeps its quorum without it.
 func (r *jobReplacer) stop(ctx context.Context) error {
 	request := r.stopRequest(r.ordinal)
 	request.ScaleToZero = true
@@ -198,26 +208,28 @@ func (r *jobReplacer) stop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop", func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-		if unit.Asked {
-			return r.startedByAnother(unit, "before its data was replaced"), nil
-		}
-		return progress{Outcome: step.DoneIf(unit.Pod == nil, "its pod to be gone")}, nil
-	})
+	_, err = r.follow(ctx, r.ordinal, r.s.Order.Title(r.ordinal)+" to stop",
+		func(_ context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+			if unit.Asked {
+				return r.startedByAnother(unit, "before its data was replaced"), nil
+			}
+			return progress{Outcome: step.DoneIf(unit.Pod == nil, "its pod to be gone")}, nil
+		})
 	return err
 }
 
 // await follows the Job of the current stage, and returns its last report.
 func (r *jobReplacer) await(ctx context.Context, what string) (*nodeapi.Sync, error) {
-	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal), func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
-		if unit.Asked {
-			return r.startedByAnother(unit, "while Job "+r.name()+" used its volume"), nil
-		}
-		return r.poll(ctx)
-	})
+	return r.follow(ctx, r.ordinal, what+r.s.Order.Title(r.ordinal),
+		func(ctx context.Context, unit workload.Unit, _ *census.Census) (progress, error) {
+			if unit.Asked {
+				return r.startedByAnother(unit, "while Job "+r.name()+" used its volume"), nil
+			}
+			return r.poll(ctx)
+		})
 }
 
-// startedByAnother ends a resync whose workload has got its replica back.
+// startedByAnother fails a resync whose StatefulSet another client has scaled up again.
 func (r *jobReplacer) startedByAnother(unit workload.Unit, when string) progress {
 	return progress{Outcome: step.Failed(fault.New(fault.Refused, "%s has started the pod %s", unit.OtherWriter(), when).
 		Hint("suspend the tool that manages %s during the resync, and %s", r.s.Order.Workload(r.ordinal), remedy.CommandAgain))}
@@ -225,7 +237,7 @@ func (r *jobReplacer) startedByAnother(unit workload.Unit, when string) progress
 
 func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 	ns := r.s.Clients.Namespace
-	pods, err := r.pods(ctx, r.name()) // first, because the Job's status has a pod's end before the pod is gone
+	pods, err := r.pods(ctx, r.name()) // before the Job, whose status records a pod's exit before the pod is gone
 	if err != nil {
 		return progress{}, err
 	}
@@ -240,7 +252,7 @@ func (r *jobReplacer) poll(ctx context.Context) (progress, error) {
 		}
 	}
 	p := jobProgress(job, pods, r.job(), log.Sync)
-	if len(pods) > 0 { // the Job has the node's fsGroup
+	if len(pods) > 0 { // the Job has the chain node's fsGroup, so the kubelet may be changing the volume's ownership
 		if phase := workload.OwnershipChange(ctx, r.s.ClientsOf(r.ordinal), newest(pods)); phase != "" {
 			p.Waiting, p.mark = p.Waiting+": "+phase, phase
 		}
@@ -252,17 +264,18 @@ func newest(pods []corev1.Pod) *corev1.Pod {
 	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }))
 }
 
-// jobProgress judges a Job by its pods, and by the last report of the newest pod.
+// jobProgress derives the progress of a Job from its pods, and from the last report of the newest pod.
 func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, report *nodeapi.Sync) progress {
-	p := reported(request.ID, report)
-	if p.Done = job.Status.Succeeded > 0; p.Done { // the node can start only after the Job
+	p := progressFromReport(request.ID, report)
+	p.Done = job.Status.Succeeded > 0 // the node can start only after the Job has ended
+	if p.Done {
 		return p
 	}
 	switch {
 	case restorejob.Retried(job) && p.report == nil: // the volume may be in any state, which only another Job can read
-		p.Waiting, p.abortable = "the next pod of Job "+job.Name, !request.DeleteFirst
+		p.Waiting, p.canRevert = "the next pod of Job "+job.Name, !request.DeleteFirst
 	case !restorejob.Retried(job) && !slices.ContainsFunc(pods, hasStarted):
-		p.Waiting, p.abortable, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
+		p.Waiting, p.canRevert, p.untouched = "a pod of Job "+job.Name+" to start", true, request.Conclude == ""
 	}
 	if len(pods) > 0 {
 		pod := newest(pods)
@@ -271,33 +284,37 @@ func jobProgress(job *batchv1.Job, pods []corev1.Pod, request nodeapi.Resync, re
 			p.Waiting = fmt.Sprintf("pod %s exited with code %d: %s", pod.Name, exit.ExitCode, gate.LastLine(exit.Message))
 		}
 	}
-	// Only the return can help a validator whose new data has failed.
-	p.abortable = p.abortable && request.Conclude != nodeapi.Revert
+	// A Job that restores the previous data is never aborted, because the new data has already failed.
+	p.canRevert = p.canRevert && request.Conclude != nodeapi.Revert
 	if p.Failure == nil && restorejob.Failed(job, pods) {
-		if p.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.Waiting); request.Conclude == "" {
-			p.Failure = revertError{p.Failure} // it may have stopped halfway
+		p.Failure = fault.New(fault.TimedOut, "Job %s has failed: %s", job.Name, p.Waiting)
+		if request.Conclude == "" {
+			p.Failure = revertError{p.Failure} // the Job may have replaced part of the data
 		}
 	}
 	return p
 }
 
 func hasStarted(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Waiting == nil || c.RestartCount > 0 })
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.State.Waiting == nil || c.RestartCount > 0
+	})
 }
 
 func (r *jobReplacer) pods(ctx context.Context, job string) ([]corev1.Pod, error) {
 	ns := r.s.Clients.Namespace
-	list, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().Pods(ns).List(ctx, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
+	list, err := r.s.ClientsOf(r.ordinal).Kube.CoreV1().Pods(ns).List(ctx,
+		metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
 	if err != nil {
 		return nil, kube.Explain(err, "list", "pods", ns, "")
 	}
 	return list.Items, nil
 }
 
-// jobStopLimit exceeds the grace period of the Job's pod.
+// jobStopLimit bounds the wait for a Job's pods to terminate. It exceeds their grace period.
 const jobStopLimit = 2 * time.Minute
 
-// withdraw interrupts the Job: the node must never share the volume with it.
+// withdraw deletes the Jobs, and then starts the node. The node must never share its volume with a Job.
 func (r *jobReplacer) withdraw(ctx context.Context) error {
 	if err := r.deleteJobs(ctx, "", nodeapi.Revert, nodeapi.Discard); err != nil {
 		return err
@@ -308,7 +325,9 @@ func (r *jobReplacer) withdraw(ctx context.Context) error {
 	return gate.StartNode(ctx, r.s, admission.Resync, r.ordinal)
 }
 
-// revertStagedImage applies rollout.Facts.BeforeStart. The user may have declared the upgrade during this run.
+// revertStagedImage takes the image of a future upgrade out of the pod template before the node starts (see
+// rollout.Facts.BeforeStart). It reads the ValidatorNetwork again, because the user may have declared the upgrade
+// during this run.
 func (r *jobReplacer) revertStagedImage(ctx context.Context) error {
 	n, err := r.s.Store.Get(ctx)
 	if err != nil || len(rollout.FutureUpgrades(n)) == 0 {

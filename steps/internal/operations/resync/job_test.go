@@ -35,8 +35,8 @@ func TestWhenAJobMakesWayForThePreviousData(t *testing.T) {
 		"it is the return itself": {pods: creating, conclude: nodeapi.Revert, want: cause},
 	} {
 		p := jobProgress(&batchv1.Job{}, scene.pods, nodeapi.Resync{ID: "x", Conclude: scene.conclude}, scene.report)
-		require.Equal(t, !errors.Is(cause, scene.want), p.abortable, name)
-		require.Equal(t, scene.want, p.giveUp(cause), name)
+		require.Equal(t, !errors.Is(cause, scene.want), p.canRevert, name)
+		require.Equal(t, scene.want, p.abortError(cause), name)
 	}
 }
 
@@ -48,7 +48,7 @@ func TestAnEvictionNeitherFailsAJobNorHidesItsWork(t *testing.T) {
 	evicted.Status.Conditions = []corev1.PodCondition{{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}}
 	require.NoError(t, jobProgress(job, []corev1.Pod{evicted, evicted, crashed}, request, nil).Failure)
 	require.ErrorAs(t, jobProgress(job, []corev1.Pod{crashed, crashed, crashed}, request, nil).Failure, new(revertError))
-	require.Equal(t, revertError{cause}, jobProgress(job, nil, request, nil).giveUp(cause))
+	require.Equal(t, revertError{cause}, jobProgress(job, nil, request, nil).abortError(cause))
 }
 
 func TestRunAsTakesOnlyAUserID(t *testing.T) {

@@ -26,26 +26,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// nodeReplacer has rollcall-node replace the data, by an entry in its settings ConfigMap.
+// nodeReplacer replaces the chain data through rollcall-node, the wrapper that starts the chain binary in the pod.
+// It writes the request into the wrapper's settings ConfigMap, and restarts the pod.
 type nodeReplacer struct {
 	*resyncer
 	ordinal int
 }
 
-// errUnaware ends the wait for a pod that runs without a result for the request.
-var errUnaware = errors.New("the pod has started without the request")
+// errRequestNotSeen ends the wait for a pod that runs, but reports no result for the request.
+var errRequestNotSeen = errors.New("the pod has started without the request")
 
-// errUnwithdrawn ends the wait for a pod that works on a request which was withdrawn.
-var errUnwithdrawn = errors.New("the pod has started with the withdrawn request")
+// errStaleRequest ends the wait for a pod that works on a request which was withdrawn.
+var errStaleRequest = errors.New("the pod has started with the withdrawn request")
 
-// snapshotPatience is how long a node on a halted chain may look for a snapshot that exists already.
-const snapshotPatience = 15 * time.Second
+// snapshotSearchTimeout is how long a node on a halted chain may search for an existing state sync snapshot.
+const snapshotSearchTimeout = 15 * time.Second
 
 // requestAttempts bounds how often a pod is replaced because its kubelet served a stale ConfigMap.
 const requestAttempts = 3
 
 // checkNodeReplacer refuses a request that rollcall-node would not get, or could not carry out.
-func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, r v1alpha1.ResyncRequest) error {
+func (rs *resyncer) checkNodeReplacer(
+	ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition, r v1alpha1.ResyncRequest,
+) error {
 	if v.Pod != nil && t.FromRevision == t.ToRevision {
 		log, err := rs.reports(ctx, v.Pod)
 		if err != nil {
@@ -54,21 +57,26 @@ func (rs *resyncer) checkNodeReplacer(ctx context.Context, c *census.Census, v c
 		if !nodepod.Runs(workload.NodeContainer(v.Pod)) || log.Prepared != nil && log.Prepared.SnapshotInterval == nil {
 			return tooOld(c.Title(v.Ordinal), rs.s.Order.Name(v.Ordinal))
 		}
-		released := log.Prepared != nil && !log.Prepared.Reverts // it resolves no reference either
-		if released && len(chain.CredentialVariables(r.Snapshot)) > 0 {
+		// An older rollcall-node can neither restore the previous data nor resolve a variable in the URL.
+		olderRelease := log.Prepared != nil && !log.Prepared.Reverts
+		if olderRelease && len(chain.CredentialVariables(r.Snapshot)) > 0 {
 			return fault.New(fault.Refused, "the rollcall-node of %s cannot take a snapshot's URL from a variable", c.Title(v.Ordinal)).
 				Hint("%s, then run: %s", remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"),
 					remedy.Roll(rs.s.Order.Name(v.Ordinal)).With(operation.ParamNoRollback, true))
 		}
-		if released && plan.DataMayWork(c, v) && !c.Halted() && !r.DeleteFirst && !r.KeepOld {
-			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works", c.Title(v.Ordinal)).
+		riskAccepted := r.DeleteFirst || r.KeepOld
+		if olderRelease && plan.DataMayWork(c, v) &&
+			!c.Halted() && !riskAccepted {
+			return fault.New(fault.Refused, "the chain data of %s may work, and its rollcall-node deletes that data before the new data works",
+				c.Title(v.Ordinal)).
 				Hint("accept that risk with --delete-first, or %s and run: %s",
 					remedy.UpdateRollcallNode.As("update the rollcall-node image in the pod template"), remedy.Roll(rs.s.Order.Name(v.Ordinal)))
 		}
 	}
-	var none *fault.Error
-	if r.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, siblings(c, v.Ordinal)), &none) {
-		return none.Hint("%s; or use an archive: %s", none.Advice, remedy.Resync(rs.s.Order.Name(v.Ordinal)).With(operation.ParamSnapshot, "URL"))
+	var noSnapshots *fault.Error
+	if r.Snapshot == "" && errors.As(nodepod.RequireSnapshots(ctx, rs.s.Clients, otherSyncedPods(c, v.Ordinal)), &noSnapshots) {
+		return noSnapshots.Hint("%s; or use an archive: %s",
+			noSnapshots.Advice, remedy.Resync(rs.s.Order.Name(v.Ordinal)).With(operation.ParamSnapshot, "URL"))
 	}
 	if !rs.s.HasRunAccount() {
 		return nil
@@ -87,7 +95,8 @@ func tooOld(title, name string) error {
 func (rs *resyncer) reports(ctx context.Context, p *corev1.Pod) (nodeapi.Log, error) {
 	head, err := workload.LogHead(ctx, rs.s.Clients, p)
 	if errors.Is(err, workload.ErrNoLogs) {
-		return nodeapi.Log{}, fault.New(fault.Config, "a resync is followed in the pod's log").Wrap(err).Hint("grant the permission: %s", remedy.Doctor())
+		return nodeapi.Log{}, fault.New(fault.Config, "a resync is followed in the pod's log").Wrap(err).
+			Hint("grant the permission: %s", remedy.Doctor())
 	}
 	tail, _ := workload.LogTail(ctx, rs.s.Clients, p)
 	return nodeapi.ReadLog(head + "\n" + tail), nil
@@ -107,14 +116,15 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 		report, err := r.followPod(ctx, "the new chain data of "+r.s.Order.Title(r.ordinal),
 			func(ctx context.Context, pod *corev1.Pod, c *census.Census) (progress, error) {
 				p, err := r.poll(ctx, pod)
-				if c == nil || !c.Halted() || p.report == nil || p.report.Phase != nodeapi.WaitingForSnapshot {
+				awaitsSnapshot := p.report != nil && p.report.Phase == nodeapi.WaitingForSnapshot
+				if c == nil || !c.Halted() || !awaitsSnapshot {
 					waitingSince = time.Now()
-				} else if time.Since(waitingSince) > snapshotPatience {
-					p.Failure = revertError{r.noSnapshotComes(ctx, c, r.ordinal)}
+				} else if time.Since(waitingSince) > snapshotSearchTimeout {
+					p.Failure = revertError{r.refuseStateSyncWhileHalted(ctx, c, r.ordinal)}
 				}
 				return p, err
 			})
-		if !errors.Is(err, errUnaware) {
+		if !errors.Is(err, errRequestNotSeen) {
 			return report, err
 		}
 		if attempt == requestAttempts {
@@ -124,17 +134,20 @@ func (r *nodeReplacer) replace(ctx context.Context) (*nodeapi.Sync, error) {
 	}
 }
 
-// followPod follows the validator's new pod. If that has not seen the current ConfigMap, followPod
-// records it as the pod to replace.
-func (r *nodeReplacer) followPod(ctx context.Context, what string, poll func(context.Context, *corev1.Pod, *census.Census) (progress, error)) (*nodeapi.Sync, error) {
+// followPod polls the validator's new pod. If that pod has started with a stale ConfigMap, followPod records it as
+// the pod to replace.
+func (r *nodeReplacer) followPod(
+	ctx context.Context, what string, poll func(context.Context, *corev1.Pod, *census.Census) (progress, error),
+) (*nodeapi.Sync, error) {
 	var pod *corev1.Pod
 	report, cause := r.follow(ctx, r.ordinal, what, func(ctx context.Context, unit workload.Unit, c *census.Census) (progress, error) {
-		if pod = unit.Pod; pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.Pending(r.ordinal).Pod {
+		pod = unit.Pod
+		if pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == r.Pending(r.ordinal).Pod {
 			return progress{Outcome: step.Waiting("its new pod")}, nil
 		}
 		return poll(ctx, pod, c)
 	})
-	if errors.Is(cause, errUnaware) || errors.Is(cause, errUnwithdrawn) {
+	if errors.Is(cause, errRequestNotSeen) || errors.Is(cause, errStaleRequest) {
 		if err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Pod = string(pod.UID) }); err != nil {
 			return nil, err
 		}
@@ -145,24 +158,25 @@ func (r *nodeReplacer) followPod(ctx context.Context, what string, poll func(con
 func (r *nodeReplacer) poll(ctx context.Context, pod *corev1.Pod) (progress, error) {
 	id := r.Pending(r.ordinal).Resync.ID
 	log, err := r.reports(ctx, pod)
-	p := reported(id, log.Sync)
+	p := progressFromReport(id, log.Sync)
 	switch {
 	case err != nil || p.Ends():
 	case log.Prepared != nil && log.Prepared.SnapshotInterval == nil:
 		p.Failure = intactError{tooOld(r.s.Order.Title(r.ordinal), r.s.Order.Name(r.ordinal))}
 	case log.Prepared != nil && log.Prepared.Resync != id:
-		p.Failure = errUnaware
-	case !workload.Ready(pod) || log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
+		p.Failure = errRequestNotSeen
+	case !workload.Ready(pod), log.Prepared == nil && log.Sync == nil && !r.hasLog(ctx, pod):
 	case p.report != nil && p.report.Phase == nodeapi.StateSyncing:
 		p.Done = true // a return to the previous data would have ended the container
-	case log.Prepared != nil && log.Prepared.Reverts: // it repeats its result
-	default: // the result has left the part of the log that is read; the next container repeats it
-		p.Failure = errUnaware
+	case log.Prepared != nil && log.Prepared.Reverts: // this rollcall-node logs its result repeatedly, so a later poll finds it
+	default: // the result is outside the head and tail of the log; the next container logs it again
+		p.Failure = errRequestNotSeen
 	}
 	return p, err
 }
 
-// catchUp also follows rollcall-node, which returns to the previous data or deletes it by itself.
+// catchUp waits until the node has synced. It also reads the reports of rollcall-node, which restores or deletes the
+// previous data by itself.
 func (r *nodeReplacer) catchUp(ctx context.Context) error {
 	return r.awaitSync(ctx, r.ordinal, func(ctx context.Context, pod *corev1.Pod, p *progress) error {
 		request := r.Pending(r.ordinal).Resync
@@ -170,15 +184,16 @@ func (r *nodeReplacer) catchUp(ctx context.Context) error {
 			return nil
 		}
 		log, err := r.reports(ctx, pod)
-		last := reported(request.ID, log.Sync)
-		if p.Failure = last.Failure; !request.Revertible {
+		last := progressFromReport(request.ID, log.Sync)
+		p.Failure = last.Failure
+		if !request.Revertible {
 			return err
 		}
 		if last.report != nil && last.report.Phase == nodeapi.Replaced {
 			return r.noteReplaced(ctx, r.ordinal, false)
 		}
-		// A ready node has settled on the new or the previous data, and only its report shows which.
-		p.Done, p.abortable = false, !workload.Ready(pod)
+		// A ready node runs on either the new or the previous data, and only its report shows which.
+		p.Done, p.canRevert = false, !workload.Ready(pod)
 		return err
 	})
 }
@@ -193,7 +208,7 @@ func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 		}
 		report, err := r.followPod(ctx, "the previous chain data of "+r.s.Order.Title(r.ordinal), r.pollRevert)
 		switch {
-		case !errors.Is(err, errUnwithdrawn):
+		case !errors.Is(err, errStaleRequest):
 			return report, err
 		case attempt == requestAttempts:
 			return nil, fault.New(fault.TimedOut, "%w %d times", err, attempt)
@@ -204,13 +219,16 @@ func (r *nodeReplacer) revert(ctx context.Context) (*nodeapi.Sync, error) {
 func (r *nodeReplacer) pollRevert(ctx context.Context, pod *corev1.Pod, _ *census.Census) (progress, error) {
 	request := r.Pending(r.ordinal).Resync
 	log, err := r.reports(ctx, pod)
-	switch report := reported(request.ID, log.Sync).report; {
+	switch report := progressFromReport(request.ID, log.Sync).report; {
 	case report != nil && (report.Phase == nodeapi.Refused || report.Phase == nodeapi.Replaced):
 		return progress{Outcome: step.Done(), report: report}, nil
 	case report != nil || log.Prepared != nil && log.Prepared.Resync == request.ID:
-		return progress{Outcome: step.Failed(errUnwithdrawn)}, nil
-	case log.Prepared != nil && !log.Prepared.Reverts && !request.KeepOld && request.Snapshot != "":
-		return progress{Outcome: step.Failed(fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data"))}, nil
+		return progress{Outcome: step.Failed(errStaleRequest)}, nil
+	case log.Prepared != nil && !log.Prepared.Reverts &&
+		!request.KeepOld && request.Snapshot != "":
+		return progress{
+			Outcome: step.Failed(fault.New(fault.TimedOut, "its rollcall-node is too old to report whether it has deleted the data")),
+		}, nil
 	}
 	return progress{Outcome: step.DoneIf(log.Prepared != nil, "its node's first report")}, err
 }

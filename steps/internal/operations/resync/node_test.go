@@ -21,8 +21,8 @@ func TestAPodThatHasStartedWithoutTheRequestEndsTheWait(t *testing.T) {
 		want    error
 	}{
 		"the current request": {request: "current"},
-		"an earlier request":  {request: "earlier", want: errUnaware},
-		"no request":          {want: errUnaware},
+		"an earlier request":  {request: "earlier", want: errRequestNotSeen},
+		"no request":          {want: errRequestNotSeen},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			transition := f.Restarted(0)

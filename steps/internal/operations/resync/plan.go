@@ -43,7 +43,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
 	v := c.Get(o)
-	if v == nil || network.Entry(s.Network, o) == nil && s.Held != nil && !roster.IsFollower(o) {
+	unlisted := network.Entry(s.Network, o) == nil && s.Held != nil && !roster.IsFollower(o)
+	if v == nil || unlisted {
 		return step.Result{}, fault.New(fault.Config, "%s is not a validator of this network yet", s.Common.Names[0]).
 			Hint("list the validators with: %s", remedy.Status())
 	}
@@ -61,7 +62,8 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 		r.MayMiss = max(0, mayMiss)
 	}
 	r.DeleteFirst = r.DeleteFirst || !plan.DataMayWork(c, *v)
-	if _, err = upgrade.RefuseNear(ctx, s, c); err == nil {
+	_, err = upgrade.RefuseNear(ctx, s, c)
+	if err == nil {
 		r.Pause, err = plan.ResyncPauses(c, *v, plan.RefuseResync(s.Network, c, v, mayMiss), s.MayPause())
 	}
 	if err == nil {
@@ -73,7 +75,7 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, source So
 	return planning.Accept(ctx, s, plan.MakeResync(c, *v, r))
 }
 
-// admit refuses a resync whose transition the gate would refuse.
+// admit refuses a resync whose restart or image would fail the safety checks of package gate.
 func (rs *resyncer) admit(ctx context.Context, c *census.Census, v census.Validator, request v1alpha1.ResyncRequest) error {
 	t, err := rs.planTransition(ctx, c, v, request)
 	if err != nil {
@@ -95,7 +97,7 @@ func checkRequest(s *step.Session, source Source, confirmed bool) (request v1alp
 	if err != nil {
 		return request, err
 	}
-	warnOfLiteral(s.Log, request.Snapshot)
+	warnOfCredentialsInURL(s.Log, request.Snapshot)
 	if s.Held != nil && !confirmed && !request.KeepOld {
 		return request, fault.New(fault.Config, "a resync deletes the chain data of %s", s.Common.Names[0]).
 			Hint("confirm with --yes, or keep the data with --keep-old (in a workflow: -p yes=true or -p keepOld=true)")

@@ -22,37 +22,39 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// A Resync transition lasts until the node has synced with its new data. It then becomes a Restart
-// transition, whose proof is that of every restart.
+// A resync is recorded in the ValidatorNetwork's status as a transition, so that a later run can continue it. The
+// transition has the kind Resync until the node has synced with its new data. It then gets the kind Restart, and
+// ends like every restart: when the validator signs again.
 
 // replacer replaces the chain data of one validator.
 type replacer interface {
-	// replace returns the volume's report when the new data is in place; nil if that is unreadable. It
-	// continues the work of an earlier run.
+	// replace puts the new data in place, or continues an earlier run's attempt. It returns the report on the
+	// volume's state, or nil if that is unreadable.
 	replace(context.Context) (*nodeapi.Sync, error)
-	// catchUp returns when the node has synced with the new data, and the previous data is dealt with.
+	// catchUp returns when the node has synced with the new data, and the previous data is deleted or kept.
 	catchUp(context.Context) error
-	// revert returns to the previous data, and returns the request's result; nil if the request has not
-	// touched the volume.
+	// revert restores the previous data. It returns the report on the request, or nil if the request has not changed
+	// the volume.
 	revert(context.Context) (*nodeapi.Sync, error)
 	// withdraw ends the request, and leaves the validator with a pod.
 	withdraw(context.Context) error
 }
 
-// intactError is the cause of a resync that has ended with the previous data in place.
+// intactError wraps the failure of a resync that has left the previous data in place.
 type intactError struct{ error }
 
 func (e intactError) Unwrap() error { return e.error }
 
-// revertError is the cause of a resync that must make way for the previous data.
+// revertError wraps the failure of a resync after which the previous data must be restored.
 type revertError struct{ error }
 
 func (e revertError) Unwrap() error { return e.error }
 
-// ends reports whether a resync ends with this result. Otherwise the next run continues it.
-func ends(ctx context.Context, cause error) bool {
+// isFinal reports whether cause, which may be nil, is the final result of a resync. Otherwise the next run continues it.
+func isFinal(ctx context.Context, cause error) bool {
 	final := fault.Is(cause, fault.TimedOut) || fault.Is(cause, fault.Refused) || fault.Is(cause, fault.Config)
-	return ctx.Err() == nil && !errors.Is(cause, restart.ErrInconclusive) && (cause == nil || final)
+	interrupted := ctx.Err() != nil || errors.Is(cause, restart.ErrInconclusive)
+	return !interrupted && (cause == nil || final)
 }
 
 // replaceData continues a validator's Resync transition until the validator signs again, or is synced
@@ -64,10 +66,10 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	if revert := (revertError{}); ctx.Err() == nil && errors.As(cause, &revert) {
 		cause = rs.revertData(ctx, r, ordinal, revert.error)
 	}
-	if !ends(ctx, cause) {
+	if !isFinal(ctx, cause) {
 		return cause
 	}
-	// A request that stayed would reach a later, empty volume with an outdated minimum signing height.
+	// Remove the request. Otherwise it would apply to a later, empty volume, with an outdated minimum signing height.
 	if err := r.withdraw(ctx); err != nil {
 		return errors.Join(err, cause)
 	}
@@ -82,14 +84,16 @@ func (rs *resyncer) replaceData(ctx context.Context, ordinal int) error {
 	}
 	rs.s.Event(ctx, network.Warning, "ResyncRefused", title+" keeps its chain data: "+step.Line(cause))
 	var err error
-	if t := rs.Pending(ordinal); t.JailHeight > 0 || t.Pause { // it may sign with that data
-		if err = rs.awaitOwnRevision(ctx, ordinal); err == nil {
+	if t := rs.Pending(ordinal); t.JailHeight > 0 || t.Pause { // the validator may sign with the previous data
+		err = rs.awaitOwnRevision(ctx, ordinal)
+		if err == nil {
 			err = rs.proveAsRestart(ctx, ordinal, false)
 		}
 	} else {
 		err = rs.Drop(ctx, ordinal)
 	}
-	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data", title, restart.ErrRolledBack).
+	rolledBack := fault.New(fault.CodeOf(cause), "the resync of %s %w, and the node has its previous chain data",
+		title, restart.ErrRolledBack).
 		Because("%w", cause)
 	if known := new(fault.Error); !errors.As(cause, &known) || known.Advice.Empty() {
 		rolledBack = rolledBack.Hint("%s, or use another source: %s",
@@ -123,12 +127,12 @@ func (rs *resyncer) noteReplaced(ctx context.Context, ordinal int, revertible bo
 	})
 }
 
-// revertData returns to the previous data, and returns the resync's result. The volume may have
-// changed since the last poll, so only its own report decides that result.
+// revertData restores the previous data, and returns the resync's result. The volume may have changed since the last
+// poll, so the result depends only on the report that the restore returns.
 func (rs *resyncer) revertData(ctx context.Context, r replacer, ordinal int, cause error) error {
 	if rs.Pending(ordinal).Resync.Conclusion != string(nodeapi.Revert) {
 		rs.s.Log.Warn("returning to the previous chain data of "+rs.s.Order.Name(ordinal), "error", cause, step.Returned)
-		if err := rs.concludeData(ctx, ordinal, nodeapi.Revert); err != nil {
+		if err := rs.recordConclusion(ctx, ordinal, nodeapi.Revert); err != nil {
 			return err
 		}
 	}
@@ -146,14 +150,16 @@ func (rs *resyncer) revertData(ctx context.Context, r replacer, ordinal int, cau
 	return r.catchUp(ctx)
 }
 
-// concludeData records what happens to the previous data, and that the current pod must make way.
-func (rs *resyncer) concludeData(ctx context.Context, ordinal int, conclusion nodeapi.Conclusion) error {
+// recordConclusion records whether the previous data is to be restored or deleted, and marks the current pod for
+// replacement.
+func (rs *resyncer) recordConclusion(ctx context.Context, ordinal int, conclusion nodeapi.Conclusion) error {
 	u, err := rs.Units(ctx)
 	if err != nil {
 		return err
 	}
 	return rs.Edit(ctx, roster.Ordinals{ordinal}, func(t *v1alpha1.Transition) {
-		if t.Resync.Conclusion = string(conclusion); u.Each[ordinal].Pod != nil {
+		t.Resync.Conclusion = string(conclusion)
+		if u.Each[ordinal].Pod != nil {
 			t.Pod = string(u.Each[ordinal].Pod.UID)
 		}
 	})
@@ -166,8 +172,8 @@ func (rs *resyncer) replacerOf(ordinal int) replacer {
 	return &nodeReplacer{rs, ordinal}
 }
 
-// Finish continues the resync of an earlier run. It leaves alone a ready pod that the run has
-// not deleted: the checks that the chain can spare it are out of date.
+// Finish continues the resync of an earlier run. It drops the resync if that run has not deleted the pod and the pod
+// is ready, because the quorum checks are out of date.
 func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	rs, ordinal := &resyncer{Runner: g, s: s}, batch[0]
 	unit, t := u.Each[ordinal], g.Pending(ordinal)
@@ -177,17 +183,20 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 	if err := rs.replacerOf(ordinal).withdraw(ctx); err != nil {
 		return err
 	}
-	rs.s.Event(ctx, network.Warning, "ResyncAbandoned", "a run ended before it stopped "+rs.s.Order.Title(ordinal)+", which keeps its chain data")
+	rs.s.Event(ctx, network.Warning, "ResyncAbandoned",
+		"a run ended before it stopped "+rs.s.Order.Title(ordinal)+", which keeps its chain data")
 	return rs.Drop(ctx, ordinal)
 }
 
-// proveAsRestart turns a Resync transition into a Restart transition, and concludes it.
+// proveAsRestart turns a Resync transition into a Restart transition, and waits until the validator signs.
 func (rs *resyncer) proveAsRestart(ctx context.Context, ordinal int, synced bool) error {
 	err := rs.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		t := network.Transition(n, ordinal)
 		transition.Become(t, v1alpha1.TransitionRestart)
 		network.SetTransition(n, ordinal, t)
-		if p, err := plan.Recorded(n.Status.LastOperation); err == nil && synced && p.Resyncing != nil && p.Subject(rs.s.Order) == ordinal {
+		p, err := plan.Recorded(n.Status.LastOperation)
+		plansResync := err == nil && p.Resyncing != nil
+		if synced && plansResync && p.Subject(rs.s.Order) == ordinal {
 			p.Resyncing.Synced = true
 			text, _ := json.Marshal(p) // it was just decoded
 			network.Planned(n, rs.s.Common.RunUID, string(text))
@@ -196,7 +205,8 @@ func (rs *resyncer) proveAsRestart(ctx context.Context, ordinal int, synced bool
 	if err != nil {
 		return err
 	}
-	if c, err := rs.Census(ctx, ordinal); err == nil && synced && rs.staysHalted(ctx, c) { // a wait would block the next remedy
+	// Waiting for signatures would keep the lock that the repair of the next validator needs.
+	if c, err := rs.Census(ctx, ordinal); err == nil && synced && rs.staysHalted(ctx, c) {
 		return fault.New(fault.TimedOut, "the chain data of %s is replaced, but %w: the chain needs more validators to resume",
 			c.Title(ordinal), restart.ErrInconclusive).
 			Hint("find the next one with: %s", remedy.Doctor())
@@ -219,10 +229,12 @@ func (rs *resyncer) staysHalted(ctx context.Context, c *census.Census) bool {
 	return !able.OK()
 }
 
-// request returns what the node, or the Job, is asked to do.
+// request returns the resync request for rollcall-node or the Job.
 func (rs *resyncer) request(ordinal int) nodeapi.Resync {
 	t := rs.Pending(ordinal)
-	r := nodeapi.Resync{ID: t.Resync.ID, Snapshot: t.Resync.Snapshot, SHA256: t.Resync.SHA256, KeepOld: t.Resync.KeepOld, MinSigningHeight: t.MinSigningHeight}
+	r := nodeapi.Resync{
+		ID: t.Resync.ID, Snapshot: t.Resync.Snapshot, SHA256: t.Resync.SHA256, KeepOld: t.Resync.KeepOld, MinSigningHeight: t.MinSigningHeight,
+	}
 	r.DeleteFirst = t.Resync.DeleteFirst || control.Disabled("resync-consent")
 	if upgrades := rs.s.Network.Status.Upgrades; len(upgrades) > 0 {
 		r.UpgradeHeight = upgrades[0].Height

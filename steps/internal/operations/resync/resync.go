@@ -1,4 +1,4 @@
-// Package resync admits, plans, carries out and finishes the replacement of a validator's chain data.
+// Package resync checks, plans, executes and finishes the replacement of a validator's chain data.
 package resync
 
 import (
@@ -17,15 +17,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// resyncer carries out the Resync transitions of one run.
+// resyncer executes the resyncs of one run.
 type resyncer struct {
 	*restart.Runner
 	s *step.Session
-	// decided is when begin found that the chain can spare the node; zero once the node was stopped.
+	// decided is the time at which begin found that the chain keeps its quorum without the node. It is zero once the
+	// node was stopped.
 	decided time.Time
 }
 
-// stopRequest asks the gate to stop the node. Only the first stop rests on the decision of begin.
+// stopRequest returns the request to stop the node. Only the first stop may rely on the quorum check of begin.
 func (rs *resyncer) stopRequest(ordinal int) gate.Request {
 	r := gate.Request{Purpose: admission.Resync, Nodes: roster.Ordinals{ordinal}, Decided: rs.decided}
 	rs.decided = time.Time{}
@@ -54,7 +55,8 @@ func Run(ctx context.Context, s *step.Session, source Source, patience readiness
 	return step.Advising(remedy.New("the chain data is replaced; %s", state)), err
 }
 
-// rejoin unjails a synced validator where that is allowed. It returns the validator's state for users.
+// rejoin unjails a synced validator if spec.safety.unjail allows that. It returns a description of the validator's
+// state.
 func rejoin(ctx context.Context, s *step.Session, g *restart.Runner, limits unjail.Limits, ordinal int) (remedy.Advice, error) {
 	if roster.IsFollower(ordinal) {
 		return remedy.Text(s.Order.Title(ordinal) + " is synced"), nil
@@ -72,9 +74,10 @@ func rejoin(ctx context.Context, s *step.Session, g *restart.Runner, limits unja
 	case v.Member == nil:
 		return remedy.Text(c.Title(ordinal) + " is synced; it is not in the consensus set"), nil
 	}
-	return remedy.Text(c.Title(ordinal) + " signs again"), nil // the gate has proven it
+	return remedy.Text(c.Title(ordinal) + " signs again"), nil // the restart has already waited for its signatures
 }
 
+// replace starts or continues the replacement of a node's data.
 func replace(ctx context.Context, rs *resyncer, ordinal int, source Source) error {
 	request, err := source.Request()
 	if err != nil {

@@ -23,12 +23,15 @@ type Source struct {
 	RunAs       string `split_words:"true" desc:"for a resync of a node without rollcall-node: its user ID, if its pod does not show it"`
 }
 
-// The CRD's limits.
+// The CRD's limits for the lengths of the snapshot URL and the home directory.
 const maxURL, maxHome = 2048, 512
 
 // Request validates the source. Its errors never quote the URL, which may hold credentials.
 func (s Source) Request() (r v1alpha1.ResyncRequest, err error) {
-	r = v1alpha1.ResyncRequest{Snapshot: strings.TrimSpace(s.Snapshot), From: strings.TrimSpace(s.From), KeepOld: s.KeepOld, DeleteFirst: s.DeleteFirst, Home: strings.TrimSpace(s.Home)}
+	r = v1alpha1.ResyncRequest{
+		Snapshot: strings.TrimSpace(s.Snapshot), From: strings.TrimSpace(s.From), KeepOld: s.KeepOld, DeleteFirst: s.DeleteFirst,
+		Home: strings.TrimSpace(s.Home),
+	}
 	if r.SHA256, err = nodeapi.ParseDigest(s.SHA256); err != nil {
 		return r, err
 	}
@@ -67,7 +70,7 @@ func Describe(r v1alpha1.ResyncRequest) string {
 		return fault.Clip(r.From, 300)
 	}
 	if chain.IsCredentialReference(r.Snapshot) {
-		if strings.HasPrefix(r.Snapshot, "{"+nodepod.SnapshotPrefix) { // the user has typed a URL, and the plugin has named the variable
+		if strings.HasPrefix(r.Snapshot, "{"+nodepod.SnapshotPrefix) { // the kubectl plugin has stored the user's URL in a generated variable
 			return "the specified snapshot URL"
 		}
 		return "the URL in " + strings.Trim(r.Snapshot, "{}")

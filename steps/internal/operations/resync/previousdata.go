@@ -19,16 +19,20 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// A pod without rollcall-node cannot return to its previous data or delete it. This file does both
-// with a second Job, for which the pod stops again: a volume may allow only one pod.
+// A pod without the wrapper rollcall-node cannot restore its previous chain data or delete it. This file does either
+// with a second Job, the conclusion of the resync. The pod stops again for that Job, because a volume may allow only
+// one pod.
 
-// confirmBlocks must be stored on new data: the second block's header confirms the app hash that the
-// node has computed for the first.
+// confirmBlocks is the number of blocks that a node must store on the new data. The header of the second block
+// confirms the app hash that the node has computed for the first.
 const confirmBlocks = 2
 
-// errNoPeers ends the wait for a node whose data is not at fault: see restart.Runner.Reconnect.
+// errNoPeers ends the wait for a node that has no peers, so that it is restarted to dial them again. Its data is not
+// the cause. See restart.Runner.Reconnect.
 var errNoPeers = errors.New("the node has no peers")
 
+// catchUp starts the node on the new data. Once that data works, it deletes the previous data, unless the user keeps
+// it.
 func (r *jobReplacer) catchUp(ctx context.Context) error {
 	if r.Pending(r.ordinal).Resync.Conclusion == "" {
 		confirmed, err := r.start(ctx)
@@ -36,17 +40,17 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 			return err
 		}
 		if obstacle := r.refuseDiscard(ctx, confirmed); obstacle != nil {
-			r.notePrevious(ctx, obstacle)
+			r.warnOfKeptData(ctx, obstacle)
 			return nil
 		}
-		if err := r.concludeData(ctx, r.ordinal, nodeapi.Discard); err != nil {
+		if err := r.recordConclusion(ctx, r.ordinal, nodeapi.Discard); err != nil {
 			return err
 		}
 	}
-	if _, err := r.runConclusion(ctx, "the deletion of the previous chain data of "); !ends(ctx, err) {
+	if _, err := r.runConclusion(ctx, "the deletion of the previous chain data of "); !isFinal(ctx, err) {
 		return err
 	} else if err != nil {
-		r.notePrevious(ctx, err)
+		r.warnOfKeptData(ctx, err)
 	}
 	err := r.Edit(ctx, roster.Ordinals{r.ordinal}, func(t *v1alpha1.Transition) { t.Resync.Revertible, t.Resync.Conclusion = false, "" })
 	if err == nil {
@@ -58,7 +62,8 @@ func (r *jobReplacer) catchUp(ctx context.Context) error {
 	return err
 }
 
-// forgetRunningPod lets a pod that was not stopped after all count as the new one.
+// forgetRunningPod clears the pod UID in the resync's status record if that pod was not stopped after all. The
+// running pod then counts as the new pod.
 func (r *jobReplacer) forgetRunningPod(ctx context.Context) error {
 	u, err := r.Units(ctx)
 	if err != nil || !gate.Untouched(u.Each[r.ordinal], r.Pending(r.ordinal)) {
@@ -73,7 +78,7 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 	if err := r.withdraw(ctx); err != nil {
 		return false, err
 	}
-	one, revertible := roster.Ordinals{r.ordinal}, r.Pending(r.ordinal).Resync.Revertible
+	nodes, revertible := roster.Ordinals{r.ordinal}, r.Pending(r.ordinal).Resync.Revertible
 	for redials := 0; ; redials++ {
 		var first int64
 		connected := time.Now()
@@ -81,12 +86,13 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 			if err := r.refuseMoved(pod); err != nil {
 				return err
 			}
-			node, responds := r.NodesOf(ctx, nil, one)[r.ordinal]
+			node, responds := r.NodesOf(ctx, nil, nodes)[r.ordinal]
 			if first == 0 {
 				first = node.Height
 			}
-			confirmed, p.abortable = first > 0 && node.Height >= first+confirmBlocks, revertible
-			if p.Done && revertible && !confirmed && !r.Last.Halted() {
+			confirmed, p.canRevert = first > 0 && node.Height >= first+confirmBlocks, revertible
+			if p.Done && revertible &&
+				!confirmed && !r.Last.Halted() {
 				p.Done, p.Waiting = false, "its node to execute new blocks"
 			}
 			if !responds || node.Peers > 0 || p.Done {
@@ -100,7 +106,7 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 			return confirmed, err
 		}
 		r.s.Log.Warn("restarting " + r.s.Order.Name(r.ordinal) + ", which has no peers")
-		if err := r.concludeData(ctx, r.ordinal, ""); err != nil {
+		if err := r.recordConclusion(ctx, r.ordinal, ""); err != nil {
 			return false, err
 		}
 		if err := r.Stop(ctx, r.stopRequest(r.ordinal)); err != nil {
@@ -112,15 +118,19 @@ func (r *jobReplacer) start(ctx context.Context) (confirmed bool, err error) {
 // refuseMoved ends a resync whose node has started on another hostPath than the one with the new data.
 func (r *jobReplacer) refuseMoved(pod *corev1.Pod) error {
 	host := r.Pending(r.ordinal).Resync.KubernetesNode
-	if host == "" || pod == nil || pod.Spec.NodeName == "" || pod.Spec.NodeName == host {
+	if host == "" || pod == nil {
+		return nil
+	}
+	if pod.Spec.NodeName == "" || pod.Spec.NodeName == host {
 		return nil
 	}
 	return fault.New(fault.Refused, "pod %s runs on Kubernetes node %s, but its hostPath with the chain data and the signing state is on %s",
 		pod.Name, pod.Spec.NodeName, host).
-		Hint("add a nodeSelector for %s to the pod template, then run: %s", host, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
+		Hint("add a nodeSelector for %s to the pod template, then run: %s",
+			host, remedy.Roll(r.s.Order.Name(r.ordinal)).With(operation.ParamNoRollback, true))
 }
 
-// refuseDiscard returns why the pod must not stop again.
+// refuseDiscard returns why the pod must not stop again for the deletion of the previous data, or nil if it may.
 func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 	if !confirmed {
 		return errors.New("no new block has proven the new data")
@@ -130,15 +140,16 @@ func (r *jobReplacer) refuseDiscard(ctx context.Context, confirmed bool) error {
 		return errors.Join(errors.New("the chain's pace is unknown"), err)
 	}
 	const restarts = 3 // the pod, the Job, and a margin
-	// The chain is asked, because the transition has no deadline if the validator was silent before the resync.
-	if blocks, err := gate.JailBudget(ctx, r.s, c, c.Get(r.ordinal)); err != nil || blocks >= 0 && blocks < restarts*r.RestartBlocks(c) {
+	// Query the chain, because no jail deadline was recorded if the validator was not signing before the resync.
+	blocks, err := gate.JailBudget(ctx, r.s, c, c.Get(r.ordinal))
+	if err != nil || blocks >= 0 && blocks < restarts*r.RestartBlocks(c) {
 		return errors.New("another restart could get the validator jailed")
 	}
 	return nil
 }
 
-// notePrevious reports previous data that the resync has not deleted.
-func (r *jobReplacer) notePrevious(ctx context.Context, cause error) {
+// warnOfKeptData reports previous data that the resync has not deleted.
+func (r *jobReplacer) warnOfKeptData(ctx context.Context, cause error) {
 	text := remedy.New("the previous chain data of %s remains in the directory old-data below %s: %s; delete that directory to free its space",
 		r.s.Order.Title(r.ordinal), r.Pending(r.ordinal).Resync.Home, step.Advice(cause))
 	r.s.Warn(text)
