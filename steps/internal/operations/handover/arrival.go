@@ -16,7 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/membership"
 )
 
-// arrive is the destination network's part of a handover between two networks.
+// arrive executes the destination network's part of a handover between two networks. It has two stages. Without a
+// minimum signing height (Floor), the node syncs with a temporary key. With that height, it restarts with the real
+// key.
 func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 	title, name := m.s.Order.Title(m.Ordinal), m.s.Order.Name(m.Ordinal)
 	if m.Floor == 0 {
@@ -27,8 +29,8 @@ func (m *mover) arrive(ctx context.Context) (step.Result, error) {
 			title, remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere(), remedy.Handover(name).With(operation.ParamSide,
 				"in").With(operation.ParamFloor, "N"))), nil
 	}
-	// The plan has recorded the transition, together with the key.
-	if m.s.Order.Named() { // reconcile stops a source to which the key returns before this run
+	// The plan has already recorded the pending handover and the key in the status.
+	if m.s.Order.Named() { // if the key is returning, reconcile may have stopped this node
 		if err := gate.StartNode(ctx, m.s, admission.Move, m.Ordinal); err != nil {
 			return step.Result{}, err
 		}
@@ -60,20 +62,21 @@ func (m *mover) runWithTemporaryKey(ctx context.Context) error {
 			}
 			v := c.Get(m.Ordinal)
 			id = v.Identity
-			one := roster.Ordinals{m.Ordinal}
-			if stuck := pods.Watch(ctx, c.Units, one); stuck != nil {
+			nodes := roster.Ordinals{m.Ordinal}
+			if stuck := pods.Watch(ctx, c.Units, nodes); stuck != nil {
 				return step.Failed(stuck), nil
 			}
 			synced, why := c.Synced(v)
 			if synced && !workload.Ready(v.Pod) {
-				return step.Waitingf("pod %s to be ready", v.Pod.Name).WithProgress(pods.Advances(one)), nil
+				return step.Waitingf("pod %s to be ready", v.Pod.Name).WithProgress(pods.Advances(nodes)), nil
 			}
-			return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)).WithProgress(pods.Advances(one)), nil
+			return step.DoneIf(synced, cmp.Or(pods.Trouble(m.Ordinal), c.Title(m.Ordinal)+" "+why)).WithProgress(pods.Advances(nodes)), nil
 		})
 	if fault.Is(err, fault.TimedOut) && pods.Trouble(m.Ordinal) != "" {
 		return fault.New(fault.TimedOut, "the node of %s does not start with the temporary key", m.s.Order.Title(m.Ordinal)).
 			Because("%s", pods.Trouble(m.Ordinal)).
-			Hint("%s, and deploy it before you repeat this command: %s", remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
+			Hint("%s, and deploy it before you repeat this command: %s",
+				remedy.FixTemplate.As("fix the pod template"), remedy.Roll(m.s.Order.Name(m.Ordinal)))
 	}
 	if err != nil {
 		return err

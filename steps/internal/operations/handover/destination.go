@@ -21,36 +21,39 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// admitDestination refuses a move whose new node could not take over at once, or could sign by itself before that.
+// admitDestination refuses a move to another cluster if the new node could not take over immediately, or could sign
+// before the source has stopped. source is a snapshot of the pods, nodes and chain with the validator in its current
+// cluster.
 func admitDestination(ctx context.Context, s *step.Session, source *census.Census, ordinal int, t *v1alpha1.Transition) error {
 	if control.Disabled("move-destination") {
 		return nil
 	}
-	view, err := viewIn(s, ordinal, t.ToCluster)
+	destination, err := sessionInCluster(s, ordinal, t.ToCluster)
 	if err != nil {
 		return err
 	}
-	c, err := view.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
+	c, err := destination.Take(ctx, census.Options{Wanted: s.Wanted, Subjects: []int{ordinal}})
 	if err != nil {
 		return err
 	}
-	if err := refuseNewNode(ctx, view, c, ordinal, t); err != nil {
+	if err := refuseNewNode(ctx, destination, c, ordinal, t); err != nil {
 		return fmt.Errorf("cluster %s: %w", t.ToCluster, err)
 	}
-	if err := upgrade.AdmitKeyRestart(ctx, view, c, ordinal); err != nil {
+	if err := upgrade.AdmitKeyRestart(ctx, destination, c, ordinal); err != nil {
 		return err
 	}
 	if s.Network.Spec.Safety.Survive == v1alpha1.DomainZone {
 		s.ReadZones(ctx, source)
-		view.ReadZones(ctx, c)
+		destination.ReadZones(ctx, c)
 	}
 	if err := plan.RefusePlacement(s.Network, source, c); err != nil || !s.HasRunAccount() {
 		return err
 	}
-	return view.Workload.MayRestart(ctx, c.Get(ordinal).Pod)
+	return destination.Workload.MayRestart(ctx, c.Get(ordinal).Pod)
 }
 
-// refuseNewNode checks the Secret and the node that a session finds for a validator.
+// refuseNewNode checks a validator's Secret and node. The session s must locate the validator in the destination
+// cluster.
 func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
 	ks, err := s.Keys(ctx, []int{ordinal})
 	if err != nil {
@@ -70,9 +73,11 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 		}
 	}
 	v.Identity.Address = id.Address
-	if u := rollout.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil { // an upgrade changes only the nodes of the roster
+	// An upgrade does not change a node that is not in status.roster.
+	if u := rollout.PodPredates(s.Network, c.Units.Each[ordinal]); u != nil {
 		return fault.New(fault.Refused, "the new node of %s has the binary from before upgrade %q", c.Title(ordinal), u.Name).
-			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s", moveCommand(s, ordinal, t.ToCluster))
+			Hint("give its StatefulSet the upgraded pod template, delete its pod, and once it is synced, run: %s",
+				moveCommand(s, ordinal, t.ToCluster))
 	}
 	if synced, why := c.Synced(&v); !synced || !workload.Ready(v.Pod) {
 		if err := refuseFenced(ctx, s, ordinal); err != nil {
@@ -82,7 +87,8 @@ func refuseNewNode(ctx context.Context, s *step.Session, c *census.Census, ordin
 		if t.RemoteSigner {
 			hint = "connect the signer to both nodes, " + hint
 		}
-		return fault.New(fault.Refused, "the new node of %s %s", c.Title(ordinal), cmp.Or(why, "is not ready")).Hint("%s%s", hint, moveCommand(s, ordinal, t.ToCluster))
+		return fault.New(fault.Refused, "the new node of %s %s", c.Title(ordinal), cmp.Or(why, "is not ready")).
+			Hint("%s%s", hint, moveCommand(s, ordinal, t.ToCluster))
 	}
 	return nil
 }
@@ -104,18 +110,21 @@ func refusePrivateKey(ctx context.Context, s *step.Session, v census.Validator, 
 	return nil
 }
 
-// refuseNewKeys checks the keys k, with the identity id, that the destination's Secret holds for a validator.
+// refuseNewKeys checks the keys in the destination's Secret of a validator. id is the identity of those keys.
 func refuseNewKeys(c *census.Census, v census.Validator, k keys.Validator, id chain.Identity, remote bool) error {
 	_, inUse := c.Set.Find(id.Address)
 	inUse = inUse || slices.ContainsFunc(c.Validators, func(other census.Validator) bool { return other.Identity.Address == id.Address })
 	switch title := c.Title(v.Ordinal); {
 	case remote && (!k.Remote || id.Address != v.Identity.Address):
-		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", k.Source, title).Hint("copy the source's Secret, and delete the new pod")
+		return fault.New(fault.Config, "%s must hold only the public key of %s, which has a remote signer", k.Source, title).
+			Hint("copy the source's Secret, and delete the new pod")
 	case !remote && (k.Remote || inUse):
 		return fault.New(fault.Config, "%s must hold a temporary consensus key until the source has released the key of %s", k.Source, title).
 			Hint("put a new private key into the Secret, and delete the new pod")
 	case id.Operator != "" && id.Operator != v.Identity.Operator:
-		return fault.New(fault.Config, "%s holds the key of operator %s, but %s belongs to %s", k.Source, id.Operator, title, v.Identity.Operator).Hint("copy the operator key from the source's Secret")
+		return fault.New(fault.Config, "%s holds the key of operator %s, but %s belongs to %s",
+			k.Source, id.Operator, title, v.Identity.Operator).
+			Hint("copy the operator key from the source's Secret")
 	}
 	return nil
 }

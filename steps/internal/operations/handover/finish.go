@@ -17,7 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// releaseLimit is the default of the step's releaseTimeout, for a handover that another run finishes.
+// releaseLimit bounds the wait for the previous signer to stop when a later run finishes the handover. It equals the
+// default of the step's releaseTimeout.
 var releaseLimit = step.Limit{Blocks: 40, Floor: 3 * time.Minute}
 
 // Finish continues the handover of an earlier run.
@@ -28,10 +29,12 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 	switch {
 	case t.ToCluster != "":
 		return move{h, ordinal}.finish(ctx, unit)
-	case gate.Untouched(unit, t) && t.Side == plan.In: // the check that the key is silent is out of date
-		return h.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key", h.s.Order.Title(ordinal)).
-			Hint("run: %s", remedy.Handover(h.s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor, t.MinSigningHeight)))
-	case gate.Untouched(unit, t): // it still signs, and no user is there to start the new signer
+	case gate.Untouched(unit, t) && t.Side == plan.In: // the double-sign check is out of date
+		return h.Stall(ctx, roster.Ordinals{ordinal}, fault.New(fault.Refused, "%s has not been restarted with its key",
+			h.s.Order.Title(ordinal)).
+			Hint("run: %s", remedy.Handover(h.s.Order.Name(ordinal)).With(operation.ParamSide, "in").With(operation.ParamFloor,
+				t.MinSigningHeight)))
+	case gate.Untouched(unit, t): // the old pod still signs, and no user is present to start the new signer
 		return h.Drop(ctx, ordinal)
 	case t.MinSigningHeight == 0:
 		if err := h.ResumeRelease(ctx, ordinal); err != nil || t.Side == plan.Out {
@@ -45,10 +48,12 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 // requested the new signer yet. Such a node does not sync.
 func (h *Handover) AwaitsRelease(ordinal int, unit workload.Unit) bool {
 	t := h.Pending(ordinal)
-	return t.AwaitsRelease() && t.Side != plan.In && t.Stalled == "" && !gate.Untouched(unit, t) && !control.Disabled("handover-in-upgrade")
+	keyRemoved := t.AwaitsRelease() && t.Side != plan.In
+	return keyRemoved && t.Stalled == "" &&
+		!gate.Untouched(unit, t) && !control.Disabled("handover-in-upgrade")
 }
 
-// ResumeRelease continues such a handover until the new signer may start.
+// ResumeRelease continues a handover for which AwaitsRelease is true, until the new signer may start.
 func (h *Handover) ResumeRelease(ctx context.Context, ordinal int) error {
 	if h.Pending(ordinal).ToCluster != "" {
 		return move{h, ordinal}.release(ctx, releaseLimit)

@@ -1,5 +1,9 @@
-// Package handover admits, plans, carries out and finishes the move of a validator's consensus key
-// to another signer, member cluster or network.
+// Package handover checks, plans, executes and finishes the move of a validator's consensus key to another signer,
+// Kubernetes cluster or network.
+//
+// The source first releases the key: its signer stops, and the key does not vote for a number of blocks. The height
+// at that moment is the floor, the minimum signing height of the new signer. A handover in progress is recorded in
+// the ValidatorNetwork's status as a transition, so that a later run can finish it.
 package handover
 
 import (
@@ -17,13 +21,13 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Handover carries out the Handover transitions of one run.
+// Handover executes the handovers of one run.
 type Handover struct {
 	*restart.Runner
 	s *step.Session
 }
 
-// New returns the handovers of the run that owns the gate.
+// New returns a Handover that restarts pods through g.
 func New(s *step.Session, g *restart.Runner) *Handover { return &Handover{g, s} }
 
 // Run carries out the recorded plan. release bounds the wait for the previous signer to stop.
@@ -50,7 +54,7 @@ func Run(ctx context.Context, s *step.Session, patience readiness.Patience, rele
 		}
 	}
 	if m.Floor == 0 {
-		// The plan has the height, too: a run that is killed after its proof must not start over.
+		// Store the height in the plan too, so that a run that is killed after the handover does not start over.
 		m.Floor, err = m.releaseKey(ctx, m.Ordinal, release, func(n *v1alpha1.ValidatorNetwork, height int64) {
 			p.Moving.Floor = height
 			if text, err := json.Marshal(p); err == nil {
@@ -81,7 +85,7 @@ func (m *mover) outputs() map[string]string {
 	return map[string]string{"floor": strconv.FormatInt(m.Floor, 10)}
 }
 
-// begin records the transition. One that an earlier run has left at the same stage is continued.
+// begin records the transition. If an earlier run has left a transition at the same stage, begin continues it.
 func (m *mover) begin(ctx context.Context) error {
 	u, err := m.Units(ctx)
 	if err != nil {
@@ -90,10 +94,11 @@ func (m *mover) begin(ctx context.Context) error {
 	e, t := network.Entry(m.s.Network, m.Ordinal), network.Transition(m.s.Network, m.Ordinal)
 	// A stalled release starts over with another restart, unless only an upgrade may replace the pod.
 	restarts := m.Floor == 0 && rollout.PodPredates(m.s.Network, u.Each[m.Ordinal]) == nil
-	if t == nil || t.Kind != v1alpha1.TransitionHandover || t.MinSigningHeight != m.Floor || t.Stalled != "" && restarts {
+	sameStage := t != nil && t.Kind == v1alpha1.TransitionHandover && t.MinSigningHeight == m.Floor
+	if !sameStage || t.Stalled != "" && restarts {
 		t = gate.Start(v1alpha1.TransitionHandover, m.Floor, u.Each[m.Ordinal])
 		t.ToKey, t.RemoteSigner, t.MinSigningHeight = e.Address, true, m.Floor
-		if e.RemoteSigner { // the pod has no key
+		if e.RemoteSigner { // the pod has no private key, so it need not be replaced
 			t.Pod = ""
 		}
 	}
@@ -103,18 +108,20 @@ func (m *mover) begin(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if plan.RefuseRestart(m.s.Network, c, m.Ordinal) != nil { // the plan has passed, so another member may only have missed a vote
+		// The plan has passed this quorum check, so another validator may only have missed a vote.
+		if plan.RefuseRestart(m.s.Network, c, m.Ordinal) != nil {
 			if err := m.AwaitSpare(ctx, m.Ordinal, func(context.Context) bool { return false }); err != nil {
 				return err
 			}
 			c = m.Last
 		}
-		// The deadline shortens the pod's grace period, which would otherwise add to the silence.
+		// The jail deadline shortens the pod's grace period, during which the validator would miss more blocks.
 		blocks, err := gate.JailBudget(ctx, m.s, c, c.Get(m.Ordinal))
 		if err != nil {
 			return err
 		}
-		if t.Height = c.Height; blocks >= 0 {
+		t.Height = c.Height
+		if blocks >= 0 {
 			t.JailHeight = c.Height + blocks
 		}
 	}

@@ -20,14 +20,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file moves a validator whose private key is in its Secret.
+// This file moves a validator to another cluster if its private key is in its Secret. The source releases the key:
+// its pod stops signing, and the key does not vote for plan.Silence blocks. The user then puts the key into the
+// destination's Secret.
 
-// destinationGrace is how long a released key waits for a destination that cannot be read.
+// destinationGrace is how long a move waits for an unreachable destination cluster after the key was released.
 const destinationGrace = 10 * time.Second
 
-// release takes the key from the source, waits until it is silent, and gives the validator to the destination.
+// release removes the key from the source's pod, waits until the key has stopped voting, and assigns the validator
+// to the destination.
 func (m move) release(ctx context.Context, limit step.Limit) error {
-	defer m.s.Focus(roster.Ordinals{m.ordinal})() // an upgrade tolerates an unreadable source, whose pod would seem gone
+	// During an upgrade, the session tolerates an unreachable cluster, whose pod would seem to be gone. Focus
+	// prevents that.
+	defer m.s.Focus(roster.Ordinals{m.ordinal})()
 	height, err := m.silenceSource(ctx, limit)
 	t := m.Pending(m.ordinal)
 	if err == nil {
@@ -40,14 +45,16 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 	if err != nil {
 		return err
 	}
-	// A key that was given to an unreachable cluster could not be taken back.
+	// Check the destination first: a key that was assigned to an unreachable cluster could not be taken back.
 	var unit workload.Unit
-	err = m.s.Wait(ctx, "cluster "+t.ToCluster, destinationGrace, m.Patience.ReadyPoll, func(ctx context.Context) (_ step.Outcome, err error) {
-		if unit, err = installedIn(ctx, m.s, m.ordinal, t.ToCluster); err != nil {
-			return step.Waiting(withoutHint(err)), nil
-		}
-		return step.Done(), nil
-	})
+	err = m.s.Wait(ctx, "cluster "+t.ToCluster, destinationGrace, m.Patience.ReadyPoll,
+		func(ctx context.Context) (_ step.Outcome, err error) {
+			unit, err = installedIn(ctx, m.s, m.ordinal, t.ToCluster)
+			if err != nil {
+				return step.Waiting(withoutHint(err)), nil
+			}
+			return step.Done(), nil
+		})
 	if err != nil && !control.Disabled("move-to-lost-cluster") {
 		return m.stall(ctx, err, remedy.FixNode.As("restore the destination").Advice())
 	}
@@ -60,8 +67,9 @@ func (m move) release(ctx context.Context, limit step.Limit) error {
 	return nil
 }
 
-// silenceSource returns a height above every signature of the source. A working pod is restarted rather than
-// stopped: that shows that no later pod has the key, and lets rollcall-node mark the volume.
+// silenceSource stops the source from signing, and returns a height above its last signature. A working pod is
+// restarted rather than stopped. The restart shows that later pods have no key, and lets rollcall-node mark the
+// volume.
 func (m move) silenceSource(ctx context.Context, limit step.Limit) (height int64, err error) {
 	if m.Pending(m.ordinal).Pod == "" {
 		err = m.stop(ctx, m.s)
@@ -77,7 +85,9 @@ func (m move) silenceSource(ctx context.Context, limit step.Limit) (height int64
 // sourceTimeout bounds a request to the source while the validator may be missing blocks.
 const sourceTimeout = 5 * time.Second
 
-// stopKeylessSource reports whether the source is scaled to zero and fenced. Its release is proven, so a failure stops nothing.
+// stopKeylessSource scales the source to zero, and adds a scheduling gate (the fence) that keeps its pod from
+// starting. It reports whether that succeeded. A failure does not stop the move, because the source no longer has
+// the key.
 func (m move) stopKeylessSource(ctx context.Context) bool {
 	t := m.Pending(m.ordinal)
 	if t.FromCluster == t.ToCluster {
@@ -120,7 +130,8 @@ func (m move) takeKey(ctx context.Context, limit step.Limit) error {
 	}
 	v, unit := c.Get(m.ordinal), c.Units.Each[m.ordinal]
 	t = moveTransition(*t, unit)
-	if t.Side = plan.In; v.Pod != nil && !runsWith(v, t.ToKey) {
+	t.Side = plan.In
+	if v.Pod != nil && !runsWith(v, t.ToKey) {
 		t.Pod = string(v.Pod.UID)
 	}
 	if err := m.record(ctx, t); err != nil {
@@ -134,16 +145,18 @@ func (m move) takeKey(ctx context.Context, limit step.Limit) error {
 	return m.giveKey(ctx, m.ordinal)
 }
 
-// awaitKey waits until the destination's Secret holds the private key. Without a user it checks once.
+// awaitKey waits until the destination's Secret holds the private key. If this run only finishes an earlier run's
+// move, no user is present, so it checks once.
 func (m move) awaitKey(ctx context.Context) error {
 	limit := step.Limit{Floor: m.Patience.ReadyTimeout}
 	if m.Inherited {
 		limit = step.Limit{}
 	}
-	var unread error
+	var readErr error
 	err := m.s.WaitBlocks(ctx, "the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		address, remote, err := admission.SecretKey(ctx, m.s, m.ordinal)
-		if unread = err; err == nil && !remote && address == m.Pending(m.ordinal).ToKey {
+		readErr = err
+		if err == nil && !remote && address == m.Pending(m.ordinal).ToKey {
 			return step.Done(), nil
 		}
 		if pulse.HaltSuspected() && m.UpgradeWaits(ctx, pulse) {
@@ -158,42 +171,46 @@ func (m move) awaitKey(ctx context.Context) error {
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return err
-	case fault.Is(unread, fault.Transient):
-		return unread
+	case fault.Is(readErr, fault.Transient):
+		return readErr
 	}
 	return m.stall(ctx, fault.New(fault.TimedOut, "%s misses blocks until it gets its key",
 		m.s.Order.Title(m.ordinal)), remedy.SupplyNewKey.As("%s", m.keyRequest()).Advice())
 }
 
-// awaitOnlySigner returns a census by which the destination has the key already, or may start with it.
+// awaitOnlySigner waits until the destination already runs with the key, or can start with it without
+// double-signing. It returns the snapshot of the chain that shows this.
 func (m move) awaitOnlySigner(ctx context.Context, limit step.Limit) (c *census.Census, err error) {
 	t := m.Pending(m.ordinal)
 	if err := gate.RefuseKeyCopies(ctx, m.s, map[int]string{m.ordinal: t.ToKey}); err != nil {
 		return nil, m.stall(ctx, err, remedy.RemoveKeyCopy.As("remove that entry, and delete any pod that has loaded it").Advice())
 	}
-	err = m.s.WaitBlocks(ctx, "a safe start with the key", limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ step.Outcome, err error) {
-		if c, err = m.Decide(ctx, m.ordinal); err != nil {
-			return step.Outcome{}, err
-		}
-		v := c.Get(m.ordinal)
-		switch {
-		case runsWith(v, t.ToKey), t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no silent block can come
+	err = m.s.WaitBlocks(ctx, "a safe start with the key",
+		limit, m.Patience.ReadyPoll, func(ctx context.Context, _ *step.Pulse) (_ step.Outcome, err error) {
+			if c, err = m.Decide(ctx, m.ordinal); err != nil {
+				return step.Outcome{}, err
+			}
+			v := c.Get(m.ordinal)
+			switch {
+			case runsWith(v, t.ToKey):
+				return step.Done(), nil
+			case t.FromCluster == t.ToCluster && c.Halted(): // the key has never left, and no new block can show its silence
+				return step.Done(), nil
+			case !admission.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
+				return step.Waitingf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
+			}
+			if refusal := plan.RefuseRelay(c, *v); refusal != nil {
+				return step.Waiting(step.Quote(ctx, refusal)), nil // the cause may be temporary
+			}
 			return step.Done(), nil
-		case !admission.Silent(ctx, m.s, c, t.ToKey, plan.Silence) && !control.Disabled("move-silence"):
-			return step.Waitingf("the key of %s to be silent for %d blocks", c.Title(m.ordinal), plan.Silence), nil
-		}
-		if refusal := plan.RefuseRelay(c, *v); refusal != nil {
-			return step.Waiting(step.Quote(ctx, refusal)), nil // a refusal may pass
-		}
-		return step.Done(), nil
-	})
+		})
 	if fault.Is(err, fault.TimedOut) && c != nil && ctx.Err() == nil {
 		return nil, m.stall(ctx, err, remedy.StopSigner.As("stop any other process that signs with the key").Advice())
 	}
 	return c, err
 }
 
-// runsWith reports whether a validator's node states that it runs with a key.
+// runsWith reports whether a validator's node has responded with this consensus address.
 func runsWith(v *census.Validator, address string) bool {
 	return v.Node != nil && v.Node.Address == address
 }

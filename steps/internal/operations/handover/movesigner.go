@@ -15,10 +15,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file moves a validator whose remote signer serves a node in each cluster. Neither node has the
-// private key, so both may run, and a failed move is rolled back without a user.
+// This file moves a validator to another cluster if it has a remote signer, which is connected to a node in each
+// cluster. Neither node has the private key, so both may run, and a failed move is rolled back automatically.
 
-// switchLimit bounds each wait for the destination's node. The plan has checked that the validator may miss that long.
+// switchLimit bounds each wait for the destination's node. The plan has checked that the validator can miss that
+// many blocks without being jailed.
 var switchLimit = step.Limit{Blocks: 10}
 
 // switchNodes stops the source's node, and starts it again unless the validator continues to sign.
@@ -27,23 +28,27 @@ func (m move) switchNodes(ctx context.Context) (stopped bool, err error) {
 	if t.FromCluster == t.ToCluster {
 		return false, m.restartSource(ctx)
 	}
-	source, err := viewIn(m.s, m.ordinal, t.FromCluster)
+	source, err := sessionInCluster(m.s, m.ordinal, t.FromCluster)
 	if err != nil {
 		return false, err
 	}
-	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(c *census.Census, v *census.Validator) bool { return c.Serves(*v) })
-	// A lost source must not keep the transition pending, which would block the replacement of its other validators.
+	err = m.awaitDestination(ctx, "to be synced and connected to the signer", func(c *census.Census, v *census.Validator) bool {
+		return c.Serves(*v)
+	})
+	// Skip an unreachable source. A move that stayed pending would block the replacement of that cluster's other
+	// validators.
 	if _, known := m.sourceState(ctx, source); err == nil && known {
 		err = m.stop(ctx, source)
 	}
 	if err == nil {
-		var gone int64
+		var sourceStoppedAt int64
 		err = m.awaitDestination(ctx, "to sign", func(c *census.Census, v *census.Validator) bool {
-			gone = cmp.Or(gone, c.Height)
-			return c.SignedSince(t.ToKey, gone+plan.MaxLate) > 0 || v.Member == nil
+			sourceStoppedAt = cmp.Or(sourceStoppedAt, c.Height)
+			return c.SignedSince(t.ToKey, sourceStoppedAt+plan.MaxLate) > 0 || v.Member == nil
 		})
 	}
-	if ctx.Err() == nil && (fault.Is(err, fault.TimedOut) || fault.Is(err, fault.Refused)) && !control.Disabled("move-rollback") {
+	failed := fault.Is(err, fault.TimedOut) || fault.Is(err, fault.Refused)
+	if ctx.Err() == nil && failed && !control.Disabled("move-rollback") {
 		return false, m.rollBack(ctx, err)
 	}
 	stopped, _ = m.sourceState(ctx, source)
@@ -77,7 +82,7 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 	if err := m.record(ctx, back); err != nil {
 		return err
 	}
-	if _, err := m.carryOut(ctx, releaseLimit); err != nil {
+	if _, err := m.runStages(ctx, releaseLimit); err != nil {
 		return err
 	}
 	return fault.New(fault.TimedOut, "the move of %s to cluster %s %w", m.s.Order.Title(m.ordinal), t.ToCluster, restart.ErrRolledBack).
@@ -85,7 +90,7 @@ func (m move) rollBack(ctx context.Context, cause error) error {
 		Hint("check that the new node has peers and that the signer serves both nodes, then run: %s", moveCommand(m.s, m.ordinal, t.ToCluster))
 }
 
-// restartSource starts the node of a move that was called off.
+// restartSource starts the source's node after a move was cancelled.
 func (m move) restartSource(ctx context.Context) error {
 	err := gate.StartNode(ctx, m.s, admission.Move, m.ordinal)
 	if fault.Is(err, fault.Refused) {

@@ -28,14 +28,15 @@ type Request struct {
 	Floor int64
 	// OldIsStopped is a user's confirmation that the previous remote signer is stopped.
 	OldIsStopped bool
-	// To is the member cluster to which the validator moves; empty if it stays.
+	// To is the Kubernetes cluster to which the validator moves. It is empty if the validator stays.
 	To string
 }
 
-// Plan plans the move of one validator's key to another signer, member cluster or network.
+// Plan plans the move of one validator's key to another signer, Kubernetes cluster or network.
 func Plan(ctx context.Context, s *step.Session, r Request) (step.Result, error) {
 	if len(s.Common.Names) != 1 {
-		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).Hint("name one validator")
+		return step.Result{}, fault.New(fault.Config, "a handover takes exactly one validator, not %d", len(s.Common.Names)).
+			Hint("name one validator")
 	}
 	o, _ := s.Order.Ordinal(s.Common.Names[0]) // Session.Choose has checked the name
 	if t := network.Move(s.Network, o); t != nil {
@@ -65,7 +66,7 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 			"%s still holds the consensus key of %s: its next pod would sign in addition to the new signer", ks[o].Source, s.Order.Title(o)).
 			Hint("%s, which holds only the public key, and %s; keep the private key for the new signer%s",
 				remedy.RemovePrivateKey.As("replace the entry %s with %s",
-					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, o))
+					s.Network.Spec.Keys.ConsensusEntry, s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, o))
 	}
 	c, err := planning.Census(ctx, s)
 	if err != nil {
@@ -80,39 +81,43 @@ func planKey(ctx context.Context, s *step.Session, r Request, o int) (step.Resul
 	if pending != nil && pending.Kind == v1alpha1.TransitionHandover {
 		before.Moving = &plan.Moving{Ordinal: o, Side: pending.Side, Floor: pending.MinSigningHeight}
 	}
-	switch b := before.Moving; {
+	switch earlier := before.Moving; {
 	case v == nil: // refused below
 	case v.Elsewhere() && m.Side != plan.Out:
 		return step.Result{}, fault.New(fault.Refused, "another network has the key of %s", c.Title(o)).
-			Hint("to move the key back, release it in that network, and run here: %s", remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
+			Hint("to move the key back, release it in that network, and run here: %s",
+				remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
 	case v.Elsewhere():
 		if signs, err := votedLately(ctx, s, c, v); err != nil {
 			return step.Result{}, err
 		} else if signs {
 			return planning.NothingToDo(ctx, s, "another network signs with the key of "+c.Title(o))
 		}
-		m.Floor = c.Height // a user who has lost the height gets a new one
-	case sameMove(b, m) && b.Floor > 0 && mayContinue(ctx, s, c, *b):
-		m = *b
+		m.Floor = c.Height // a user who has lost the minimum signing height gets a new one
+	case sameMove(earlier, m) && earlier.Floor > 0 && mayContinue(ctx, s, c, *earlier):
+		m = *earlier
 	}
 	return acceptHandover(ctx, s, r, c, m)
 }
 
-// acceptHandover checks a move from this network's signer, and records its plan.
+// acceptHandover checks a handover that takes the key from this network's signer, and records its plan.
 func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.Census, m plan.Moving) (step.Result, error) {
 	o := m.Ordinal
-	known, pending := network.Entry(s.Network, o), network.Transition(s.Network, o)
+	entry, pending := network.Entry(s.Network, o), network.Transition(s.Network, o)
 	mayMiss, err := gate.JailBudget(ctx, s, c, c.Get(o))
 	if err != nil {
 		return step.Result{}, err
 	}
-	old := plan.Old{Remote: known == nil || known.RemoteSigner, Stopped: r.OldIsStopped, MayMiss: mayMiss}
+	old := plan.Old{Remote: entry == nil || entry.RemoteSigner, Stopped: r.OldIsStopped, MayMiss: mayMiss}
 	p, err := plan.MakeHandover(s.Network, c, m, old)
-	if err == nil && !old.Remote && (pending == nil || pending.Kind != v1alpha1.TransitionHandover) {
+	isPending := pending != nil && pending.Kind == v1alpha1.TransitionHandover
+	if err == nil && !old.Remote && !isPending {
 		err = admitKeylessPod(ctx, s, c, o)
 	}
-	// A node whose remote signer is away hardly follows the chain, so it cannot observe its own key.
-	if err == nil && (!old.Remote || m.Floor == 0 && len(c.Others) > 0) {
+	// Another node must observe that the key has stopped signing. A node without its remote signer barely follows
+	// the chain.
+	needsObserver := !old.Remote || m.Floor == 0 && len(c.Others) > 0
+	if err == nil && needsObserver {
 		err = c.RefuseUnobserved(o, "the key of "+c.Title(o)+" has stopped signing")
 	}
 	if err != nil {
@@ -134,8 +139,8 @@ func acceptHandover(ctx context.Context, s *step.Session, r Request, c *census.C
 	return res, nil
 }
 
-// admitKeylessPod checks the restart that takes a validator's key. Its node then relays nothing until a user
-// starts the new signer, which may be too late for a validator that depends on it.
+// admitKeylessPod checks the restart that removes a validator's private key. The node then relays no messages until
+// a user starts the new signer. That may be too late for a validator that has no other peer.
 func admitKeylessPod(ctx context.Context, s *step.Session, c *census.Census, ordinal int) error {
 	if err := refuseRestorable(ctx, s, ordinal); err != nil {
 		return err
@@ -147,10 +152,10 @@ func admitKeylessPod(ctx context.Context, s *step.Session, c *census.Census, ord
 	return plan.RefuseCutOff(c, roster.Ordinals{ordinal})
 }
 
-// votedLately reports whether a validator's key has voted within plan.Silence blocks. A vote counts
-// even if the nodes return only some of those blocks; without one, all are required.
+// votedLately reports whether a validator's key has voted within the last plan.Silence blocks. Any vote suffices for
+// true. A result of false needs all of those blocks, so it is an error if the nodes lack some.
 func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (bool, error) {
-	voted := func(k chain.Commit) bool { return k.Voted(v.Identity.Address) }
+	voted := func(commit chain.Commit) bool { return commit.Voted(v.Identity.Address) }
 	if slices.ContainsFunc(c.Commits, voted) {
 		return true, nil
 	}
@@ -167,23 +172,23 @@ func votedLately(ctx context.Context, s *step.Session, c *census.Census, v *cens
 		Hint("check the nodes with %s, and %s", remedy.Doctor(), remedy.Again)
 }
 
-// freshBlocks is for how many blocks an unfinished handover can be continued.
-const freshBlocks = 100
+// maxResumeBlocks is the number of blocks after the release of a key for which its handover can be continued.
+const maxResumeBlocks = 100
 
-// mayContinue reports whether an unfinished handover is still valid: its new signer signs, or
-// the key has been silent since its release. After freshBlocks that is unknown, and the handover
-// starts again.
+// mayContinue reports whether an unfinished handover is still valid: its new signer signs, or the key has not voted
+// since its previous signer stopped. After maxResumeBlocks the commits are no longer checked, and the handover starts
+// over.
 func mayContinue(ctx context.Context, s *step.Session, c *census.Census, m plan.Moving) bool {
 	v := c.Get(m.Ordinal)
 	if v == nil || c.SignedSince(v.Identity.Address, m.Floor) > 0 {
 		return v != nil
 	}
-	since := sinceFloor(c, m.Floor)
-	return since <= freshBlocks && admission.Silent(ctx, s, c, v.Identity.Address, since)
+	since := commitsAbove(c, m.Floor)
+	return since <= maxResumeBlocks && admission.Silent(ctx, s, c, v.Identity.Address, since)
 }
 
-// sinceFloor is how many commits there are above a height.
-func sinceFloor(c *census.Census, floor int64) int {
+// commitsAbove returns the number of commits above a height.
+func commitsAbove(c *census.Census, floor int64) int {
 	if len(c.Commits) == 0 {
 		return 0
 	}

@@ -26,8 +26,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/staking"
 )
 
-// planArrival plans the destination network's part of a handover. Without a floor the source
-// network still has the key, and the node here runs with a temporary key.
+// planArrival plans the destination network's part of a handover. floor is the minimum signing height that the
+// source network prints when it releases the key. If floor is 0, the source still has the key, and the node here
+// runs with a temporary key.
 func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor int64) (step.Result, error) {
 	var err error
 	if k.OperatorAddress == "" && floor == 0 { // the chain cannot identify the operator by a temporary key
@@ -52,7 +53,7 @@ func planArrival(ctx context.Context, s *step.Session, k keys.Validator, floor i
 	if err == nil && floor == 0 {
 		err = plan.RefuseUntriedArrival(s.Network, u, k.Ordinal)
 	}
-	if err == nil { // also before the key arrives, while the source can still keep it
+	if err == nil { // checked in both stages, so that a failure shows while the source still signs
 		err = admitArrivalRestart(ctx, s, u, k.Ordinal)
 	}
 	if err != nil {
@@ -82,7 +83,8 @@ func admitArrivalRestart(ctx context.Context, s *step.Session, u *workload.Units
 	})
 }
 
-// recordArrival enrolls an arriving validator with its temporary key, or with the transition to its staked key.
+// recordArrival adds the arriving validator to status.roster. In the second stage it also records the pending
+// restart with the staked key.
 func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m plan.Moving, id chain.Identity, remote bool) error {
 	if err := s.Workload.MayRun(ctx, u.After(s.Wanted).And(u.Asked())); err != nil {
 		return err
@@ -91,7 +93,8 @@ func recordArrival(ctx context.Context, s *step.Session, u *workload.Units, m pl
 	if err != nil {
 		return err
 	}
-	// Before the members are recorded: a desired validator without the mark would be staked.
+	// This write precedes RecordMembers. A desired validator that is not marked as arriving would be staked as a new
+	// validator.
 	s.Network, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		network.Enroll(n, map[int]chain.Identity{m.Ordinal: id})
 		network.NoteSigners(n, map[int]bool{m.Ordinal: remote})
@@ -131,20 +134,21 @@ func admitTemporaryKey(ctx context.Context, s *step.Session, k keys.Validator, i
 		err = admitArrival(ctx, s, k.Ordinal, id, r)
 	}
 	if fault.Is(err, fault.Transient) {
-		if u, listed := s.Workload.List(ctx); listed == nil && u.Each[k.Ordinal].Asked {
-			return nil // it may be the first node here; the step handover queries it once it is synced
+		if u, listErr := s.Workload.List(ctx); listErr == nil && u.Each[k.Ordinal].Asked {
+			return nil // this may be the network's first node; the step handover checks again once it is synced
 		}
 	}
 	return err
 }
 
-// admitArrival is MayArrive with the checks that would come too late once the source network has released the key.
+// admitArrival calls MayArrive, and adds the checks that would come too late once the source network has released
+// the key.
 func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
 	if err := cmp.Or(MayArrive(s, ordinal, id, r), s.RefuseStaleKey(ctx, ordinal)); err != nil {
 		return err
 	}
 	_, jails := s.Adapter.(chain.Jailer)
-	// Without a stated restart time, the source network's check is at least as strict.
+	// Without spec.safety.restartSeconds, the source network's check of the jail risk is at least as strict.
 	if !jails || r.Status != chain.Bonded || s.Network.Spec.Safety.RestartSeconds == 0 {
 		return nil
 	}
@@ -159,14 +163,15 @@ func admitArrival(ctx context.Context, s *step.Session, ordinal int, id chain.Id
 	return plan.RefuseSlowArrival(s.Network, c, ordinal, mayMiss)
 }
 
-// MayArrive refuses a validator whose operator has no stake under another consensus key. id has
-// the temporary key of its node in this network.
+// MayArrive checks that the operator is staked, and with another consensus key than the one in id. id holds the
+// temporary key of the node in this network.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
 	if r.Stakeless && r.Status == chain.Unstaked { // no operator links the temporary key to the arriving key
 		return nil
 	}
 	if !r.Status.Eligible() {
-		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network", s.Order.Title(ordinal), id.Operator).
+		return fault.New(fault.Config, "the operator of %s, %s, has no stake that could move to this network",
+			s.Order.Title(ordinal), id.Operator).
 			Hint("put the moving validator's operator key in the Secret; to add a new validator, use %s", remedy.ScaleN())
 	}
 	if !r.Foreign && (r.Address == "" || strings.EqualFold(r.Address, id.Address)) {
@@ -180,13 +185,14 @@ func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) 
 
 // admitStakedKey refuses a key that is not the staked key, or that still signs.
 func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id chain.Identity, m plan.Moving) (plan.Moving, error) {
-	title, name, known := s.Order.Title(k.Ordinal), s.Order.Name(k.Ordinal), network.Entry(s.Network, k.Ordinal)
-	taken := known != nil && known.Address == id.Address // an earlier run has started the arrival
-	if !taken && (known == nil || chain.Status(known.State) != chain.Moved) {
+	title, name, entry := s.Order.Title(k.Ordinal), s.Order.Name(k.Ordinal), network.Entry(s.Network, k.Ordinal)
+	started := entry != nil && entry.Address == id.Address // an earlier run has started the arrival
+	if !started && (entry == nil || chain.Status(entry.State) != chain.Moved) {
 		return m, fault.New(fault.Refused, "the node of %s has not yet synced with a temporary key", title).
-			Hint("%s, and first run: %s", remedy.UseTemporaryKey.As("put a temporary key in its Secret"), remedy.Handover(name).With(operation.ParamSide, "in"))
+			Hint("%s, and first run: %s", remedy.UseTemporaryKey.As("put a temporary key in its Secret"),
+				remedy.Handover(name).With(operation.ParamSide, "in"))
 	}
-	c, err := arrivalCensus(ctx, s, k.Ordinal, taken)
+	c, err := arrivalCensus(ctx, s, k.Ordinal, started)
 	if err != nil {
 		return m, err
 	}
@@ -203,31 +209,33 @@ func admitStakedKey(ctx context.Context, s *step.Session, k keys.Validator, id c
 			Hint("use the height that handover --out printed in the source network")
 	}
 	v := c.Get(k.Ordinal)
-	m.Pod, err = keylessPod(s, v, m, taken)
+	m.Pod, err = keylessPod(s, v, m, started)
 	if v.Node != nil && v.Node.Address == id.Address {
 		m.Pod = "" // it has the key
 		return m, err
 	}
-	// A release ends with a silence of its own, so a key that has voted more recently was not released.
-	if since := min(max(sinceFloor(c, m.Floor), plan.Silence), freshBlocks); !admission.Silent(ctx, s, c, id.Address, since) {
+	// A release waits for plan.Silence blocks without a vote, so a key that has voted more recently was not released.
+	since := min(max(commitsAbove(c, m.Floor), plan.Silence), maxResumeBlocks)
+	if !admission.Silent(ctx, s, c, id.Address, since) {
 		return m, fault.New(fault.Refused, "the key of %s may have signed since block %d: starting it here could double-sign",
 			title, max(1, min(m.Floor, c.Height-plan.Silence))).
 			Hint("%s now, because a restart of the pod would load this key; %s, then get a new minimum signing height in the source network: %s",
-				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"), remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
+				remedy.UseTemporaryKey.As("restore the temporary key in the Secret"),
+				remedy.StopSigner.As("stop the process that signs"), remedy.Handover("NAME").With(operation.ParamSide, "out").Elsewhere())
 	}
 	s.ReadMesh(ctx, c)
 	return m, cmp.Or(err, plan.RefuseRelay(c, *v))
 }
 
-// restartLimit is how long a node may take that this operation has restarted.
+// restartLimit bounds the wait for a node that this operation has stopped or restarted.
 const restartLimit = 2 * time.Minute
 
-// censusWithNodeKey takes a census in which a validator has whichever key its node runs with. That node
-// may be the only source for the chain's state in this network.
+// censusWithNodeKey takes a census (a snapshot of the pods, the nodes and the chain) that accepts whichever key the
+// validator's node runs with. That node may be this network's only source for the chain's state.
 func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*census.Census, error) {
 	taker := s.Taker
 	taker.Network = s.Network.DeepCopy()
-	network.SendAway(taker.Network, ordinal) // so that it is not compared with the chain's record
+	network.SendAway(taker.Network, ordinal) // so that its key is not compared with the staked key
 	nodes, _ := s.Nodes(ctx, []int{ordinal})
 	if n, ok := nodes[ordinal]; ok && n.Address != "" {
 		network.Ensure(taker.Network, ordinal).Address = n.Address
@@ -235,14 +243,15 @@ func censusWithNodeKey(ctx context.Context, s *step.Session, ordinal int) (*cens
 	return taker.Take(ctx, census.Options{Wanted: s.Wanted})
 }
 
-// arrivalCensus waits for a node if the run continues an earlier run.
+// arrivalCensus is censusWithNodeKey, but waits for a node to respond if the run continues an earlier run.
 func arrivalCensus(ctx context.Context, s *step.Session, ordinal int, continued bool) (*census.Census, error) {
 	c, err := censusWithNodeKey(ctx, s, ordinal)
 	if continued && fault.Is(err, fault.Transient) { // that run may just have restarted the only node here
-		err = s.Wait(ctx, "a node that reports the chain's state", restartLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
-			c, err = censusWithNodeKey(ctx, s, ordinal)
-			return step.Done(), err
-		})
+		err = s.Wait(ctx, "a node that reports the chain's state",
+			restartLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
+				c, err = censusWithNodeKey(ctx, s, ordinal)
+				return step.Done(), err
+			})
 	}
 	return c, err
 }
@@ -254,8 +263,10 @@ func keylessPod(s *step.Session, v *census.Validator, m plan.Moving, continued b
 		uid = string(v.Pod.UID)
 	}
 	before, err := plan.Recorded(s.Network.Status.LastOperation)
-	if b := before.Moving; err == nil && continued && sameMove(b, m) && b.Floor == m.Floor {
-		uid = b.Pod
+	earlier := before.Moving
+	resumes := err == nil && continued && sameMove(earlier, m)
+	if resumes && earlier.Floor == m.Floor {
+		uid = earlier.Pod
 	}
 	if t := network.Transition(s.Network, m.Ordinal); t != nil && t.Side == plan.In && t.Stalled == "" {
 		uid = t.Pod

@@ -26,7 +26,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// planMove plans the move of a validator to another member cluster, and records its transition.
+// planMove plans the move of a validator to another of the network's Kubernetes clusters. It records the move in the
+// status as a transition, from which a later run can continue.
 func planMove(ctx context.Context, s *step.Session, r Request, ordinal int) (step.Result, error) {
 	if err := refuseMoveRequest(s, r, ordinal); err != nil {
 		return step.Result{}, err
@@ -37,7 +38,7 @@ func planMove(ctx context.Context, s *step.Session, r Request, ordinal int) (ste
 	}
 	if s.Order.Cluster(ordinal) == r.To && network.Move(s.Network, ordinal) == nil {
 		if s.Held != nil {
-			if err := specifyCluster(ctx, s, ordinal); err != nil {
+			if err := writeClusterToSpec(ctx, s, ordinal); err != nil {
 				return step.Result{}, err
 			}
 		}
@@ -61,7 +62,7 @@ func planMove(ctx context.Context, s *step.Session, r Request, ordinal int) (ste
 	return res, nil
 }
 
-// refuseMoveRequest has the checks that need only the ValidatorNetwork.
+// refuseMoveRequest makes the checks that need only the ValidatorNetwork.
 func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 	title, name, clusters := s.Order.Title(ordinal), s.Order.Name(ordinal), s.Network.Spec.Clusters
 	rpc, err := url.Parse(string(census.Endpoint(s.Network, ordinal)))
@@ -82,17 +83,21 @@ func refuseMoveRequest(s *step.Session, r Request, ordinal int) error {
 		return fault.New(fault.Config, "the RPC URL of %s names no Service, so it would not lead to its node in cluster %s", title, r.To).
 			Hint("for the move, set rpc in its entry of spec.workload.nodes to a Service that both clusters have")
 	case t != nil && t.ToCluster == "" && transition.Of(t).ChangesKey:
-		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.Of(t).Noun, title).Hint("run: %s", remedy.On(transition.Of(t).Finisher, name))
+		return fault.New(fault.Refused, "the %s of %s is unfinished", transition.Of(t).Noun, title).
+			Hint("run: %s", remedy.On(transition.Of(t).Finisher, name))
 	}
 	return s.Clients.Knows(r.To)
 }
 
-// admitMove returns the plan and the transition of a move that is new, repeated, redirected or called off.
+// admitMove checks a move, and returns its plan and its transition. The request may start a move, or repeat,
+// redirect or cancel a pending move.
 func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal int, to string) (*plan.Plan, *v1alpha1.Transition, error) {
 	v, e, pending := c.Get(ordinal), network.Entry(s.Network, ordinal), network.Move(s.Network, ordinal)
-	if v == nil || e == nil || v.Member == nil && pending == nil {
+	if v == nil || e == nil ||
+		v.Member == nil && pending == nil {
 		return nil, nil, fault.New(fault.Refused, "%s is not in consensus, so no signature could prove its move", c.Title(ordinal)).
-			Hint("if it is jailed, run %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes", remedy.Unjail(s.Order.Name(ordinal)))
+			Hint("if it is jailed, run %s; if it has no stake, stop its pod and change its cluster in spec.workload.nodes",
+				remedy.Unjail(s.Order.Name(ordinal)))
 	}
 	t := nextMove(c, v, e.RemoteSigner, pending, to)
 	mayMiss, err := gate.JailBudget(ctx, s, c, v)
@@ -104,8 +109,11 @@ func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 		return p, t, err
 	}
 	unit, err := installedIn(ctx, s, ordinal, to)
-	// A validator that a move has silenced loses nothing, and the node that it has left cannot run without the key.
-	if returns := t.FromCluster == to; err == nil && !returns && (pending == nil || t.RemoteSigner || c.Voting(*v)) {
+	// The destination is not checked in two cases. A validator that a pending move has already stopped loses
+	// nothing. And the original node, to which a cancelled move returns, cannot run without the key.
+	cancels := t.FromCluster == to
+	stillSigns := pending == nil || t.RemoteSigner || c.Voting(*v)
+	if err == nil && !cancels && stillSigns {
 		err = admitDestination(ctx, s, c, ordinal, t)
 	}
 	if t.RemoteSigner {
@@ -117,7 +125,7 @@ func admitMove(ctx context.Context, s *step.Session, c *census.Census, ordinal i
 	return p, t, err
 }
 
-// nextMove returns the transition that takes a validator to a cluster from where the roster has it.
+// nextMove returns the transition that moves a validator from its cluster in status.roster to the cluster to.
 func nextMove(c *census.Census, v *census.Validator, remote bool, pending *v1alpha1.Transition, to string) *v1alpha1.Transition {
 	from, unit := c.Units.Order.Cluster(v.Ordinal), c.Units.Each[v.Ordinal]
 	t := v1alpha1.Transition{Height: c.Height, ToKey: v.Identity.Address, RemoteSigner: remote, FromCluster: from, ToCluster: to}
@@ -141,7 +149,7 @@ func nextMove(c *census.Census, v *census.Validator, remote bool, pending *v1alp
 	return next
 }
 
-// admitSource refuses a source that could keep the key, or whose release could not be proven.
+// admitSource refuses a move if the source could keep the key, or if no node could observe that it has stopped signing.
 func admitSource(ctx context.Context, s *step.Session, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
 	unit := c.Units.Each[ordinal]
 	if t.FromCluster == t.ToCluster {

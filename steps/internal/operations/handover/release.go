@@ -20,17 +20,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// signingState is CometBFT's priv_validator_state.json for a key whose last signature is a
-// precommit at the height.
+// signingState returns CometBFT's priv_validator_state.json for a key whose last signature is a precommit at the
+// height.
 func signingState(height int64) string {
 	return fmt.Sprintf(`{"height":"%d","round":0,"step":3}`, height)
 }
 
-// releaseKey makes the previous signer of a Handover transition stop, waits until the key has
-// been silent, and records the minimum signing height. also changes the status in the same write.
-// With that the source network's part of a handover between two networks is complete.
-func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit, also func(n *v1alpha1.ValidatorNetwork, height int64)) (height int64, err error) {
-	t, title, one := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+// releaseKey stops the previous signer of a pending handover, waits until the key has stopped voting, and records
+// the minimum signing height for the new signer. updateStatus makes further changes in the same write. In a handover
+// between two networks, this completes the source's part.
+func (h *Handover) releaseKey(
+	ctx context.Context, ordinal int, limit step.Limit, updateStatus func(n *v1alpha1.ValidatorNetwork, height int64),
+) (height int64, err error) {
+	t, title, nodes := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
 	if t.Pod != "" {
 		if err := h.restartKeyless(ctx, ordinal); err != nil {
 			return 0, err
@@ -45,21 +47,23 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 	case fault.Is(err, fault.Refused) && t.Pod == "": // nothing has changed
 		return 0, errors.Join(err, h.Drop(ctx, ordinal))
 	case fault.Is(err, fault.Refused):
-		return 0, h.Stall(ctx, one, err)
+		return 0, h.Stall(ctx, nodes, err)
 	case err != nil:
 		return 0, err
 	}
-	t.MinSigningHeight, t.JailHeight = height, 0 // from here on, the user decides the time
-	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it", title, height, signingState(height))
+	t.MinSigningHeight, t.JailHeight = height, 0 // no jail deadline: the user decides when the new signer starts
+	message := fmt.Sprintf("the previous signer of %s stopped below height %d: give the new signer the key and the signing state %s, and start it",
+		title, height, signingState(height))
 	if t.Side == plan.Out {
 		t, message = nil, releasedMessage(title, height).String()
 	}
 	err = h.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
 		network.NoteSigners(n, map[int]bool{ordinal: true})
-		if network.SetTransition(n, ordinal, t); t == nil {
+		network.SetTransition(n, ordinal, t)
+		if t == nil {
 			network.SendAway(n, ordinal)
 		}
-		also(n, height)
+		updateStatus(n, height)
 	})
 	if err == nil {
 		h.s.Event(ctx, network.Normal, "KeyReleased", message)
@@ -67,25 +71,27 @@ func (h *Handover) releaseKey(ctx context.Context, ordinal int, limit step.Limit
 	return height, err
 }
 
-// restartKeyless replaces the pod that has the private key. It drops the transition if the chain cannot spare that pod.
+// restartKeyless replaces the pod that has the private key. It cancels the handover if the chain needs that pod for
+// its quorum.
 func (h *Handover) restartKeyless(ctx context.Context, ordinal int) error {
-	one := roster.Ordinals{ordinal}
-	h.s.Log.Info("restarting " + h.Names(one) + " without its private key")
-	err := h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: one})
+	nodes := roster.Ordinals{ordinal}
+	h.s.Log.Info("restarting " + h.Names(nodes) + " without its private key")
+	err := h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: nodes})
 	if fault.Is(err, fault.Refused) { // the validator still signs
-		_, dropped := h.DropUntouched(ctx, one)
+		_, dropped := h.DropUntouched(ctx, nodes)
 		err = errors.Join(err, dropped)
 	}
 	return err
 }
 
-// awaitRelease is awaitSilence that rolls back a pod template which was edited meanwhile. A pod without a key
-// cannot try that template before the jailing is near.
+// awaitRelease calls awaitSilence, and rolls back a pod template that was edited meanwhile. A pod without a key
+// cannot test that template before the validator is about to be jailed.
 func (h *Handover) awaitRelease(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
-	if height, err = h.awaitSilence(ctx, ordinal, limit); !errors.Is(err, restart.ErrStrayed) {
+	height, err = h.awaitSilence(ctx, ordinal, limit)
+	if !errors.Is(err, restart.ErrStrayed) {
 		return height, err
 	}
-	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // it may pass, so it must not stall the release
+	if err := h.RestoreRevision(ctx, ordinal); fault.Is(err, fault.Refused) { // the cause may be temporary, so let a later run retry
 		return 0, fault.New(fault.TimedOut, "%w", err)
 	} else if err != nil {
 		return 0, err
@@ -109,7 +115,7 @@ func releaseCommand(s *step.Session, ordinal int) remedy.Command {
 func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Limit) (height int64, err error) {
 	t := h.Pending(ordinal)
 	command := releaseCommand(h.s, ordinal)
-	var q silence
+	var tracker silence
 	keyless := t.Pod == ""
 	err = h.Await(ctx, "the previous signer to stop",
 		limit, time.Second, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
@@ -129,9 +135,9 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 				return step.Outcome{}, restart.ErrStrayed
 			}
 			if len(roster.WithoutFollowers(c.Observers())) == 0 && !control.Disabled("witness-lag") {
-				q.discountLag(c.Commits, c.Height, h.s.Now())
+				tracker.discountLag(c.Commits, c.Height, h.s.Now())
 			}
-			q.observe(c.Commits, v.Identity.Address, c.Height)
+			tracker.observe(c.Commits, v.Identity.Address, c.Height)
 			if !keyless {
 				report := gate.KeyReport(ctx, h.s, v.Pod)
 				if report == gate.HasKey {
@@ -141,20 +147,21 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 				}
 				keyless = report.Keyless()
 			}
-			if q.broken() && !control.Disabled("handover-silence") {
+			if tracker.broken() && !control.Disabled("handover-silence") {
 				return step.Outcome{}, fault.New(fault.Refused,
-					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign", title, q.voted, q.gone).
+					"the key of %s signed block %d, although its previous signer was gone at block %d: a new signer would double-sign",
+					title, tracker.voted, tracker.gone).
 					Hint("do not start the new signer; %s, then run: %s", remedy.StopSigner.As("stop the process that signs"), command)
 			}
 			height = c.Height
-			silent := q.blocks()
-			if t.Pod != "" { // a standby may take over only once the pod is gone, even if that pod did not sign
+			silent := tracker.blocks()
+			if t.Pod != "" { // a standby signer may take over only once the pod is gone, even if that pod did not sign
 				silent = min(silent, int(max(0, c.Height-t.Height)))
 			}
 			if left := plan.Silence - silent; left > 0 && !control.Disabled("handover-silence") {
 				return step.Waitingf("the key of %s to be silent for %d blocks (%d so far)%s", title, plan.Silence, silent, c.Takes(left)), nil
 			}
-			if q.lagging() {
+			if tracker.lagging() {
 				return step.Waiting("a witness to report a block from after the previous signer stopped"), nil
 			}
 			return step.DoneIf(keyless, "the new pod of "+title+" to report that it has no private key"), nil
@@ -162,10 +169,11 @@ func (h *Handover) awaitSilence(ctx context.Context, ordinal int, limit step.Lim
 	return height, err
 }
 
-// haltedForUpgrade is the error of a release that gives the lock to an upgrade.
+// haltedForUpgrade returns the error with which a handover stops, so that an upgrade can take the lock.
 func (h *Handover) haltedForUpgrade(ordinal int) error {
 	return fault.New(fault.TimedOut, "the chain halted during the handover of %s, and an upgrade is pending", h.s.Order.Title(ordinal)).
-		Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s", remedy.Doctor())
+		Hint("do not start the new signer yet; the handover continues once the chain runs; find the command that resumes it with: %s",
+			remedy.Doctor())
 }
 
 // giveKey restarts the destination network's pod, which has run without the key.
@@ -177,11 +185,12 @@ func (h *Handover) giveKey(ctx context.Context, ordinal int) error {
 	return h.Stop(ctx, gate.Request{Purpose: admission.KeyChange, Nodes: roster.Ordinals{ordinal}})
 }
 
-// proveSigner waits until the new signer of a Handover transition signs, and completes it.
+// proveSigner waits until the new signer signs, and completes the handover.
 func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
-	t, title, one := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
+	t, title, nodes := h.Pending(ordinal), h.s.Order.Title(ordinal), roster.Ordinals{ordinal}
 	if t.RemoteSigner {
-		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it", title, signingState(t.MinSigningHeight))
+		action := fmt.Sprintf("%s to sign: give its new signer the key and the signing state %s, and start it",
+			title, signingState(t.MinSigningHeight))
 		var warned string
 		err := h.AwaitUser(ctx, ordinal, action, func(ctx context.Context, then *gate.Effects) (step.Outcome, error) {
 			c, err := h.Census(ctx, ordinal)
@@ -189,8 +198,9 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 				return step.Outcome{}, err
 			}
 			v := c.Get(ordinal)
-			if replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod; replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
-				return step.Outcome{}, h.Stall(ctx, one, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
+			replaced := v.Pod != nil && string(v.Pod.UID) != t.Pod
+			if replaced && v.Node != nil && !v.Node.Runs(t.ToKey) {
+				return step.Outcome{}, h.Stall(ctx, nodes, fault.New(fault.Refused, "the new signer of %s has a different key: %s instead of %s",
 					title, v.Node.Address, t.ToKey).
 					Hint("give the signer this validator's key, then run: %s", remedy.Handover(h.s.Order.Name(ordinal))))
 			}
@@ -213,5 +223,5 @@ func (h *Handover) proveSigner(ctx context.Context, ordinal int) error {
 			return err
 		}
 	}
-	return h.Conclude(ctx, one, nil)
+	return h.Conclude(ctx, nodes, nil)
 }

@@ -7,25 +7,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
-// silence follows the commits since the previous signer of a key is gone.
+// silence counts the blocks for which a key has not voted since its previous signer stopped.
 type silence struct {
-	gone   int64 // the height when that was first seen
+	gone   int64 // the height at which the signer was first seen to be gone
 	voted  int64 // the last block that the key voted for
-	missed int64 // the last commit that was not read
+	missed int64 // the last commit that was skipped, and so may contain a vote
 	seen   int64 // the last commit that was read
-	// goneAt is the time when that was first seen, if only witnesses reported the height.
+	// goneAt is the time at which the signer was first seen to be gone. It is set only if the heights come from
+	// witnesses, which are nodes other than this network's validators.
 	goneAt time.Time
 }
 
-// discountLag moves gone up to the last block that was produced before the signer was gone. A
-// witness may be behind, and then reports votes later that the previous signer has cast in time.
+// discountLag raises gone to the last block that was produced before the signer stopped. A witness may lag behind
+// the chain, and then reports the previous signer's legitimate votes late.
 func (q *silence) discountLag(commits []chain.Commit, height int64, now time.Time) {
 	if q.gone == 0 {
 		q.gone, q.goneAt = height, now
 	}
-	for _, k := range commits {
-		if !k.Time.IsZero() && k.Time.Before(q.goneAt) {
-			q.gone = max(q.gone, k.Height)
+	for _, commit := range commits {
+		if !commit.Time.IsZero() && commit.Time.Before(q.goneAt) {
+			q.gone = max(q.gone, commit.Height)
 		}
 	}
 }
@@ -33,25 +34,26 @@ func (q *silence) discountLag(commits []chain.Commit, height int64, now time.Tim
 // lagging reports whether the witnesses may still lack blocks that the previous signer has signed.
 func (q *silence) lagging() bool { return !q.goneAt.IsZero() && q.seen <= q.gone+plan.MaxLate }
 
-// observe takes in the latest commits.
+// observe processes the latest commits.
 func (q *silence) observe(commits []chain.Commit, address string, height int64) {
 	if q.gone == 0 {
 		q.gone = height
 	}
-	for _, k := range commits {
-		if k.Height <= q.seen {
+	for _, commit := range commits {
+		if commit.Height <= q.seen {
 			continue
 		}
-		if k.Height > q.seen+1 {
-			q.missed = k.Height - 1
+		if commit.Height > q.seen+1 {
+			q.missed = commit.Height - 1
 		}
-		if q.seen = k.Height; k.Voted(address) {
-			q.voted = k.Height
+		q.seen = commit.Height
+		if commit.Voted(address) {
+			q.voted = commit.Height
 		}
 	}
 }
 
-// blocks is the number of blocks for which the key has been silent.
+// blocks returns the number of consecutive blocks without a vote of the key.
 func (q *silence) blocks() int { return int(q.seen - max(q.voted, q.missed)) }
 
 // broken reports whether the key signs although its previous signer is gone.

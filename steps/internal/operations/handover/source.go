@@ -23,7 +23,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file keeps a key from returning to the place that it leaves.
+// This file keeps a key from signing again at its source after a handover. Releasing a key means removing it from
+// the source's pod. To fence a StatefulSet is to scale it to zero, and to add a scheduling gate that keeps its pod
+// from starting.
 
 func sourceSecret(ctx context.Context, s *step.Session, ordinal int) (*corev1.Secret, error) {
 	c, name := s.ClientsOf(ordinal), s.Order.Secret(ordinal)
@@ -31,8 +33,9 @@ func sourceSecret(ctx context.Context, s *step.Session, ordinal int) (*corev1.Se
 	return secret, kube.Explain(err, "get", "secrets", c.Namespace, name)
 }
 
-// refuseRestorable refuses to start a release that a deployment tool would undo. It accepts a Secret that
-// has not been edited yet. A release that has begun is not checked, because its validator misses blocks.
+// refuseRestorable refuses to start a release if a deployment tool would put the private key back into the Secret.
+// It accepts a Secret that has not been edited yet. Callers skip it once the release has begun, because the
+// validator is then missing blocks.
 func refuseRestorable(ctx context.Context, s *step.Session, ordinal int) error {
 	secret, err := sourceSecret(ctx, s, ordinal)
 	if err != nil {
@@ -47,8 +50,8 @@ func refuseRestorable(ctx context.Context, s *step.Session, ordinal int) error {
 	return nil
 }
 
-// originAdvice is deployerAdvice for a validator's Secret; empty if that cannot be read.
-func originAdvice(ctx context.Context, s *step.Session, ordinal int) string {
+// secretDeployerAdvice is deployerAdvice for a validator's Secret; empty if that cannot be read.
+func secretDeployerAdvice(ctx context.Context, s *step.Session, ordinal int) string {
 	secret, err := sourceSecret(ctx, s, ordinal)
 	if err != nil {
 		return ""
@@ -56,7 +59,8 @@ func originAdvice(ctx context.Context, s *step.Session, ordinal int) string {
 	return deployerAdvice(secret)
 }
 
-// deployerAdvice continues the advice to edit a Secret, if a tool is known to deploy it.
+// deployerAdvice returns a suffix for the advice to edit a Secret, which names the tool that deploys it. It returns
+// "" if no tool is known.
 func deployerAdvice(secret *corev1.Secret) string {
 	tool := fieldmanager.Deployer(secret)
 	if tool == "" {
@@ -65,7 +69,7 @@ func deployerAdvice(secret *corev1.Secret) string {
 	return fmt.Sprintf("; %s deploys the Secret, so make that change at its origin", tool)
 }
 
-// holdsKey reports whether a validator's Secret has the private key of its roster entry.
+// holdsKey reports whether a validator's Secret has the private key for its address in status.roster.
 func holdsKey(ctx context.Context, s *step.Session, ordinal int) (bool, error) {
 	address, remote, err := admission.SecretKey(ctx, s, ordinal)
 	return err == nil && !remote && address == network.Entry(s.Network, ordinal).Address, err
@@ -81,7 +85,7 @@ func refuseKeyAtSource(ctx context.Context, s *step.Session, ordinal int) error 
 		s.Order.Secret(ordinal), s.Order.Cluster(ordinal), s.Order.Title(ordinal)).
 		Hint("%s, which holds only the public key, and %s; keep the private key%s",
 			remedy.RemovePrivateKey.As("replace the entry %s with %s",
-				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.Again, originAdvice(ctx, s, ordinal))
+				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), remedy.Again, secretDeployerAdvice(ctx, s, ordinal))
 }
 
 // refuseRestored refuses to complete a release during which the private key has returned to the Secret.
@@ -100,8 +104,8 @@ func refuseRestored(ctx context.Context, s *step.Session, ordinal int) error {
 				s.Order.ConsensusEntry(ordinal), s.Network.Spec.Keys.PublicEntry), releaseCommand(s, ordinal))
 }
 
-// fenceReleased fences the source of a key that another network gets. It does not wait for the pod, and a
-// failure only warns, because the validator misses blocks until the user has the minimum signing height.
+// fenceReleased fences the source of a key that moves to another network. It does not wait for the pod, and only
+// warns of a failure, because the validator misses blocks until the user has the minimum signing height.
 func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
@@ -118,18 +122,20 @@ func fenceReleased(ctx context.Context, s *step.Session, ordinal int) {
 		err = gate.Fence(ctx, s, ordinal, s.Order.Cluster(ordinal))
 	}
 	if err != nil {
-		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest", "error", err)
+		s.Log.Warn("pod "+s.Order.Pod(ordinal)+" is not fenced, and would double-sign if the private key returned to its Secret: remove the key from every manifest",
+			"error", err)
 		return
 	}
 	s.Log.Info("StatefulSet " + set.Name + " is scaled to zero, and fenced with the scheduling gate " + workload.KeyMovedGate)
 }
 
-// unfence prepares a StatefulSet that a key has left for the return of that key.
+// unfence removes the scheduling gate from a StatefulSet, so that the key can return to it.
 func unfence(ctx context.Context, s *step.Session, ordinal int) (removed bool, err error) {
 	return workload.Unfence(ctx, s.ClientsOf(ordinal), s.Order.StatefulSet(ordinal), s.Change())
 }
 
-// unfenceArrival is unfence for handover --in, and returns the units afterwards. A node with a temporary key starts at once.
+// unfenceArrival is unfence for handover --in, and returns the updated workloads. A node with a temporary key is
+// started immediately.
 func unfenceArrival(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, temporary bool) (*workload.Units, error) {
 	if !s.Order.Named() || u.Each[ordinal].Image == "" {
 		return u, nil
@@ -144,17 +150,20 @@ func unfenceArrival(ctx context.Context, s *step.Session, u *workload.Units, ord
 	return s.Workload.List(ctx)
 }
 
-// refuseFenced explains a destination that cannot start, because the key has left it earlier.
+// refuseFenced returns an error if the destination cannot start because an earlier move has fenced it.
 func refuseFenced(ctx context.Context, s *step.Session, ordinal int) error {
 	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
 	if err != nil || !workload.HasFence(set) {
 		return nil //nolint:nilerr // the caller refuses the node in any case
 	}
-	return fault.New(fault.Refused, "StatefulSet %s starts no pod, because an earlier move has left the scheduling gate %s", set.Name, workload.KeyMovedGate).
-		Hint("delete the StatefulSet and its volume, install it again, and once its node is synced, run: %s", moveCommand(s, ordinal, s.Order.Cluster(ordinal)))
+	return fault.New(fault.Refused, "StatefulSet %s starts no pod, because an earlier move has left the scheduling gate %s",
+		set.Name, workload.KeyMovedGate).
+		Hint("delete the StatefulSet and its volume, install it again, and once its node is synced, run: %s",
+			moveCommand(s, ordinal, s.Order.Cluster(ordinal)))
 }
 
-// UnfenceSuccessors starts the fenced nodes that have got the keys of a new validator, except in a dry run.
+// UnfenceSuccessors starts the fenced nodes whose Secrets now hold the keys of a new validator. It does nothing in a
+// dry run.
 func UnfenceSuccessors(ctx context.Context, s *step.Session, u *workload.Units, successors roster.Ordinals) error {
 	if s.Held == nil {
 		return nil
