@@ -29,9 +29,9 @@ const (
 	ReasonUnconfirmed = v1alpha1.ReasonCosmovisorUnconfirmed
 )
 
-// Admit refuses an upgrade that has not started and would fail at its height. The command, resumed
-// runs and reconcile all call it. unset is true if a roll must first give the nodes the halt height.
-// Once the chain has halted, a caller ignores the refusal, which would only keep the chain halted.
+// Admit refuses an upgrade that has not started and would fail at its height. The upgrade command, resumed runs and
+// reconcile all call it. unset is true if a rolling restart must first give the nodes the halt height. Once the
+// chain has halted, callers ignore a refusal, because it would only keep the chain halted.
 func Admit(ctx context.Context, s *step.Session, u *plan.Upgrading) (unset bool, err error) {
 	if network.UpgradeRecord(s.Network, u.Name) != nil {
 		return false, nil
@@ -62,8 +62,8 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 		return err
 	}
 	facts, nodes := rollout.Of(s.Network, u), roster.WithoutFollowers(u.AskedNodes())
-	running := slices.ContainsFunc(nodes, func(o int) bool { return facts.Withheld(o, image) != "" })
-	if f, blocks := hazards.Blocking(replaced && !running); blocks {
+	keepsRunningRevision := slices.ContainsFunc(nodes, func(o int) bool { return facts.Withheld(o, image) != "" })
+	if f, blocks := hazards.Blocking(replaced && !keepsRunningRevision); blocks {
 		return fault.New(fault.Refused, "%s", f.Message).Hint("%s", f.Fix)
 	}
 	if err := refuseStranding(ctx, s, u, image); err != nil || !replaced {
@@ -76,7 +76,7 @@ func admitRestarts(ctx context.Context, s *step.Session, u *workload.Units, imag
 	return preflight(ctx, s, u, Restarts(s, u, nodes, image, bases))
 }
 
-// Warnings returns the hazards of a network for the plan of an upgrade or a recovery.
+// Warnings turns a network's hazards (settings that can hinder an upgrade or a recovery) into warnings for a plan.
 func Warnings(r hazard.Report) (all []remedy.Advice) {
 	for _, f := range r.Findings {
 		all = append(all, remedy.New("%s; %s", f.Message, f.Fix))
@@ -89,18 +89,18 @@ func Warnings(r hazard.Report) (all []remedy.Advice) {
 	return all
 }
 
-// Unprepared returns the reason and the message of the condition UpgradeUnprepared for a result of
-// Admit. It returns the error if that leaves the answer unknown.
-func Unprepared(name string, height int64, admitted error) (reason string, message remedy.Advice, err error) {
+// Unprepared converts an error of Admit into the reason and the message of the condition UpgradeUnprepared. It
+// returns the error itself if that is no refusal, so that the condition is unknown.
+func Unprepared(name string, height int64, admitErr error) (reason string, message remedy.Advice, err error) {
 	switch {
-	case errors.As(admitted, new(haltRefusal)):
+	case errors.As(admitErr, new(haltRefusal)):
 		reason = ReasonHaltHeight
-	case fault.Is(admitted, fault.Config), fault.Is(admitted, fault.Refused):
+	case fault.Is(admitErr, fault.Config), fault.Is(admitErr, fault.Refused):
 		reason = ReasonPreflight
 	default:
-		return "", remedy.None, admitted
+		return "", remedy.None, admitErr
 	}
-	return reason, remedy.New("%s: %s", Describe(name, height), step.Advice(admitted)), nil
+	return reason, remedy.New("%s: %s", Describe(name, height), step.Advice(admitErr)), nil
 }
 
 // Describe names an upgrade in a message.
@@ -122,7 +122,8 @@ func RecordUnprepared(ctx context.Context, s *step.Session, reason string, messa
 	if err != nil {
 		return err
 	}
-	if s.Network = n; reason != "" && reason != v1alpha1.ReasonCosmovisor {
+	s.Network = n
+	if reason != "" && reason != v1alpha1.ReasonCosmovisor {
 		s.Event(ctx, network.Warning, v1alpha1.ConditionUpgradeUnprepared, message.String())
 	}
 	return nil

@@ -39,7 +39,7 @@ func TestWhichNodePassesAHaltHeight(t *testing.T) {
 			require.NoError(t, err)
 			planner := haltPlanner{Upgrader: fakeUpgrader{}, nodes: fakeWitness{height: c.executed}, halts: []v1alpha1.UpgradeSpec{entry}}
 			facts.upgrader = planner
-			got, err := facts.passes(t.Context(), planner, 0, chain.Upgrade{Name: entry.Name, Height: height}, height)
+			got, err := facts.executesUpgradeBlock(t.Context(), planner, 0, chain.Upgrade{Name: entry.Name, Height: height}, height)
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})

@@ -27,45 +27,49 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// action is what a deployment does next.
+// This file waits for the next action of an upgrade: the nodes halt, their pods are replaced, and the validators
+// sign above the height. A node is proven once it signs, or has synced, with the new binary. Until then the status
+// has a transition for it. A follower is a node without a validator, such as a sentry.
+
+// action is what a deployment does next. All node lists hold ordinals.
 type action struct {
 	units    *workload.Units
-	halted   roster.Ordinals // their pods get the new binary
-	early    roster.Ordinals // their pods get the previous binary again
-	passed   roster.Ordinals // their nodes are above the height
-	release  roster.Ordinals // their nodes need a handover to continue before they can sync
-	returned bool            // a cluster responds again
-	moved    bool            // the height has changed, and with it the limit of the wait
+	halted   roster.Ordinals // nodes whose pods get the new binary
+	early    roster.Ordinals // nodes that got the new binary below the height, and get the previous one again
+	passed   roster.Ordinals // nodes that are above the height
+	release  roster.Ordinals // nodes that cannot sync until their key handover continues
+	returned bool            // an unreachable cluster responds again
+	moved    bool            // the chain has moved the upgrade's height, which changes the timeout
 
 	done     bool
-	signing  int
-	unproven roster.Ordinals // when done
-	stuck    roster.Ordinals // those among them whose upgraded nodes stay at the height
-	missed   []string        // what the desired validators among them lack
+	signing  int             // the number of validators that sign with the new binary
+	unproven roster.Ordinals // nodes that are not proven when the upgrade is done
+	stuck    roster.Ordinals // unproven nodes that have the new binary, but stay at the height
+	missed   []string        // what each unproven, required node is waiting for
 }
 
-// together is how long to wait for the others when the first node has halted. The block at the
-// height reaches all nodes within a moment.
-const together = 5 * time.Second
+// haltGracePeriod is how long to wait for the other nodes after the first has halted. The block at the height reaches all
+// nodes almost simultaneously.
+const haltGracePeriod = 5 * time.Second
 
-// waiter is one wait of a deployment for its next action.
+// waiter holds the state of a deployment's wait for its next action.
 type waiter struct {
 	*deployment
-	next      action
-	counted   action         // by the last poll that could count signatures
-	withheld  map[int]string // what halted nodes lack whose restart would do harm
-	stopped   bool           // the network's nodes get no blocks
-	confirmed bool           // the chain has applied or skipped the upgrade
-	first     time.Time      // when a halted node was first seen
-	rest      time.Time      // since when only stragglers are waited for
-	restAt    int64          // and the height then
+	next                  action
+	counted               action         // the result of the last poll that could count signatures
+	withheld              map[int]string // why a halted node keeps its pod, by ordinal
+	stopped               bool           // the network's nodes get no blocks
+	confirmed             bool           // the chain has applied or skipped the upgrade
+	first                 time.Time      // when a halted node was first seen
+	stragglersSince       time.Time      // since when the run waits only for nodes that are behind or failing
+	stragglersSinceHeight int64          // the height at stragglersSince
 
-	unbonded  roster.Ordinals // outside the consensus set, so their slow start is no reason to keep the lock
-	then      *gate.Effects   // of the current poll
-	stuck     time.Time       // since when the chain is halted although no node is starting
-	diagnosis string          // the last one of that halt
+	unbonded    roster.Ordinals // nodes outside the consensus set, whose slow start is no reason to keep the lock
+	effects     *gate.Effects   // the changes to make after the current poll
+	haltedSince time.Time       // since when the chain is halted although no node is starting
+	diagnosis   string          // the last diagnosis of that halt
 
-	keyless map[types.UID]bool // by pod: see waitsForNoSigner
+	keyless map[types.UID]bool // the cached results of waitsForNoSigner
 }
 
 func (d *deployment) await(ctx context.Context) (action, error) {
@@ -79,13 +83,17 @@ func (d *deployment) await(ctx context.Context) (action, error) {
 		if f != nil {
 			d.head = max(d.head, f.Head)
 		}
-		what, limit = "the upgrade height", step.Limit{Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.gate.Patience.ReadyTimeout}
+		what, limit = "the upgrade height", step.Limit{
+			Blocks: max(0, d.record.Height-d.head) + census.Window, Floor: d.gate.Patience.ReadyTimeout,
+		}
 	}
-	err := d.gate.Await(ctx, what, limit, d.gate.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
-		w.then = then
-		return w.poll(ctx, pulse)
-	})
-	// Reconcile would find that the stalled transitions of the signing validators can continue, and wait again.
+	err := d.gate.Await(ctx, what, limit, d.gate.Patience.ReadyPoll,
+		func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
+			w.effects = then
+			return w.poll(ctx, pulse)
+		})
+	// After a timeout, end with the validators that sign. If their transitions were stalled instead, reconcile would
+	// find that they can continue, and repeat this wait.
 	if step.Expired(err, what) && ctx.Err() == nil && w.othersSign() {
 		w.counted.done = true
 		return w.counted, nil
@@ -105,13 +113,14 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, e
 	if f.Units.Unobserved() {
 		return step.Waiting("the StatefulSet controller"), nil
 	}
-	w.reachable = slices.DeleteFunc(w.reachable, f.onOtherChain) // a later query may fail
-	w.then.HeldBack, w.scope = f.Units, f.included(w.reachable, w.record.Image)
+	w.reachable = slices.DeleteFunc(w.reachable, f.onOtherChain) // remove them permanently, because a later query may fail
+	w.effects.HeldBack, w.scope = f.Units, f.included(w.reachable, w.record.Image)
 	returned, _ := deferred(w.record, f.Units)
 	w.next, w.unknown = action{units: f.Units, returned: len(returned) > 0}, f.Units.Unknown()
 	w.stopped = pulse.HaltSuspected() || f.Head == 0 || f.Outside
 	w.following = slices.DeleteFunc(slices.Clone(w.scope), func(o int) bool {
-		return f.Nodes[o].Height <= w.record.Height || !workload.Ready(f.Units.Each[o].Pod) || w.stopped || control.Disabled("upgrade-keeps-running-pods")
+		following := f.Nodes[o].Height > w.record.Height && workload.Ready(f.Units.Each[o].Pod) && !w.stopped
+		return !following || control.Disabled("upgrade-keeps-running-pods")
 	})
 	if !w.started {
 		return w.pollBeforeStart(ctx, f)
@@ -119,7 +128,8 @@ func (w *waiter) poll(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, e
 	return w.pollAfterStart(ctx, f, changed)
 }
 
-// pollAfterStart finds further pods to replace, and otherwise proves the upgrade. changed is true if its image has changed.
+// pollAfterStart finds more pods to replace, and otherwise checks the signatures. changed is true if the user has
+// changed the upgrade's image.
 func (w *waiter) pollAfterStart(ctx context.Context, f *Facts, changed bool) (_ step.Outcome, err error) {
 	if err := w.gate.Baselines.CompareData(ctx, f.Units, f.Nodes, transitions(w.s.Network)); err != nil {
 		return w.failOn(err)
@@ -129,12 +139,14 @@ func (w *waiter) pollAfterStart(ctx context.Context, f *Facts, changed bool) (_ 
 		return step.Failed(fault.New(fault.TimedOut, "the chain has halted again, for upgrade %q", later.Name)), nil
 	}
 	w.noteAddedFollowers(ctx, f)
-	behind := w.sortOut(ctx, f)
-	if len(w.next.halted)+len(w.next.early) > 0 || changed || w.next.returned || w.reverted(f.Units) {
+	behind := w.classifyNodes(ctx, f)
+	hasPodsToReplace := len(w.next.halted)+len(w.next.early) > 0
+	if hasPodsToReplace || changed ||
+		w.next.returned || w.reverted(f.Units) {
 		return step.Done(), nil
 	}
 	starting := transitions(w.s.Network).Without(w.unbonded)
-	if w.proof.Advances(starting) { // the next measurement may be minutes away
+	if w.proof.Advances(starting) { // the next sign of progress may be minutes away
 		w.deadline = time.Now().Add(w.gate.StartLimit())
 	}
 	advances := w.starts.Progress(f.Units, f.Nodes, starting) || w.gate.Reconnecting()
@@ -157,10 +169,12 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (_ step.Outcome,
 	if err != nil || w.next.moved {
 		return step.Done(), err
 	}
-	behind := w.sortOut(ctx, f)
+	behind := w.classifyNodes(ctx, f)
 	switch {
-	// With the image in its template, a node below the height would not survive a restart.
-	case applied && f.Outside && len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence"):
+	// The chain has applied the upgrade, but this network's nodes are still below the height. Do not write the image
+	// yet: they would not survive a restart with it.
+	case applied && f.Outside &&
+		len(w.next.halted)+len(w.next.passed) == 0 && !control.Disabled("upgrade-own-evidence"):
 		w.overtaken = behind
 		return step.Waiting(fault.Several(w.describe(f, behind)) + "; the chain has applied the upgrade"), nil
 	case applied:
@@ -170,7 +184,8 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (_ step.Outcome,
 		return w.beforeStart(ctx, f, behind), w.pullImage(ctx, f)
 	}
 	behind = slices.DeleteFunc(behind, func(o int) bool { return roster.IsFollower(o) && f.Nodes[o].Height != w.record.Height-1 })
-	if w.first = cmp.Or(w.first, time.Now()); len(behind) > 0 && time.Since(w.first) <= together {
+	w.first = cmp.Or(w.first, time.Now())
+	if len(behind) > 0 && time.Since(w.first) <= haltGracePeriod {
 		return step.Waiting(fault.Several(w.describe(f, behind))), nil
 	}
 	err = f.RefuseSplit(ctx, w.upgrade())
@@ -180,7 +195,8 @@ func (w *waiter) pollBeforeStart(ctx context.Context, f *Facts) (_ step.Outcome,
 // pullImage pulls the image while the chain still runs, for at most half of the time that is left.
 // The upgrade continues after a failure: the registry may recover, or a user may correct the entry.
 func (w *waiter) pullImage(ctx context.Context, f *Facts) error {
-	if w.pulled != nil && *w.pulled == w.record.Image || f.Head == 0 || f.Head >= w.record.Height {
+	alreadyPulled := w.pulled != nil && *w.pulled == w.record.Image
+	if alreadyPulled || f.Head == 0 || f.Head >= w.record.Height {
 		return nil
 	}
 	w.pulled = new(w.record.Image)
@@ -198,7 +214,7 @@ func joinNotes(notes ...string) string {
 	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
 }
 
-// followEntry reads the entry's image again: a user may correct it while the run holds the lock.
+// followEntry reads the image in spec.upgrades again, because a user may correct it while the run holds the lock.
 func (w *waiter) followEntry(ctx context.Context) (changed bool, err error) {
 	n, err := w.s.Store.Get(ctx)
 	if err != nil {
@@ -215,25 +231,31 @@ func (w *waiter) followEntry(ctx context.Context) (changed bool, err error) {
 		return false, nil
 	}
 	w.record.Image, w.retry = entry.Image, w.started
-	// With --unsafe-skip-upgrades the previous image is the right one.
-	w.record.PreviousImages = slices.DeleteFunc(w.record.PreviousImages, func(image string) bool { return image == entry.Image || entry.Image == "" })
+	// The new image may be a previous one, which is correct with --unsafe-skip-upgrades.
+	w.record.PreviousImages = slices.DeleteFunc(w.record.PreviousImages, func(image string) bool {
+		return image == entry.Image || entry.Image == ""
+	})
 	return w.started, nil
 }
 
-// followPlan compares the upgrade with the chain's plan. applied is true if the chain has passed
-// it already, as it does with cosmovisor.
+// followPlan compares the upgrade with the chain's x/upgrade plan. applied is true if the chain has already passed
+// the upgrade, which is normal with Cosmovisor.
 func (w *waiter) followPlan(ctx context.Context, f *Facts) (applied bool, err error) {
 	u := w.upgrade()
-	if f.Head < w.head && f.Head > 0 || f.Head == 0 && f.Planned.Height == 0 || control.Disabled("upgrade-evidence") {
-		return false, nil // the nodes that respond know nothing newer
+	lagging := f.Head < w.head && f.Head > 0
+	noResponse := f.Head == 0 && f.Planned.Height == 0
+	if lagging || noResponse || control.Disabled("upgrade-evidence") {
+		return false, nil // no node has newer information
 	}
 	w.head = max(w.head, f.Head)
-	if f.Planned.Height > 0 && sameName(f.Planned, u) && (u.Name != "" || f.Planned.Height == u.Height) {
+	isSamePlan := sameName(f.Planned, u) && (u.Name != "" || f.Planned.Height == u.Height)
+	if f.Planned.Height > 0 && isSamePlan {
 		w.record.Name, w.record.Height, w.next.moved = f.Planned.Name, f.Planned.Height, f.Planned.Height != u.Height
 		if !w.next.moved {
 			return false, nil
 		}
-		w.s.Event(ctx, network.Normal, "UpgradeMoved", fmt.Sprintf("the chain has moved upgrade %q from height %d to %d", u.Name, u.Height, f.Planned.Height))
+		w.s.Event(ctx, network.Normal, "UpgradeMoved",
+			fmt.Sprintf("the chain has moved upgrade %q from height %d to %d", u.Name, u.Height, f.Planned.Height))
 		if Away(f.Planned.Height, f.Head, chain.Interval(ctx, w.s.Adapter, f.Witness, f.Head)) > Near {
 			return false, fault.New(fault.Refused, "upgrade %q %w to height %d", u.Name, ErrPostponed, f.Planned.Height)
 		}
@@ -247,8 +269,9 @@ func (w *waiter) followPlan(ctx context.Context, f *Facts) (applied bool, err er
 	return false, Cancelled(ctx, w.s, u.Name, f.Planned)
 }
 
-// Cancelled is the error for an upgrade that the chain has cancelled, or replaced with another. A run
-// that a user has started removes its entry, which would apply to the next plan with that name.
+// Cancelled returns the error for an upgrade that the chain has cancelled, or replaced with another. If a user has
+// started the run, it also removes the entry from spec.upgrades, which would otherwise apply to the next plan with
+// that name.
 func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.Upgrade) error {
 	now := "it has no upgrade planned"
 	if planned.Height > 0 {
@@ -262,41 +285,43 @@ func Cancelled(ctx context.Context, s *step.Session, name string, planned chain.
 		remedy.RemoveUpgrade.As("remove the entry from spec.upgrades"), edit.Network(s.Network))
 }
 
-// sortOut fills in the pods to replace, and returns the validators that need the new binary but
-// have not halted for it.
-func (w *waiter) sortOut(ctx context.Context, f *Facts) (behind roster.Ordinals) {
+// classifyNodes adds the pods to replace to the next action. It returns the nodes that need the new binary, but have not
+// halted for it or must keep their pod.
+func (w *waiter) classifyNodes(ctx context.Context, f *Facts) (behind roster.Ordinals) {
 	for _, o := range w.scope {
 		unit := f.Units.Each[o]
-		leaving := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
+		podGone := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
 		if f.Nodes[o].Height > w.record.Height {
 			w.next.passed = append(w.next.passed, o)
 		}
 		switch {
 		case !unit.Asked:
-		case unit.Unknown != nil, leaving && !w.started, !leaving && w.belowHeight(ctx, f, o) && !w.needsPrevious(ctx, f, o):
+		case unit.Unknown != nil,
+			podGone && !w.started,
+			!podGone && w.belowHeight(ctx, f, o) && !w.needsPrevious(ctx, f, o):
 			behind = append(behind, o)
-		case leaving:
+		case podGone:
 		case w.retries(ctx, f, o):
 			w.next.halted = append(w.next.halted, o)
-		case (w.needs(o, unit) || w.needsPrevious(ctx, f, o)) && w.withhold(ctx, f, o):
+		case (w.needsNewBinary(o, unit) || w.needsPrevious(ctx, f, o)) && w.withhold(ctx, f, o):
 			behind = append(behind, o)
 		case w.needsPrevious(ctx, f, o):
 			w.next.early = append(w.next.early, o)
-		case w.needs(o, unit):
+		case w.needsNewBinary(o, unit):
 			w.next.halted = append(w.next.halted, o)
 		}
 	}
 	return behind
 }
 
-// withhold reports whether a halted node keeps its pod, and notes why.
+// withhold reports whether a halted node must keep its pod, and records the reason.
 func (w *waiter) withhold(ctx context.Context, f *Facts, ordinal int) bool {
 	delete(w.withheld, ordinal)
 	err := refuseStart(ctx, w.s, ordinal)
 	if last := w.refused[ordinal]; time.Since(last.at) < warnEvery && !fault.Is(last.cause, fault.Transient) {
 		err = last.cause
 	}
-	if err == nil && w.needs(ordinal, f.Units.Each[ordinal]) {
+	if err == nil && w.needsNewBinary(ordinal, f.Units.Each[ordinal]) {
 		err = refuseHalted(ctx, w.s, f.Units, ordinal, w.record.Image)
 	}
 	if err != nil {
@@ -313,14 +338,16 @@ func (w *waiter) needsPrevious(ctx context.Context, f *Facts, ordinal int) bool 
 // belowHeight reports whether a validator needs the new binary, and has not halted for it.
 func (w *waiter) belowHeight(ctx context.Context, f *Facts, ordinal int) bool {
 	unit := f.Units.Each[ordinal]
-	return w.needs(ordinal, unit) && !w.awaitsProof(ordinal, unit) && !f.halted(ctx, ordinal, w.upgrade())
+	return w.needsNewBinary(ordinal, unit) && !w.awaitsProof(ordinal, unit) && !f.halted(ctx, ordinal, w.upgrade())
 }
 
-// retries reports whether an upgraded pod that cannot sign is replaced again. A user has repeated the command, so
-// the cause may be fixed. The kubelet would wait for minutes after a crash, and a node never reloads its key.
+// retries reports whether an upgraded pod that cannot sign is replaced again. That happens when a user has repeated
+// the command, because the cause may be fixed. Without a new pod, the kubelet would back off for minutes, and the
+// node would never reload its key.
 func (w *waiter) retries(ctx context.Context, f *Facts, ordinal int) bool {
 	unit := f.Units.Each[ordinal]
-	fails := w.retry && w.pending(ordinal) && w.onTarget(unit) && (workload.CrashLooping(unit.Pod) || w.lacksRestoredKey(ctx, f, ordinal))
+	upgraded := w.retry && w.pending(ordinal) && w.onTarget(unit)
+	fails := upgraded && (workload.CrashLooping(unit.Pod) || w.lacksRestoredKey(ctx, f, ordinal))
 	return fails && !f.early(ctx, ordinal, w.upgrade())
 }
 
@@ -331,7 +358,10 @@ func (w *waiter) lacksRestoredKey(ctx context.Context, f *Facts, ordinal int) bo
 		return false
 	}
 	node, responds := f.Nodes[ordinal]
-	if responds && node.Runs(e.Address) || !responds && gate.KeyReport(ctx, w.s, f.Units.Each[ordinal].Pod) != gate.NoKey {
+	if responds && node.Runs(e.Address) {
+		return false
+	}
+	if !responds && gate.KeyReport(ctx, w.s, f.Units.Each[ordinal].Pod) != gate.NoKey {
 		return false
 	}
 	address, remote, err := admission.SecretKey(ctx, w.s, ordinal)
@@ -353,7 +383,7 @@ func (w *waiter) describe(f *Facts, behind roster.Ordinals) (all []string) {
 	return all
 }
 
-// beforeStart returns what is waited for while no node has halted with a pod to replace.
+// beforeStart returns the outcome of a poll in which no halted node has a pod to replace.
 func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordinals) step.Outcome {
 	if len(roster.WithoutFollowers(behind)) > 0 {
 		return step.Waiting(fault.Several(w.describe(f, behind)))
@@ -367,12 +397,14 @@ func (w *waiter) beforeStart(ctx context.Context, f *Facts, behind roster.Ordina
 	return step.Waitingf("the validators to pass height %d by themselves%s", w.record.Height, hiddenCosmovisor(w.s, f.Units))
 }
 
-// reverted reports whether a lost pod would get the previous binary, and that can be corrected.
+// reverted reports whether a recreated pod would get the previous binary, and the run can correct the template.
 func (w *waiter) reverted(u *workload.Units) bool {
 	return !control.Disabled("upgrade-reverted") && slices.ContainsFunc(w.scope, func(o int) bool {
 		unit := u.Each[o]
-		// A tool that reverts each write usually does so while the deleted pods stop.
-		coming := w.pending(o) && unit.Asked && (unit.Pod == nil || unit.Pod.DeletionTimestamp != nil)
-		return (coming || unit.Pod != nil && !w.needs(o, unit)) && fixable(w.s.Network, w.record, unit) && rollout.NextPredates(w.s.Network, unit) != nil
+		// A GitOps tool that reverts each write usually does so while the deleted pods are terminating.
+		podGone := unit.Pod == nil || unit.Pod.DeletionTimestamp != nil
+		awaitsPod := w.pending(o) && unit.Asked && podGone
+		upgraded := awaitsPod || unit.Pod != nil && !w.needsNewBinary(o, unit)
+		return upgraded && canFixTemplate(w.s.Network, w.record, unit) && rollout.NextPredates(w.s.Network, unit) != nil
 	})
 }

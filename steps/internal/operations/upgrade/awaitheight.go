@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// answerLimit is how long the nodes that an earlier run has restarted may be unavailable.
-	answerLimit = 2 * time.Minute
-	// pollEvery is less than Near, so that the height is not missed.
-	pollEvery = 2 * time.Minute
-	// longest is more than any vote plans ahead.
-	longest = 365 * 24 * time.Hour
+	// responseTimeout is how long the nodes that an earlier run has restarted may be unavailable.
+	responseTimeout = 2 * time.Minute
+	// heightPollInterval is shorter than Near, so that the run takes the lock before the height.
+	heightPollInterval = 2 * time.Minute
+	// maxHeightWait exceeds the time from any proposal to its upgrade.
+	maxHeightWait = 365 * 24 * time.Hour
 )
 
 // AwaitHeight adds the upgrade to spec.upgrades, and waits without the lock until its height is near.
@@ -40,12 +40,12 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 		return step.Result{}, err
 	}
 	added, answered, start := false, false, time.Now()
-	err = s.Wait(ctx, "the upgrade height", longest, pollEvery, func(ctx context.Context) (_ step.Outcome, err error) {
+	err = s.Wait(ctx, "the upgrade height", maxHeightWait, heightPollInterval, func(ctx context.Context) (_ step.Outcome, err error) {
 		// Days may have passed since the network was read.
 		if err := s.Read(ctx); err != nil {
 			return step.Outcome{}, err
 		}
-		// A tool that replaces the object removes the entry; a user who changes it means that.
+		// Add the entry again if a tool has replaced the object and removed it. Keep an entry that a user has edited.
 		if entry.Name != "" && (!added || network.UpgradeEntry(s.Network, entry.Name) == nil) {
 			if s.Network, err = s.Store.SetUpgradeEntry(ctx, entry); err != nil {
 				return step.Outcome{}, err
@@ -57,7 +57,7 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 		}
 		before := next.Head
 		if err := next.follow(ctx, s); err != nil {
-			return step.Outcome{}, unlessNeverAnswered(err, answered || time.Since(start) < answerLimit)
+			return step.Outcome{}, finalIfNoResponse(err, answered || time.Since(start) < responseTimeout)
 		}
 		answered = true
 		if !s.Common.Resume && next.Away() > 0 {
@@ -73,18 +73,19 @@ func AwaitHeight(ctx context.Context, s *step.Session, t Target) (step.Result, e
 	return step.Result{Message: next.String()}, err
 }
 
-// progress describes the wait, given the chain's height at the previous poll. The run holds no lock, so it outlasts a halt.
+// progress describes the wait, given the chain's height at the previous poll. A halt is only reported: the run holds
+// no lock, so it can keep waiting.
 func (n Next) progress(before int64) string {
-	if n.Head != before || n.Head == 0 || n.Interval > pollEvery/2 {
+	if n.Head != before || n.Head == 0 || n.Interval > heightPollInterval/2 {
 		return n.String()
 	}
 	return fmt.Sprintf("%s; the chain has produced no block after height %d, and may be halted", n, n.Head)
 }
 
-// unlessNeverAnswered makes errNoAnswer final once the run is not patient. A run that has waited for days
-// outlasts an outage, but a user who starts one during an outage needs to know that it cannot help.
-func unlessNeverAnswered(err error, patient bool) error {
-	if patient || !errors.Is(err, errNoAnswer) {
+// finalIfNoResponse turns errNoResponse into a final error, unless keepWaiting is true. A run that has waited for
+// days must survive an outage. A user who starts a run during an outage must learn that it cannot help.
+func finalIfNoResponse(err error, keepWaiting bool) error {
+	if keepWaiting || !errors.Is(err, errNoResponse) {
 		return err
 	}
 	return fault.New(fault.Refused, "no synced node responds, and none has halted for the upgrade; its entry stays in spec.upgrades").
@@ -93,12 +94,14 @@ func unlessNeverAnswered(err error, patient bool) error {
 
 // AdmittedDraft plans the upgrade as soon as a node responds, and checks what could fail at its height.
 func AdmittedDraft(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, err error) {
-	err = s.Wait(ctx, "the chain to report its upgrade plan", answerLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
-		if p, err = Draft(ctx, s, t); err == nil {
-			err = admitPlan(ctx, s, p)
-		}
-		return step.Done(), err
-	})
+	err = s.Wait(ctx, "the chain to report its upgrade plan",
+		responseTimeout, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
+			p, err = Draft(ctx, s, t)
+			if err == nil {
+				err = admitPlan(ctx, s, p)
+			}
+			return step.Done(), err
+		})
 	return p, err
 }
 
@@ -109,19 +112,21 @@ func admitPlan(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		return nil
 	}
 	unset, err := Admit(ctx, s, p.Rolling.Upgrade)
-	if err == nil && unset && (s.Held != nil || s.Common.Resume) { // the roll needs the lock
+	cannotRoll := s.Held != nil || s.Common.Resume // the rolling restart that sets it needs the lock
+	if err == nil && unset && cannotRoll {
 		err = fault.New(fault.Refused, "a node lacks the halt height").Hint("%s, or let reconcile set it", remedy.CommandAgain)
 	}
 	return err
 }
 
-// readmit repeats the admission while the run waits. A user may still remove most obstacles, so they
-// only set the condition UpgradeUnprepared. A refused halt height ends the run.
+// readmit repeats the checks of Admit while the run waits. A user can still fix most problems, so they only set the
+// condition UpgradeUnprepared. A refused halt height ends the run.
 func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) error {
 	u.Upgrade = next.Upgrade
-	unset, admitted := Admit(ctx, s, &u)
-	reason, message, err := Unprepared(u.Name, u.Height, admitted)
-	if err == nil && (reason != "" || !reminded(s.Network) && failedImage(s.Network).Empty()) {
+	unset, admitErr := Admit(ctx, s, &u)
+	reason, message, err := Unprepared(u.Name, u.Height, admitErr)
+	ownsCondition := !hasCosmovisorReminder(s.Network) && failedImage(s.Network).Empty() // otherwise only reconcile may clear it
+	if err == nil && (reason != "" || ownsCondition) {
 		reason, message = votes{unknown: true}.announce(s, reason, message) // only reconcile reads the votes
 		err = RecordUnprepared(ctx, s, reason, message)
 	}
@@ -129,17 +134,17 @@ func readmit(ctx context.Context, s *step.Session, u plan.Upgrading, next Next) 
 	case err != nil:
 		return err
 	case reason == ReasonHaltHeight:
-		return admitted
-	case admitted != nil:
-		s.Log.Warn("the upgrade would fail at its height", "error", admitted)
+		return admitErr
+	case admitErr != nil:
+		s.Log.Warn("the upgrade would fail at its height", "error", admitErr)
 	case unset:
 		return ErrHaltHeightUnset
 	}
 	return nil
 }
 
-// tryImage refuses an image that cannot be pulled, before it enters spec.upgrades. If the height is
-// near, only the deployment pulls it.
+// tryImage refuses an image that cannot be pulled, before it is added to spec.upgrades. If the height is near, the
+// pull is left to the run that replaces the pods.
 func tryImage(ctx context.Context, s *step.Session, p *plan.Plan) error {
 	u := p.Rolling.Upgrade
 	interval, _ := time.ParseDuration(p.Interval) // 0 if it is unknown

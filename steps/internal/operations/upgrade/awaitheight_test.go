@@ -29,6 +29,6 @@ func TestAWaitingRunKeepsTheReminderAboutCosmovisor(t *testing.T) {
 		network.SetUpgradeRecord(f.Network, v1alpha1.UpgradeStatus{Name: "v2"})
 		s := f.Session(t)
 		require.NoError(t, readmit(t.Context(), s, plan.Upgrading{}, Next{Upgrade: chain.Upgrade{Name: "v2"}}))
-		require.True(t, reminded(s.Network))
+		require.True(t, hasCosmovisorReminder(s.Network))
 	})
 }

@@ -20,32 +20,33 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file decides whether and how the network proposes an upgrade. It changes nothing; propose.go does.
+// This file decides whether and how the network submits a governance proposal for an upgrade. It only reads;
+// propose.go sends the transactions.
 
-// ballot is the vote that an upgrade needs.
+// ballot is the governance proposal for an upgrade, with the network's votes on it.
 type ballot struct {
 	s       *step.Session
 	adapter chain.Proposer
 	rules   chain.VoteRules
 	upgrade chain.Upgrade
-	// accounts are the addresses of the voters, and power is their part of totalPower.
+	// accounts are the addresses of the voters, and power is their share of totalPower.
 	voters            []*voter
 	accounts          []string
 	power, totalPower int64
-	// repeatAt is when failed votes may be sent again, which is repeatPause after the last attempt.
+	// repeatAt is the earliest time at which failed votes are sent again: repeatPause after the last attempt.
 	repeatAt    time.Time
 	repeatPause time.Duration
-	// id is that of the network's proposal; 0 until proposer has submitted it.
+	// id is the ID of the network's proposal. It is 0 until proposer has submitted it.
 	id       uint64
 	proposer keys.Validator
-	// minHeight is the oldest state that shows every proposal of the network.
+	// minHeight is the lowest height whose state includes every proposal that the network has submitted.
 	minHeight int64
 	// plan is nil if the upgrade needs no vote any more.
 	plan *plan.Plan
 }
 
-// Preview is AdmittedDraft for a run that may have yet to propose its upgrade. voting is true if that proposal is in
-// its voting period, which a repeated run must not use up.
+// Preview returns the checked plan of an upgrade that may still have to be proposed. voting is true if the proposal
+// is in its voting period; the run must then not spend that period on testing the image.
 func Preview(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, voting bool, err error) {
 	if t.Propose != "" {
 		b, err := awaitBallot(ctx, s, t, 0)
@@ -60,16 +61,18 @@ func Preview(ctx context.Context, s *step.Session, t Target) (p *plan.Plan, voti
 	return p, false, err
 }
 
-// awaitBallot is draftBallot as soon as a node responds.
+// awaitBallot retries draftBallot until a node responds.
 func awaitBallot(ctx context.Context, s *step.Session, t Target, minHeight int64) (b *ballot, err error) {
-	err = s.Wait(ctx, "the chain to report its proposals", answerLimit, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
-		b, err = draftBallot(ctx, s, t, minHeight)
-		return step.Done(), err
-	})
+	err = s.Wait(ctx, "the chain to report its proposals",
+		responseTimeout, time.Second, func(ctx context.Context) (_ step.Outcome, err error) {
+			b, err = draftBallot(ctx, s, t, minHeight)
+			return step.Done(), err
+		})
 	return b, err
 }
 
-// draftBallot refuses a proposal that could fail, and an upgrade that would fail at its height.
+// draftBallot prepares the proposal and the votes. It refuses a proposal that could fail, and an upgrade that would
+// fail at its height.
 func draftBallot(ctx context.Context, s *step.Session, t Target, minHeight int64) (*ballot, error) {
 	if err := t.checkProposal(); err != nil {
 		return nil, err
@@ -91,7 +94,8 @@ func draftBallot(ctx context.Context, s *step.Session, t Target, minHeight int64
 		return nil, err
 	}
 	if c.Halted() {
-		return nil, fault.New(fault.Refused, "the chain is halted at height %d, and cannot vote", c.Height).Hint("find the cause with: %s", remedy.Doctor())
+		return nil, fault.New(fault.Refused, "the chain is halted at height %d, and cannot vote", c.Height).
+			Hint("find the cause with: %s", remedy.Doctor())
 	}
 	if b.rules, err = adapter.VoteRules(ctx); err != nil {
 		return nil, err
@@ -108,7 +112,7 @@ func draftBallot(ctx context.Context, s *step.Session, t Target, minHeight int64
 	return b, b.planProposal(ctx, f, c, t)
 }
 
-// planProposal is planUpgrade for a proposal that has yet to be submitted.
+// planProposal chooses the height and the proposer of a new proposal, and plans its upgrade.
 func (b *ballot) planProposal(ctx context.Context, f *Facts, c *census.Census, t Target) (err error) {
 	b.upgrade.Height, err = proposedHeight(c, b.rules.Period, t)
 	if err != nil {
@@ -133,7 +137,8 @@ func voteManually(t Target) remedy.Advice {
 	return remedy.New("submit the proposal with the chain's own CLI; once it has passed, run: %s", remedy.UpgradeTo(t.Image))
 }
 
-// needsVote is false if the chain plans the upgrade, or if the run repeats or continues it.
+// needsVote reports whether a proposal is needed. It is not if the chain already plans the upgrade, or if the run
+// repeats or continues it.
 func needsVote(ctx context.Context, s *step.Session, f *Facts, t Target) (bool, error) {
 	started, incomplete := s.Network.Status.Upgrades, Incomplete(s.Network, f.Units)
 	switch isNewest := len(started) > 0 && started[0].Name == t.Propose; {
@@ -148,7 +153,7 @@ func needsVote(ctx context.Context, s *step.Session, f *Facts, t Target) (bool, 
 		return false, fault.New(fault.Refused, "%s is incomplete", Describe(started[0].Name, started[0].Height)).
 			Hint("complete that upgrade first: %s", remedy.Upgrade())
 	case f.Head == 0:
-		return false, errNoAnswer
+		return false, errNoResponse
 	}
 	height, err := f.AppliedAt(ctx, chain.Upgrade{Name: t.Propose})
 	if record := network.UpgradeRecord(s.Network, t.Propose); record != nil {
@@ -185,7 +190,8 @@ func (b *ballot) findVoters(ctx context.Context, c *census.Census, t Target) err
 	if b.rules.PassesAlone(b.power, total) {
 		return nil
 	}
-	refusal := fault.New(fault.Refused, "the network's validators cannot pass the vote alone, with a voting power of %d of %d", b.power, total)
+	refusal := fault.New(fault.Refused, "the network's validators cannot pass the vote alone, with a voting power of %d of %d",
+		b.power, total)
 	if b.rules.PassesAlone(managed, total) {
 		return refusal.Wrap(unable)
 	}
@@ -234,7 +240,7 @@ func (b *ballot) findProposal(ctx context.Context) error {
 			return nil
 		case own && p.Status == chain.ProposalPassed && p.Run == b.s.Common.RunUID:
 			return fault.New(fault.Transient, "proposal %d has passed, but the chain does not report its plan", p.ID)
-		case own && (p.Open() || p.Run != "" && p.Run == b.s.Common.RunUID):
+		case own && p.Open(), own && p.Run != "" && p.Run == b.s.Common.RunUID:
 			return notPassed(p)
 		}
 	}
@@ -259,7 +265,7 @@ func (b *ballot) chooseProposer(ctx context.Context) (refusal error) {
 	return fault.New(fault.Chain, "no validator can submit the proposal").Wrap(refusal)
 }
 
-// planUpgrade plans and admits the upgrade as if the vote had passed, and spec.upgrades had its entry.
+// planUpgrade plans and checks the upgrade as if the vote had passed, and spec.upgrades had its entry.
 func (b *ballot) planUpgrade(ctx context.Context, f *Facts, t Target) (err error) {
 	s, stored := b.s, b.s.Network
 	defer func() { s.Network = stored }()
@@ -276,6 +282,7 @@ func (b *ballot) planUpgrade(ctx context.Context, f *Facts, t Target) (err error
 	if b.id == 0 {
 		proposal = fmt.Sprintf("%s proposes it with a deposit of %s", s.Order.Title(b.proposer.Ordinal), cmp.Or(b.rules.Deposit, "0"))
 	}
-	b.plan.Rolling.Upgrade.Vote = fmt.Sprintf("%s; the network votes yes with power %d of %d; voting takes %s", proposal, b.power, b.totalPower, b.rules.Period)
+	b.plan.Rolling.Upgrade.Vote = fmt.Sprintf("%s; the network votes yes with power %d of %d; voting takes %s",
+		proposal, b.power, b.totalPower, b.rules.Period)
 	return admitPlan(ctx, s, b.plan)
 }

@@ -26,26 +26,34 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Phase is how far an upgrade or a recovery has come.
+// Phase is the stage that an upgrade or a recovery has reached.
 type Phase int
 
 // The phases.
 const (
 	beforeHalt Phase = iota // the chain has not halted yet
-	AtHalt
-	afterStart // the status has the upgrade's record
+	AtHalt                  // the chain has halted, and no pod was replaced yet
+	afterStart              // the upgrade is recorded in status.upgrades
 )
 
-// Bases returns rollout.Deployment.Bases. A fault.Config concerns only the templates that are missing in the result.
-func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, phase Phase) (_ map[string]string, unreadable error) {
+// Bases finds the pending pod templates that an upgrade or a recovery must not deploy, because they are untested. It
+// maps the revision of each to its base: the last working revision, which gets the new image instead. The result is
+// for rollout.Deployment.Bases. With a fault.Config, the result is valid, but lacks the unreadable templates.
+func Bases(
+	ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, phase Phase,
+) (_ map[string]string, unreadable error) {
 	facts, bases, seen := rollout.Of(s.Network, u), map[string]string{}, map[string]bool{}
-	halt := sync.OnceValue(func() time.Time { return haltedAt(ctx, s, u).Truncate(time.Second) })
+	haltTime := sync.OnceValue(func() time.Time { return haltedAt(ctx, s, u).Truncate(time.Second) })
 	for _, o := range ordinals {
 		template, base := u.Each[o].Template, facts.Withheld(o, image)
-		if base == "" || seen[template] || phase == afterStart && !facts.Rejected(o) { // a later edit is the user's remedy
+		if base == "" || seen[template] {
 			continue
 		}
-		if seen[template] = true; phase == AtHalt && panicsAlike(ctx, s, u, template, base) {
+		if phase == afterStart && !facts.Rejected(o) { // an edit after the start is the user's fix
+			continue
+		}
+		seen[template] = true
+		if phase == AtHalt && panicsAlike(ctx, s, u, template, base) {
 			continue
 		}
 		written, errWritten := workload.RevisionCreated(ctx, s.ClientsOf(o), template)
@@ -62,9 +70,11 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 		case err != nil:
 			return nil, err
 		case gone:
-			s.Warn(remedy.New("the pending pod template of %s is deployed, because the proven revision, or an object that it needs, is gone", u.Order.Workload(o)))
-		// A remedy was written during the halt, or returns to an earlier revision, as the removal of a halt height does.
-		case facts.Rejected(o), !written.Before(deployed) && (phase == beforeHalt || written.Before(halt())):
+			s.Warn(remedy.New("the pending pod template of %s is deployed, because the proven revision, or an object that it needs, is gone",
+				u.Order.Workload(o)))
+		// Two kinds of template are deployed: a fix that was written during the halt, and a return to an earlier
+		// revision, such as the removal of a halt height. A rejected template is never deployed.
+		case facts.Rejected(o), !written.Before(deployed) && (phase == beforeHalt || written.Before(haltTime())):
 			bases[template] = base
 		}
 	}
@@ -72,7 +82,8 @@ func Bases(ctx context.Context, s *step.Session, u *workload.Units, ordinals ros
 }
 
 // panicsAlike reports whether a node with an irreversible revision has exited with a panic that a node with the
-// previous revision has logged too. That node stays ready until it restarts, so only its log clears the revision.
+// previous revision has logged too. The revision is then not the cause. The other node stays ready until it
+// restarts, so only its log shows the panic.
 func panicsAlike(ctx context.Context, s *step.Session, u *workload.Units, revision, previous string) bool {
 	var cause string
 	for _, o := range u.AskedNodes() {
@@ -89,7 +100,7 @@ func panicsAlike(ctx context.Context, s *step.Session, u *workload.Units, revisi
 	})
 }
 
-// DescribeReverted returns a plan's warning for each template in bases.
+// DescribeReverted returns a warning for each pending template in bases, which is the result of Bases.
 func DescribeReverted(u *workload.Units, bases map[string]string, image string) (all []remedy.Advice) {
 	left := maps.Clone(bases)
 	for _, o := range u.AskedNodes() {
@@ -101,8 +112,9 @@ func DescribeReverted(u *workload.Units, bases map[string]string, image string) 
 	return all
 }
 
-// haltedAt estimates when the chain halted: at the last block that a node reports, or, if that is later,
-// when a third of the power had failed. The nodes that still respond may then be the ones that lag.
+// haltedAt estimates when the chain halted. It is the time of the last block that a node reports, or the time when a
+// third of the voting power had failed, whichever is later. The second matters if the nodes that still respond are
+// lagging.
 func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.Time) {
 	pods, now := u.Pods(), s.Now()
 	if len(pods) == 0 {
@@ -110,27 +122,29 @@ func haltedAt(ctx context.Context, s *step.Session, u *workload.Units) (at time.
 	}
 	all := roster.Ordinals(slices.Sorted(maps.Keys(pods)))
 	nodes, _ := s.Nodes(ctx, all)
-	silent := all.Without(slices.Sorted(maps.Keys(nodes)))
+	unresponsive := all.Without(slices.Sorted(maps.Keys(nodes)))
 	if len(nodes) > 0 {
 		// A block's time is that of the votes for its predecessor.
 		o := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
 		at = nodes[o].BlockTime.Add(chain.Interval(ctx, s.Adapter, census.Endpoint(s.Network, o), nodes[o].Height))
 		// A pod that was replaced during the halt no longer shows when its node failed.
-		if !plan.HoldAThird(s.Network, silent, all) || chainNeeds(ctx, s, nodes, o) {
+		if !plan.HoldAThird(s.Network, unresponsive, all) || chainNeeds(ctx, s, nodes, o) {
 			return at
 		}
 	}
-	slices.SortFunc(silent, func(a, b int) int { return unreadySince(pods[a], now).Compare(unreadySince(pods[b], now)) })
+	slices.SortFunc(unresponsive, func(a, b int) int { return unreadySince(pods[a], now).Compare(unreadySince(pods[b], now)) })
 	var failed roster.Ordinals
-	for _, o := range silent {
-		if failed = failed.And(roster.Ordinals{o}); plan.HoldAThird(s.Network, failed, all) {
+	for _, o := range unresponsive {
+		failed = failed.And(roster.Ordinals{o})
+		if plan.HoldAThird(s.Network, failed, all) {
 			return slices.MaxFunc([]time.Time{at, unreadySince(pods[o], now)}, time.Time.Compare)
 		}
 	}
 	return at
 }
 
-// chainNeeds reports whether no block is made without these nodes, according to the consensus set of one of them.
+// chainNeeds reports whether the chain has no quorum without these nodes. It reads the consensus set from the node
+// source.
 func chainNeeds(ctx context.Context, s *step.Session, nodes map[int]chain.Node, source int) bool {
 	set, err := s.Adapter.Set(ctx, census.Endpoint(s.Network, source), nodes[source].Height)
 	rest := quorum.Power{Total: set.Power(), Live: set.Power()}

@@ -18,7 +18,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// finish clears the proven transitions, and fails if a desired validator was left behind.
+// This file ends an upgrade. Each replaced pod has a transition in the status until its node is proven: it signs, or
+// has synced, with the new binary. A transition that needs a user is marked as stalled.
+
+// finish marks the upgrade as applied, and removes the transitions of the proven nodes. It fails if a required
+// validator is not proven.
 func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 	d.record.Applied = true
 	err := d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
@@ -62,11 +66,12 @@ func (d *deployment) finish(ctx context.Context, last action) (outcome, error) {
 	return out, d.gate.Stall(ctx, d.stallable(last.unproven), fault.About(missed, fault.Subject{Validators: d.s.Order.Names(last.unproven)}))
 }
 
-// stragglerHint is the remedy for the first desired validator that an applied upgrade has left behind.
+// stragglerHint returns the advice for the first required validator that an applied upgrade has left behind.
 func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advice {
-	first := last.unproven[max(0, slices.IndexFunc(last.unproven, d.owed))]
-	if stalled := d.stallable(last.unproven); slices.ContainsFunc(stalled, d.owed) { // its transition would block the remedy of another
-		first = stalled[slices.IndexFunc(stalled, d.owed)]
+	first := last.unproven[max(0, slices.IndexFunc(last.unproven, d.isRequired))]
+	// Prefer a node with a transition, because that would block the repair of any other node.
+	if stalled := d.stallable(last.unproven); slices.ContainsFunc(stalled, d.isRequired) {
+		first = stalled[slices.IndexFunc(stalled, d.isRequired)]
 	}
 	hint := remedy.New("if that node cannot reach the height, run %s; otherwise %s, and once it halts there, reconcile upgrades it, or run: %s",
 		remedy.Resync(d.s.Order.Name(first)), remedy.FixNode.As("fix it"), remedy.Upgrade())
@@ -76,12 +81,13 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 	case t.AwaitsRelease() && t.Stalled != "":
 		hint = remedy.New("its node has no signer until its handover continues: %s", network.Advice(d.s.Network, t.Stalled))
 	case workload.FailedPull(pod) != "":
-		hint = remedy.New("%s; reconcile then completes the upgrade, or run: %s", workload.PullRemedy(workload.FailedPull(pod)), remedy.Upgrade())
+		hint = remedy.New("%s; reconcile then completes the upgrade, or run: %s",
+			workload.PullRemedy(workload.FailedPull(pod)), remedy.Upgrade())
 	case last.stuck.Has(first):
 		hint = cmp.Or(d.cutOffHint(ctx),
 			remedy.New("its node has the new binary, but stays at the height; check its log, and if its app hash differs, replace its data: %s",
 				remedy.Resync(d.s.Order.Name(first))))
-	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // another upgrade would only wait again
+	case !d.pending(first) && workload.LastExit(pod) != nil && !workload.Ready(pod): // repeating the upgrade would not help
 		hint = cmp.Or(d.keyHint(ctx, last.unproven), remedy.New("its node fails below the height; %s, and reconcile upgrades it, or replace its data: %s",
 			remedy.FixNode.As("fix the cause"), remedy.Resync(d.s.Order.Name(first))))
 	case d.pending(first):
@@ -94,6 +100,7 @@ func (d *deployment) stragglerHint(ctx context.Context, last action) remedy.Advi
 	return hint
 }
 
+// stallable returns those of the nodes that have a transition of this upgrade, and whose cluster is reachable.
 func (d *deployment) stallable(ordinals roster.Ordinals) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !d.pending(o) || d.unknown.Has(o) })
 }
@@ -104,7 +111,7 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	if !fault.Is(cause, fault.TimedOut) || ctx.Err() != nil {
 		return cause
 	}
-	if advice := d.lossRemedy(cause); !advice.Empty() {
+	if advice := d.dataLossRemedy(cause); !advice.Empty() {
 		return d.gate.Stall(ctx, d.stallable(d.scope), fault.New(fault.TimedOut, "%s has stopped: %w",
 			Describe(d.record.Name, d.record.Height), cause).Hint("%s", advice))
 	}
@@ -126,7 +133,8 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 	case d.haltCause.Cause == census.CausePeersFailed:
 		hint = d.haltCause.Next()
 	case d.haltedLater():
-		hint = cmp.Or(d.keyHint(ctx, d.scope), remedy.New("the chain has passed the upgrade and halted later; find the cause with: %s", remedy.Doctor()))
+		hint = cmp.Or(d.keyHint(ctx, d.scope), remedy.New("the chain has passed the upgrade and halted later; find the cause with: %s",
+			remedy.Doctor()))
 	case d.haltCause.Cause == census.CauseNoPeers:
 		hint = cmp.Or(d.keyHint(ctx, d.scope), remedy.New("if the validators have sentries, those need the new binary too; %s", hint))
 	default:
@@ -136,28 +144,28 @@ func (d *deployment) fail(ctx context.Context, cause error) error {
 		Wrap(cause).Hint("%s", hint))
 }
 
-// haltedLater reports whether the chain has halted well above the height, where another upgrade is no remedy.
+// haltedLater reports whether the chain has halted well above the height, so that repeating the upgrade would not help.
 func (d *deployment) haltedLater() bool {
 	c := d.gate.Last
 	return c != nil && c.Halted() && d.head > d.record.Height+census.Window
 }
 
-// closePassed marks the newest started upgrade as applied if the chain has passed it. A later halt has
-// another cause, and recover refuses an upgrade that is not applied.
+// closePassed marks the newest started upgrade as applied if the chain has passed it. A later halt has another
+// cause, and the operation recover refuses to run while an upgrade is not applied.
 func (d *deployment) closePassed(ctx context.Context) error {
 	if c := d.gate.Last; c != nil && len(c.Observers()) > 0 {
 		d.head = max(d.head, c.Height)
 	}
 	started := d.s.Network.Status.Upgrades
 	margin := int64(census.Window)
-	if !d.started { // this run is for a later upgrade, and so is every repetition of the command
+	if !d.started { // this run is for a later upgrade, so no repetition of it would close the earlier one
 		margin = 1
 	}
 	if len(started) == 0 || started[0].Applied || d.head <= started[0].Height+margin {
 		return nil
 	}
 	previous := *started[0].DeepCopy()
-	// Nodes that have all failed later cannot answer, and their recovery needs this record.
+	// Ignore other errors: if all nodes have failed since, none can respond, and their recovery needs this record.
 	if errors.Is(confirmApplied(ctx, d.s, d.gate.Last, &previous), errNotApplied) && d.gate.Last.Height > previous.Height {
 		return nil
 	}
@@ -165,9 +173,10 @@ func (d *deployment) closePassed(ctx context.Context) error {
 	return d.gate.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetUpgradeRecord(n, previous) })
 }
 
-// owed reports whether the upgrade fails without a validator. One whose key has moved to another
-// network signs there, and a follower counts once the upgrade has replaced its pod.
-func (d *deployment) owed(ordinal int) bool {
+// isRequired reports whether the upgrade fails unless this node is proven. A validator whose key has moved to another
+// network is not required. A follower (a node without a validator) is required once the upgrade has replaced its
+// pod.
+func (d *deployment) isRequired(ordinal int) bool {
 	if roster.IsFollower(ordinal) {
 		return d.pending(ordinal)
 	}

@@ -44,7 +44,7 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 			}
 			var u drift.Upgrades
 			s := f.Session(t)
-			reason, message, err := judge(t.Context(), s, nil, planned, time.Minute, &u)
+			reason, message, err := checkDue(t.Context(), s, nil, planned, time.Minute, &u)
 			require.NoError(t, err)
 			require.Equal(t, c.reason, reason, message.String())
 			require.Contains(t, message.String(), c.message)

@@ -10,10 +10,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// An upgrade continues in the member clusters that respond. It records the other nodes as deferred, and
-// notes which of their revisions predate the upgrade once their cluster responds again.
+// If a network spans several Kubernetes clusters, an upgrade continues in those that respond. It records the nodes
+// of the other clusters as deferred. Once their cluster responds again, it records which of their StatefulSet
+// revisions have the previous binary.
 
-// deferred returns the deferred nodes of an upgrade whose cluster responds now, and the others that are still needed.
+// deferred splits the deferred nodes of an upgrade. returned are those whose cluster responds again. unknown are
+// those that should run, and whose cluster is still unreachable.
 func deferred(record v1alpha1.UpgradeStatus, u *workload.Units) (returned, unknown roster.Ordinals) {
 	for _, name := range record.Deferred {
 		switch o, exists := u.Order.Ordinal(name); {
@@ -27,8 +29,8 @@ func deferred(record v1alpha1.UpgradeStatus, u *workload.Units) (returned, unkno
 	return returned.And(nil), unknown.And(nil)
 }
 
-// unread returns all nodes whose cluster cannot be read, including spare nodes.
-func unread(u *workload.Units) roster.Ordinals {
+// unreachableNodes returns all nodes whose cluster is unreachable, including those that are not validators of the network.
+func unreachableNodes(u *workload.Units) roster.Ordinals {
 	return slices.DeleteFunc(u.Order.Separate(), func(o int) bool { return u.Each[o].Unknown == nil || u.Order.Uneditable(o) })
 }
 
@@ -37,7 +39,7 @@ func (d *deployment) noteSeen(next action) {
 	u := next.units
 	if !d.started {
 		d.notePrevious(next, d.scope)
-		d.record.Deferred = append(d.record.Deferred, u.Order.Names(unread(u))...)
+		d.record.Deferred = append(d.record.Deferred, u.Order.Names(unreachableNodes(u))...)
 		return
 	}
 	returned, _ := deferred(d.record, u)
@@ -45,7 +47,7 @@ func (d *deployment) noteSeen(next action) {
 	d.record.Deferred = slices.DeleteFunc(d.record.Deferred, func(name string) bool { return slices.Contains(u.Order.Names(returned), name) })
 }
 
-// describeDeferred states that nodes wait for their cluster.
+// describeDeferred returns the message for nodes whose cluster is unreachable.
 func describeDeferred(u *workload.Units, nodes roster.Ordinals) string {
 	return fmt.Sprintf("%s cannot be upgraded while %s", fault.Names(u.Order.Names(nodes)), u.Each[nodes[0]].Lacks)
 }

@@ -26,17 +26,17 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// ErrPostponed is in the error of a run that holds the lock for an upgrade which the chain has
-// moved far ahead. The run waits for it again, without the lock.
+// ErrPostponed is wrapped in the error of a run that holds the lock for an upgrade which the chain has moved far
+// ahead. The run then waits for the height again, without the lock.
 var ErrPostponed = errors.New("was postponed")
 
 var errReverted = errors.New("another writer keeps reverting")
 
-// outcome of a completed upgrade.
+// outcome is the result of a completed upgrade.
 type outcome struct {
 	Upgrade  chain.Upgrade
 	Signing  int             // validators that sign with the new binary
-	Replaced int             // pods
+	Replaced int             // the number of replaced pods
 	Behind   roster.Ordinals // nodes without a stake that keep the previous binary
 	Skipped  bool            // the chain has continued without applying the plan
 }
@@ -60,8 +60,9 @@ func deploy(
 	if r := network.UpgradeRecord(s.Network, u.Name); r != nil {
 		d.record, d.started, d.late = *r.DeepCopy(), true, r.Applied && !requested
 	}
-	// A user has repeated the command, and the gate reconnects no node whose transition has stalled.
-	if stalled := slices.DeleteFunc(d.stallable(d.scope), func(o int) bool { return g.Pending(o).Stalled == "" }); d.retry && len(stalled) > 0 {
+	// If a user has repeated the command, clear the stalled marks. A stalled node would not be restarted to reconnect.
+	stalled := slices.DeleteFunc(d.stallable(d.scope), func(o int) bool { return g.Pending(o).Stalled == "" })
+	if d.retry && len(stalled) > 0 {
 		if err := g.Edit(ctx, stalled, func(t *v1alpha1.Transition) { t.Stalled = "" }); err != nil {
 			return outcome{}, err
 		}
@@ -84,7 +85,9 @@ func deploy(
 	}
 }
 
-// deployment is one run's work on an upgrade.
+// deployment is the state of one run of an upgrade; it is unrelated to a Kubernetes Deployment. Each pod that it
+// replaces gets a transition, a record in the status that stays until the node signs or has synced with the new
+// binary.
 type deployment struct {
 	s          *step.Session
 	gate       *restart.Runner
@@ -93,35 +96,35 @@ type deployment struct {
 	proof      *gate.Proof
 	starts     *gate.Starts
 	reachable  roster.Ordinals // the result of Scope
-	scope      roster.Ordinals // those of them that the current image is for
-	reported   map[string]bool // the templates whose reversion has an event
+	scope      roster.Ordinals // the reachable nodes that get the current image
+	reported   map[string]bool // the reverted templates for which an event was recorded
 
 	record  v1alpha1.UpgradeStatus
-	started bool // the status has the record
-	late    bool // only what an applied upgrade has left is to be done
-	// retry is true until the first replacement of a run that a user started: a pod that an
-	// earlier run replaced then gets the template as it is now.
+	started bool // status.upgrades has the record
+	late    bool // the upgrade is already applied, and only the remaining nodes need the new binary
+	// retry is true until the first replacement in a run that a user has started. A pod that an earlier run has
+	// replaced then gets the current template.
 	retry    bool
 	head     int64 // the highest block seen
 	deadline time.Time
-	replaced map[int]int // how often, by validator
+	replaced map[int]int // how often each node's pod was replaced, by ordinal
 	refused  map[int]refusedStop
 	// following are the validators whose ready nodes follow a running chain above the height.
 	following roster.Ordinals
-	halted    roster.Ordinals // whose nodes this run has seen halt
-	unknown   roster.Ordinals // whose clusters did not respond to the last poll
-	overtaken roster.Ordinals // whose nodes are below the height, which the chain has passed without this network
-	released  roster.Ordinals // whose handovers this run has continued
-	pulled    *string         // the image that this run has pulled in advance; nil before
-	warning   remedy.Advice   // the last one about an obstacle
-	warnedAt  time.Time       // when that was last checked
+	halted    roster.Ordinals // nodes that this run has seen halt
+	unknown   roster.Ordinals // nodes whose cluster did not respond to the last poll
+	overtaken roster.Ordinals // nodes below the height, which the chain has passed without this network
+	released  roster.Ordinals // nodes whose key handover this run has continued
+	pulled    *string         // the image that this run has pulled in advance, if any
+	warning   remedy.Advice   // the last warning of warnOfObstacles
+	warnedAt  time.Time       // when warnOfObstacles last checked
 	// doubleSignCheck is true once a node has failed to start because it found its own signature.
 	doubleSignCheck bool
 	// haltCause is the last diagnosis of the current halt; zero if there is none.
 	haltCause census.Diagnosis
 }
 
-// refusedStop is the gate's last refusal to replace the pod of a node.
+// refusedStop is the last refusal of the safety checks to replace a node's pod.
 type refusedStop struct {
 	cause error
 	at    time.Time
@@ -131,18 +134,20 @@ func (d *deployment) upgrade() chain.Upgrade {
 	return chain.Upgrade{Name: d.record.Name, Height: d.record.Height}
 }
 
-// pending reports whether a validator has a transition of this upgrade. One that an earlier upgrade
-// has left is no evidence that its node has halted again.
+// pending reports whether a node has a transition of this upgrade. A transition that an earlier upgrade has left is
+// no evidence that the node has halted again.
 func (d *deployment) pending(ordinal int) bool {
 	t := network.Transition(d.s.Network, ordinal)
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade && t.Height >= d.record.Height
 }
 
-// awaitsProof reports whether this upgrade has yet to prove a node that has reached the height. A transition that
-// outlives the upgrade takes the place of its own.
+// awaitsProof reports whether a node has reached the height, and has not signed or synced with the new binary yet. A
+// node with a pending key change or resync keeps that transition instead of getting one for the upgrade.
 func (d *deployment) awaitsProof(ordinal int, u workload.Unit) bool {
-	outlives := transition.Of(network.Transition(d.s.Network, ordinal)).KeepsRevision()
-	return d.pending(ordinal) || outlives && d.started && !d.record.Applied && rollout.PodPredates(d.s.Network, u) == nil
+	survivesUpgrade := transition.Of(network.Transition(d.s.Network, ordinal)).KeepsRevision()
+	inProgress := d.started && !d.record.Applied
+	return d.pending(ordinal) ||
+		survivesUpgrade && inProgress && rollout.PodPredates(d.s.Network, u) == nil
 }
 
 // stoppedForResync reports whether an interrupted resync has scaled a validator's StatefulSet to zero.
@@ -151,13 +156,13 @@ func (d *deployment) stoppedForResync(ordinal int, u workload.Unit) bool {
 	return transition.Of(t).ReplacesData && t.Stalled == "" && !u.Asked
 }
 
-// onTarget reports whether a pod has its template, and the template has the image.
+// onTarget reports whether a pod has its workload's current template, and that template has the upgrade's image.
 func (d *deployment) onTarget(u workload.Unit) bool {
 	return !u.Old && (d.record.Image == "" || u.Image == d.record.Image)
 }
 
-// needs reports whether a validator's pod lacks the new binary.
-func (d *deployment) needs(ordinal int, u workload.Unit) bool {
+// needsNewBinary reports whether a validator's pod lacks the new binary.
+func (d *deployment) needsNewBinary(ordinal int, u workload.Unit) bool {
 	image := workload.NodeContainer(u.Pod).Image
 	switch {
 	case u.Pod == nil:
@@ -168,28 +173,29 @@ func (d *deployment) needs(ordinal int, u workload.Unit) bool {
 		return false
 	case !d.started:
 		return true
-	case d.following.Has(ordinal): // replacing all such pods at once would halt the chain again
+	case d.following.Has(ordinal): // replacing all such pods together would halt the chain again
 		return false
 	}
 	reverted := rollout.Predates(d.s.Network, u.Template, u.Image) != nil && !control.Disabled("upgrade-keeps-running-pods")
-	return d.awaitsProof(ordinal, u) && (d.retry && !reverted || d.record.Image != "" && image != d.record.Image)
+	wrongImage := d.record.Image != "" && image != d.record.Image
+	return d.awaitsProof(ordinal, u) && (d.retry && !reverted || wrongImage)
 }
 
-// notePrevious lists what has run up to the height. A pod with cosmovisor, or one whose node has
-// passed the height, can run above it, too.
+// notePrevious records the revisions and images that have the previous binary, and so must not run above the height.
+// It skips pods with Cosmovisor, and revisions with which a node has already passed the height.
 func (d *deployment) notePrevious(next action, nodes roster.Ordinals) {
 	add := func(list *[]string, item string) {
 		if item != "" && !slices.Contains(*list, item) {
 			*list = append(*list, item)
 		}
 	}
-	var fit []string
+	var passedRevisions []string
 	for _, o := range next.passed {
-		fit = append(fit, next.units.Each[o].Revision)
+		passedRevisions = append(passedRevisions, next.units.Each[o].Revision)
 	}
 	for _, o := range nodes {
 		unit := next.units.Each[o]
-		if unit.Switches || slices.Contains(fit, unit.Revision) {
+		if unit.Switches || slices.Contains(passedRevisions, unit.Revision) {
 			continue
 		}
 		target := cmp.Or(d.record.Image, unit.Image)
@@ -212,8 +218,10 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 	u, halted := next.units, next.halted
 	d.noteSeen(next)
 	for _, o := range halted {
-		// A changed template with the previous image is how a user skips an upgrade.
-		if unit := u.Each[o]; d.retry && d.record.Image == "" && !d.record.Applied && !slices.Contains(d.record.PreviousRevisions, unit.Template) {
+		// A user skips an upgrade with a changed template that keeps the previous image.
+		unit := u.Each[o]
+		usesTemplateImage := d.retry && d.record.Image == "" && !d.record.Applied
+		if usesTemplateImage && !slices.Contains(d.record.PreviousRevisions, unit.Template) {
 			d.record.PreviousImages = slices.DeleteFunc(d.record.PreviousImages, func(image string) bool { return image == unit.Image })
 		}
 	}
@@ -223,7 +231,7 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 			network.SetUpgradeRecord(n, d.record)
 		}
 		for _, o := range transitions(n) {
-			if network.Transition(n, o).Height < d.record.Height { // this upgrade supersedes it, and no run would end it
+			if network.Transition(n, o).Height < d.record.Height { // left by an earlier upgrade, and no other run would remove it
 				network.SetTransition(n, o, nil)
 			}
 		}
@@ -237,19 +245,24 @@ func (d *deployment) begin(ctx context.Context, next action) error {
 	})
 }
 
-// takesTransition reports whether a halted node gets an Upgrade transition. That supersedes a restart, but a key
-// transition or a resync outlives the upgrade. A spare node has no entry in the roster.
+// takesTransition reports whether a halted node gets an Upgrade transition. It replaces a pending restart, but not a
+// pending key change or resync. A spare node in a StatefulSet of its own gets none, because it has no entry in
+// status.roster.
 func takesTransition(s *step.Session, n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int) bool {
-	outlives := transition.Of(network.Transition(n, ordinal)).KeepsRevision()
-	return !outlives && (u.Set != nil || roster.IsFollower(ordinal) || s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil)
+	survivesUpgrade := transition.Of(network.Transition(n, ordinal)).KeepsRevision()
+	if survivesUpgrade {
+		return false
+	}
+	return u.Set != nil || roster.IsFollower(ordinal) ||
+		s.WantedNodes().Has(ordinal) || network.Entry(n, ordinal) != nil
 }
 
-// replacements bounds how often one validator's pod is replaced by one run.
-const replacements = 5
+// maxReplacements bounds how often one validator's pod is replaced by one run.
+const maxReplacements = 5
 
 // apply records the upgrade, writes the image, and replaces the pods that are due.
 func (d *deployment) apply(ctx context.Context, next action) error {
-	if next.returned { // the wait for a cluster is no failure of its nodes
+	if next.returned { // the time that a cluster was unreachable does not count against its nodes
 		d.deadline = time.Now().Add(d.gate.StartLimit())
 	}
 	if d.started && time.Now().After(d.deadline) {
@@ -279,11 +292,12 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 		case d.record.Image == "" && slices.Contains(d.record.PreviousRevisions, revision):
 			return nothingStaged(u, o)
 		case d.record.Image != "" && unit.Image != d.record.Image && rollout.Predates(d.s.Network, "", unit.Image) != nil:
-			continue // reverted again; the next poll sets it again
+			continue // another client has reverted the image; the next poll sets it again
 		}
-		if d.replaced[o]++; d.replaced[o] > replacements {
+		d.replaced[o]++
+		if d.replaced[o] > maxReplacements {
 			return fault.New(fault.TimedOut, "%s was recreated with the wrong binary %d times: %w %s",
-				u.Order.Title(o), replacements, errReverted, u.Order.Workload(o))
+				u.Order.Title(o), maxReplacements, errReverted, u.Order.Workload(o))
 		}
 		pods = append(pods, gate.Order{Ordinal: o, Pod: before, Revision: revision})
 	}
@@ -291,7 +305,8 @@ func (d *deployment) apply(ctx context.Context, next action) error {
 	return d.replace(ctx, u, pods)
 }
 
-// replace deletes pods. If another writer has changed a pod template since u, the next poll sets the image again.
+// replace deletes pods. It ignores a refusal if another client has changed a pod template since u was read, because
+// the next poll sets the image again.
 func (d *deployment) replace(ctx context.Context, u *workload.Units, pods []gate.Order) error {
 	if len(pods) == 0 {
 		return nil
@@ -303,7 +318,8 @@ func (d *deployment) replace(ctx context.Context, u *workload.Units, pods []gate
 	if refused := gate.RefusalsIn(err); refused != nil { // the other nodes continue, and the next poll reports the cause
 		for o, refusal := range refused {
 			d.refused[o] = refusedStop{refusal, time.Now()}
-			if d.replaced[o]--; d.replaced[o] == 0 {
+			d.replaced[o]--
+			if d.replaced[o] == 0 {
 				delete(d.replaced, o)
 			}
 		}
@@ -312,9 +328,10 @@ func (d *deployment) replace(ctx context.Context, u *workload.Units, pods []gate
 	if !fault.Is(err, fault.Refused) {
 		return err
 	}
-	now, unread := d.gate.Units(ctx)
-	if unread != nil || slices.ContainsFunc(pods, func(p gate.Order) bool { return now.Each[p.Ordinal].Template != u.Each[p.Ordinal].Template }) {
-		return unread
+	current, listErr := d.gate.Units(ctx)
+	templateChanged := func(p gate.Order) bool { return current.Each[p.Ordinal].Template != u.Each[p.Ordinal].Template }
+	if listErr != nil || slices.ContainsFunc(pods, templateChanged) {
+		return listErr
 	}
 	return err
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Facts are what the pods and nodes show about upgrades at one moment. Unlike a census they need
-// no running chain.
+// Facts are what the pods and nodes show about upgrades at one moment. Unlike a census.Census, they are available on
+// a halted chain whose nodes have exited.
 type Facts struct {
 	Units *workload.Units
 	Nodes map[int]chain.Node
@@ -29,7 +29,8 @@ type Facts struct {
 	// when no such node responds. It is a node of the network, unless Outside is true.
 	Head    int64
 	Witness chain.Endpoint
-	// Planned is the witness's plan or, without a witness, one that a crashed node has halted for.
+	// Planned is the x/upgrade plan that Witness reports. Without a Witness, it is the plan that a crashed node has
+	// logged.
 	Planned chain.Upgrade
 	// Outside is true when Head and Planned come from one of spec.chain.witnesses, because the
 	// network's nodes are down or behind.
@@ -38,18 +39,22 @@ type Facts struct {
 	s        *step.Session
 	upgrader chain.Upgrader
 	stops    map[int]stop
-	failures map[int]error // of the nodes that are not in Nodes
+	failures map[int]error // why the nodes that are missing in Nodes did not respond
 }
 
-// Observe gathers the facts. The view of a node that has halted for an upgrade takes precedence
-// over the witnesses, which no longer report the plan once the other validators have applied it.
+// Observe gathers the facts. A node of the network that has halted for an upgrade takes precedence over the external
+// nodes in spec.chain.witnesses. Those no longer report the plan once the other validators have applied it.
 func Observe(ctx context.Context, s *step.Session) (*Facts, error) {
 	f, err := observeNodes(ctx, s)
 	if err == nil {
 		err = census.RefuseReplanned(s.Network, f.Planned, f.Head)
 	}
-	if halted := err == nil && f.Planned.Height > 0 && (f.Head == 0 || f.Head >= f.Planned.Height); err != nil || halted {
+	if err != nil {
 		return f, err
+	}
+	halted := f.Planned.Height > 0 && (f.Head == 0 || f.Head >= f.Planned.Height)
+	if halted {
+		return f, nil
 	}
 	return f, f.consultWitnesses(ctx)
 }
@@ -61,12 +66,12 @@ func (f *Facts) consultWitnesses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	least := f.s.Network.Status.Height - census.RecordedLead
+	minHeight := f.s.Network.Status.Height - census.RecordedLead
 	if f.Head > 0 {
-		least = max(least, f.Head+census.Window)
+		minHeight = max(minHeight, f.Head+census.Window)
 	}
 	all = slices.DeleteFunc(all, func(w census.Witness) bool {
-		return w.Node == nil || w.Node.Height < least || f.pastHaltHeight(w.Node.Height)
+		return w.Node == nil || w.Node.Height < minHeight || f.pastHaltHeight(w.Node.Height)
 	})
 	slices.SortStableFunc(all, func(a, b census.Witness) int { return cmp.Compare(b.Node.Height, a.Node.Height) })
 	for _, w := range all {
@@ -102,7 +107,7 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	f := &Facts{Units: units, s: s, upgrader: upgrader, stops: map[int]stop{}}
 	running := slices.Sorted(maps.Keys(units.Pods()))
 	f.Nodes, f.failures = s.Nodes(ctx, running)
-	running = roster.WithoutFollowers(running) // a follower may have another binary, or no halt height
+	running = roster.WithoutFollowers(running) // a node without a validator may have another binary, or no halt height
 	f.chooseWitness(ctx, running)
 	for _, o := range running {
 		// The nodes that still respond may be the ones that never reached the height.
@@ -128,23 +133,23 @@ func observeNodes(ctx context.Context, s *step.Session) (*Facts, error) {
 	return f, nil
 }
 
-// preferHalted takes the plan from the nodes that have halted at the head. A witness that has got the
-// new binary before them has executed that block, and reports no plan.
+// preferHalted takes the plan from the nodes that have halted at the head. The chosen witness may have received the
+// new binary before them. It has then executed that block, and reports no plan.
 func (f *Facts) preferHalted(ctx context.Context, running []int) {
-	asked := map[string]bool{}
+	queriedImages := map[string]bool{}
 	for _, o := range running {
 		n, responds := f.Nodes[o]
 		endpoint, image := census.Endpoint(f.s.Network, o), workload.NodeContainer(f.Units.Each[o].Pod).Image
 		if endpoint == f.Witness {
-			asked[image] = true
+			queriedImages[image] = true
 		}
 		var planned chain.Upgrade
 		switch {
 		case control.Disabled("witness-with-the-new-binary"):
 		case !responds && f.stop(ctx, o).kind == haltedFor:
 			planned, endpoint = f.stop(ctx, o).Upgrade, f.Witness
-		case responds && n.Height == f.Head && !asked[image]:
-			asked[image] = true
+		case responds && n.Height == f.Head && !queriedImages[image]:
+			queriedImages[image] = true
 			planned, _ = f.upgrader.PlannedUpgradeAt(ctx, endpoint) // a node that fails shows no plan
 		}
 		if planned.Height == f.Head {
@@ -154,8 +159,9 @@ func (f *Facts) preferHalted(ctx context.Context, running []int) {
 	}
 }
 
-// preferExits corrects the plan of a witness that lacks the halt height and has executed that block.
-// It looks like a node that halts one block late, but other nodes have exited at the block itself.
+// preferExits corrects the planned height if the witness lacks the halt-height setting and has executed that block.
+// Such a witness resembles a node that halts one block late. The logs of other nodes that have exited at the block
+// itself show the difference.
 func (f *Facts) preferExits(ctx context.Context, running []int) {
 	height := haltHeightOf(f.s, f.Planned.Name)
 	if height == 0 || f.Head != height || f.Planned.Height != height+1 {
@@ -175,13 +181,16 @@ func (f *Facts) preferExits(ctx context.Context, running []int) {
 	}
 }
 
-// chooseWitness sets the head. Among the nodes that have it, one with a halt height is preferred:
-// the others execute that block, and then report no plan.
+// chooseWitness sets Head and Witness. Among the nodes at the head it prefers a node with a halt height, because the
+// others execute that block, and then report no plan.
 func (f *Facts) chooseWitness(ctx context.Context, running []int) {
 	halts := false
 	for _, o := range running {
 		n, responds := f.Nodes[o]
-		if !responds || n.CatchingUp || n.Height < f.Head || n.Height == f.Head && halts {
+		if !responds || n.CatchingUp {
+			continue
+		}
+		if n.Height < f.Head || n.Height == f.Head && halts {
 			continue
 		}
 		if set := f.haltHeight(ctx, o) > 0; set || n.Height > f.Head {
@@ -201,7 +210,7 @@ func (f *Facts) AppliedAt(ctx context.Context, u chain.Upgrade) (int64, error) {
 	return 0, nil
 }
 
-// stopKind is how a binary and a node's data disagree.
+// stopKind classifies the mismatch between a node's binary and its data.
 type stopKind int
 
 const (
@@ -246,7 +255,9 @@ func (f *Facts) stop(ctx context.Context, ordinal int) stop {
 		st = f.explain(exit.Message)
 	}
 	// A node whose consensus has failed keeps running, and is not ready.
-	if st.kind == unexplained && pod != nil && (exit != nil && !responds || responds && !workload.Ready(pod)) {
+	exited := exit != nil && !responds
+	unready := responds && !workload.Ready(pod)
+	if st.kind == unexplained && pod != nil && (exited || unready) {
 		log, _ := workload.LogTail(ctx, f.s.Clients, pod) // without the log there is no evidence
 		st = f.explain(log)
 	}
@@ -264,13 +275,15 @@ func (f *Facts) halted(ctx context.Context, ordinal int, u chain.Upgrade) bool {
 		return f.haltedLate(ctx, ordinal, u)
 	}
 	if responds && n.Height == u.Height {
-		// A chain that merely passes the height has no such plan in its state.
-		if own, err := f.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(f.s.Network, ordinal)); err == nil && own.Height == u.Height && sameName(own, u) {
+		// A node that only passes through the height has no such plan in its state.
+		own, err := f.upgrader.PlannedUpgradeAt(ctx, census.Endpoint(f.s.Network, ordinal))
+		if err == nil && own.Height == u.Height && sameName(own, u) {
 			return true
 		}
 	}
 	st := f.stop(ctx, ordinal)
-	return sameName(st.Upgrade, u) && (st.kind == outgrown || st.kind == haltedFor && st.Height == u.Height)
+	haltedAtHeight := st.kind == haltedFor && st.Height == u.Height
+	return sameName(st.Upgrade, u) && (st.kind == outgrown || haltedAtHeight)
 }
 
 // early reports whether a validator's node has the binary of an upgrade that it has not reached.
@@ -279,5 +292,5 @@ func (f *Facts) early(ctx context.Context, ordinal int, u chain.Upgrade) bool {
 	return st.kind == premature && sameName(st.Upgrade, u)
 }
 
-// sameName is true for an upgrade that is known only by its height, too.
+// sameName reports whether found has the name of u. An upgrade u without a name matches any name.
 func sameName(found, u chain.Upgrade) bool { return u.Name == "" || found.Name == u.Name }

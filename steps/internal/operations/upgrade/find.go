@@ -31,10 +31,10 @@ type Next struct {
 	chain.Upgrade
 	Head     int64         // the highest block; 0 when no node responds
 	Interval time.Duration // between blocks; a second when unknown
-	begun    bool          // by an earlier run
+	begun    bool          // an earlier run has started the upgrade
 }
 
-// Away is how long it takes to the height; 0 when the chain is there.
+// Away returns the estimated time until the height, or 0 if the chain has reached it.
 func (n Next) Away() time.Duration { return Away(n.Height, n.Head, n.Interval) }
 
 func (n Next) String() string {
@@ -49,13 +49,15 @@ func (n Next) String() string {
 	}
 }
 
-func (n *Next) see(ctx context.Context, s *step.Session, f *Facts) {
-	if n.Head = f.Head; f.Head > 0 {
+func (n *Next) setHead(ctx context.Context, s *step.Session, f *Facts) {
+	n.Head = f.Head
+	if f.Head > 0 {
 		n.Interval = cmp.Or(chain.Interval(ctx, s.Adapter, f.Witness, f.Head), time.Second)
 	}
 }
 
-var errNoAnswer = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").Hint("check the pods: %s", remedy.Doctor())
+var errNoResponse = fault.New(fault.Transient, "no synced node responds, and none has halted for an upgrade").
+	Hint("check the pods: %s", remedy.Doctor())
 
 // follow updates the height from the chain's plan with the same name.
 func (n *Next) follow(ctx context.Context, s *step.Session) error {
@@ -64,11 +66,11 @@ func (n *Next) follow(ctx context.Context, s *step.Session) error {
 	case err != nil:
 		return err
 	case n.Name == "" || network.UpgradeRecord(s.Network, n.Name) != nil:
-	case f.Head == 0 && f.Planned.Height == 0, f.Head > 0 && f.Head < n.Head: // a node that is behind may not know the plan
+	case f.Head == 0 && f.Planned.Height == 0, f.Head > 0 && f.Head < n.Head: // a lagging node may not have the plan yet
 		if s.Common.Resume {
 			break
 		}
-		return errNoAnswer
+		return errNoResponse
 	case f.Planned.Name == n.Name:
 		n.Height = f.Planned.Height
 	default:
@@ -81,7 +83,7 @@ func (n *Next) follow(ctx context.Context, s *step.Session) error {
 		}
 		n.Height = at
 	}
-	n.see(ctx, s, f)
+	n.setHead(ctx, s, f)
 	return nil
 }
 
@@ -96,19 +98,19 @@ func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
 
 func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, err error) {
 	n := s.Network
-	next.see(ctx, s, f)
+	next.setHead(ctx, s, f)
 	asked := plan.Asked{Height: int64(t.Height), Planned: f.Planned, Head: f.Head}
 	if asked.Unfinished, err = unfinished(n.Status.LastOperation); err != nil {
 		return next, err
 	}
 	if entry := network.UpgradeEntry(n, f.Planned.Name); entry != nil && (s.Held != nil || entry.HaltHeight == asked.Height) {
-		asked.Height = 0 // await-height has checked it, and the plan may have moved since; nodes may halt late
+		asked.Height = 0 // the step await-height has checked it; since then the plan may have moved, or nodes halted late
 	}
 	if len(n.Status.Upgrades) > 0 {
 		next.considerStarted(s, f, t, &asked)
 	}
 	if f.Head == 0 && f.Planned.Height == 0 && asked.Unfinished.Height == 0 {
-		return next, errNoAnswer
+		return next, errNoResponse
 	}
 	next.Upgrade, err = asked.Next()
 	next.begun = next.Upgrade == asked.Unfinished && (next.begun || network.UpgradeRecord(n, next.Name) == nil)
@@ -119,13 +121,17 @@ func find(ctx context.Context, s *step.Session, f *Facts, t Target) (next Next, 
 func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.Asked) {
 	last := s.Network.Status.Upgrades[0]
 	incomplete := Incomplete(s.Network, f.Units)
-	// Reconcile may have been faster than this run. With a later entry, a run without an image may be for that entry.
-	fits := t.Image == last.Image || t.Image == "" && justUpgraded(s.Network) && len(rollout.FutureUpgrades(s.Network)) == 0
-	same := fits && (t.Image != "" || s.Held != nil) && !registered(s.Network, t.Image)
+	// Reconcile may have finished the upgrade before this run. If spec.upgrades has a later entry, a run without an
+	// image may be meant for that entry instead.
+	fits := t.Image == last.Image ||
+		t.Image == "" && justUpgraded(s.Network) && len(rollout.FutureUpgrades(s.Network)) == 0
+	identified := t.Image != "" || s.Held != nil
+	same := fits && identified && !hasFutureEntry(s.Network, t.Image)
 	if incomplete || same || asked.Height == last.Height {
 		asked.Unfinished, n.begun = chain.Upgrade{Name: last.Name, Height: last.Height}, incomplete || same
 	}
-	if incomplete && s.Common.Resume && (network.UpgradeEntry(s.Network, f.Planned.Name) == nil || Away(f.Planned.Height, f.Head, n.Interval) > Near) {
+	plannedIsDue := network.UpgradeEntry(s.Network, f.Planned.Name) != nil && Away(f.Planned.Height, f.Head, n.Interval) <= Near
+	if incomplete && s.Common.Resume && !plannedIsDue {
 		asked.Planned = chain.Upgrade{}
 	}
 	if incomplete && f.Planned.Height == 0 {
@@ -136,26 +142,30 @@ func (n *Next) considerStarted(s *step.Session, f *Facts, t Target, asked *plan.
 // justUpgraded reports whether another run may have finished an upgrade while this run waited for it.
 func justUpgraded(n *v1alpha1.ValidatorNetwork) bool {
 	return slices.ContainsFunc(n.Status.History, func(op v1alpha1.Operation) bool {
-		return op.Type == operation.Upgrade && op.Phase == v1alpha1.OperationSucceeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < Near
+		succeeded := op.Type == operation.Upgrade && op.Phase == v1alpha1.OperationSucceeded
+		return succeeded && op.FinishedAt != nil && time.Since(op.FinishedAt.Time) < Near
 	})
 }
 
-// registered reports whether an upgrade that has not started has an entry with the image.
-func registered(n *v1alpha1.ValidatorNetwork, image string) bool {
+// hasFutureEntry reports whether spec.upgrades has the image for an upgrade that has not started.
+func hasFutureEntry(n *v1alpha1.ValidatorNetwork, image string) bool {
 	return slices.ContainsFunc(rollout.FutureUpgrades(n), func(e v1alpha1.UpgradeSpec) bool { return e.Image == image })
 }
 
 // refuseLaterImage refuses to give a started upgrade the image of a later one, which the chain does not plan yet.
 func refuseLaterImage(n *v1alpha1.ValidatorNetwork, name, image string) error {
-	if r := network.UpgradeRecord(n, name); r == nil || image == "" || image == r.Image || !registered(n, image) {
+	r := network.UpgradeRecord(n, name)
+	changesImage := r != nil && image != "" && image != r.Image
+	if !changesImage || !hasFutureEntry(n, image) {
 		return nil
 	}
-	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete", image, name).
+	return fault.New(fault.Config, "spec.upgrades has image %s for an upgrade that the chain does not plan yet, and upgrade %q is incomplete",
+		image, name).
 		Hint("wait until the proposal has passed; to complete %q with its own image, run: %s", name, remedy.Upgrade())
 }
 
-// unfinished is the upgrade in the plan of a last run that did not succeed. Earlier releases
-// recorded an upgrade nowhere else.
+// unfinished returns the upgrade in the plan of the last run, if that run did not succeed. Earlier releases of
+// Rollcall recorded an upgrade only there.
 func unfinished(last *v1alpha1.Operation) (chain.Upgrade, error) {
 	if last == nil || last.Type != operation.Upgrade || last.Phase == v1alpha1.OperationSucceeded {
 		return chain.Upgrade{}, nil
@@ -229,12 +239,16 @@ func draftFrom(ctx context.Context, s *step.Session, f *Facts, t Target) (*plan.
 	return p, nil
 }
 
-// podsSuffice reports whether an upgrade continues after a failed census: the pods alone show who needs the new binary.
+// podsSuffice reports whether an upgrade continues after err, a failure to observe the chain. The pods alone show
+// which nodes need the new binary.
 func podsSuffice(err error, next Next) bool {
-	return fault.Is(err, fault.Transient) || err != nil && next.Away() == 0 && !errors.Is(err, census.ErrReset)
+	if fault.Is(err, fault.Transient) {
+		return true
+	}
+	return err != nil && next.Away() == 0 && !errors.Is(err, census.ErrReset)
 }
 
-// planWarnings returns what a user should know before the height.
+// planWarnings returns the warnings for the plan of an upgrade.
 func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgrading, halted bool) (all []remedy.Advice) {
 	s, u := f.s, f.Units
 	if unknown := u.Unknown(); len(unknown) > 0 {
@@ -260,14 +274,14 @@ func planWarnings(ctx context.Context, f *Facts, c *census.Census, up *plan.Upgr
 		all = append(all, s.Checks(u).Warnings(ctx, Restarts(s, u, nodes, up.Requested, bases), skip...)...)
 	}
 	hazards, err := hazard.OfNetwork(ctx, s.Clients, s.Network, u)
-	if err != nil { // the admission fails on this error before the height
+	if err != nil { // before the height, Admit fails on this error
 		return append(all, remedy.New("the workloads were not checked for hazards: %s", step.Advice(err)))
 	}
 	return append(all, Warnings(hazards)...)
 }
 
-// lockSeconds returns the lock TTL for the run. If it is lost between two deletions, the chain may
-// resume, and the remaining validators miss blocks until another run has the lock.
+// lockSeconds returns a lock TTL that expires before any validator would be jailed. If the run dies between two pod
+// deletions, the chain may resume, and the remaining validators miss blocks until another run has the lock.
 func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope roster.Ordinals) (seconds int32) {
 	if s.Held == nil || c.Interval <= 0 {
 		return 0
@@ -282,7 +296,8 @@ func lockSeconds(ctx context.Context, s *step.Session, c *census.Census, scope r
 	return seconds
 }
 
-// staged returns the image that a user has put into the pod template in place of the entry's.
+// staged returns an image that a user has put into the pod template, and that overrides the image in spec.upgrades.
+// It returns "" if there is none.
 func staged(s *step.Session, next Next, u *workload.Units) string {
 	entry := network.UpgradeEntry(s.Network, next.Name)
 	if entry == nil || entry.Image == "" || s.Common.Resume {
@@ -303,13 +318,16 @@ func staged(s *step.Session, next Next, u *workload.Units) string {
 func imageFor(s *step.Session, next Next, image string) (string, error) {
 	n := s.Network
 	entry, record := network.UpgradeEntry(n, next.Name), network.UpgradeRecord(n, next.Name)
+	unknown := entry == nil && record == nil && next.Name != ""
 	switch {
 	case entry != nil && (image == "" || s.Held != nil):
 		return entry.Image, nil
 	case record != nil && image == "":
 		return record.Image, nil
-	case entry == nil && record == nil && (image != "" || s.Held != nil) && registered(n, image) && next.Name != "":
-		return "", fault.New(fault.Config, "the chain plans upgrade %q, but spec.upgrades has this image for a plan with another name", next.Name).
+	case unknown && (image != "" || s.Held != nil) &&
+		hasFutureEntry(n, image):
+		return "", fault.New(fault.Config, "the chain plans upgrade %q, but spec.upgrades has this image for a plan with another name",
+			next.Name).
 			Hint("if the image has a handler for %q, rename its entry: %s", next.Name, edit.Network(n))
 	case !s.Common.Resume:
 		return image, nil
@@ -320,7 +338,8 @@ func imageFor(s *step.Session, next Next, image string) (string, error) {
 		return "", err
 	case before.Asked != nil && !before.Asked.Entered:
 		return before.Asked.Image, nil
-	case before.Rolling != nil && before.Rolling.Upgrade != nil && before.Rolling.Upgrade.Name == next.Name && !before.Rolling.Upgrade.Entered:
+	case before.Rolling != nil && before.Rolling.Upgrade != nil &&
+		before.Rolling.Upgrade.Name == next.Name && !before.Rolling.Upgrade.Entered:
 		return before.Rolling.Upgrade.Image, nil
 	}
 	return "", fault.New(fault.Config, "spec.upgrades has no entry for upgrade %q", next.Name).Hint("run: %s", remedy.UpgradeTo("IMAGE"))

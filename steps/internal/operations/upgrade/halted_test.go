@@ -33,7 +33,7 @@ func TestStuckPeersEndTheWaitUnlessOtherOperatorsAreNeeded(t *testing.T) {
 			f.LastBlock, f.External, f.Network.Status.Upgrades = record.Height, external, []v1alpha1.UpgradeStatus{record}
 			s := f.Session(t)
 			s.Adapter = behindStuckPeer{s.Adapter}
-			w := waiter{deployment: &deployment{s: s, gate: restart.New(s, steptest.Patience), record: record, started: true}, stuck: time.Now().Add(-time.Hour)}
+			w := waiter{deployment: &deployment{s: s, gate: restart.New(s, steptest.Patience), record: record, started: true}, haltedSince: time.Now().Add(-time.Hour)}
 			outcome := w.whileHalted(t.Context(), &Facts{}, nil, false)
 			if external > 0 {
 				require.NoError(t, outcome.Failure)

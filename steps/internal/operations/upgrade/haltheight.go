@@ -66,6 +66,7 @@ func (h haltPlanner) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (ch
 	return next, err
 }
 
+// executed returns the last block that a node's application has executed.
 func (h haltPlanner) executed(ctx context.Context, e chain.Endpoint) (height int64, err error) {
 	inspector, ok := h.nodes.(chain.Inspector)
 	if !ok {
@@ -76,12 +77,13 @@ func (h haltPlanner) executed(ctx context.Context, e chain.Endpoint) (height int
 	return in.Height, err
 }
 
-// AppliedUpgrade implements chain.UpgradeHistory. It is asked about an upgrade that has not started and
-// is no longer planned, which for a halt height means that the previous binary has passed it.
+// AppliedUpgrade implements chain.UpgradeHistory. Callers use it only for an upgrade that has not started and is no
+// longer planned. For a halt height, that means that the previous binary has passed the height, which is an error.
 func (h haltPlanner) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
 	for _, entry := range h.halts {
 		if entry.Name == name {
-			return 0, fault.New(fault.Config, "the chain has passed height %d without halting, or plans an earlier upgrade; no pod was replaced", entry.HaltHeight).
+			return 0, fault.New(fault.Config, "the chain has passed height %d without halting, or plans an earlier upgrade; no pod was replaced",
+				entry.HaltHeight).
 				Hint("%s, and choose another height", remedy.RemoveUpgrade.As("remove the entry %s from spec.upgrades", name))
 		}
 	}
@@ -91,7 +93,8 @@ func (h haltPlanner) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name 
 	return 0, nil
 }
 
-// explain finds why a node has stopped in its log: for x/upgrade, or at a halt height of spec.upgrades.
+// explain searches a node's log for the reason why it has stopped: an x/upgrade plan, or a halt height of
+// spec.upgrades.
 func (f *Facts) explain(log string) stop {
 	if height := nodelog.Last(log, nodelog.HaltReached).Height; height > 0 { // 0 for a halt time
 		for _, entry := range f.s.Network.Spec.Upgrades {

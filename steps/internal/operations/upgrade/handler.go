@@ -19,20 +19,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file estimates whether the running binary already has the handler of a proposed upgrade. x/upgrade
-// then fails every block after the vote. No query lists the handlers, so the evidence is their usual naming.
+// This file estimates whether the running binary already has the handler of a proposed upgrade. If it does,
+// x/upgrade fails every block after the vote. No query lists the handlers, so the estimate relies on the convention
+// that a handler is named after its release.
 
 // likelihood is how strongly the evidence suggests that a binary has a handler.
 type likelihood int
 
 const (
-	noSign   likelihood = iota
-	possible            // the plan warns
-	probable            // the run refuses, unless spec.upgrades confirms the name
+	noEvidence likelihood = iota
+	possible              // the plan warns
+	probable              // the run refuses, unless spec.upgrades confirms the name
 )
 
-// handlerSign is evidence that a running binary has a handler.
-type handlerSign struct {
+// handlerEvidence is evidence that a running binary has a handler.
+type handlerEvidence struct {
 	likelihood
 	evidence string
 }
@@ -46,14 +47,14 @@ func parseVersion(text string) (numbers []int, suffixed bool) {
 		return nil, false
 	}
 	for digits := range strings.SplitSeq(m[1], ".") {
-		n, _ := strconv.Atoi(digits) // the form bounds it
+		n, _ := strconv.Atoi(digits) // the pattern allows at most nine digits
 		numbers = append(numbers, n)
 	}
 	return numbers, m[2] != ""
 }
 
-// handlerIn judges whether the release with a version has the handler with a name. A release has the handler that
-// is named after it or its series, and often those of earlier releases.
+// handlerIn estimates whether the release with the given version has the named handler. A release has the handler
+// that is named after it or its series, and often the handlers of earlier releases.
 func handlerIn(version, name string) likelihood {
 	release, prerelease := parseVersion(version)
 	series, nameSuffixed := parseVersion(name)
@@ -61,7 +62,7 @@ func handlerIn(version, name string) likelihood {
 		if version == name {
 			return possible
 		}
-		return noSign
+		return noEvidence
 	}
 	padded := slices.Concat(release, make([]int, len(series)))
 	order := slices.Compare(series, padded[:len(series)])
@@ -69,7 +70,7 @@ func handlerIn(version, name string) likelihood {
 	firstSeries := series[0] <= 1 && !slices.ContainsFunc(series[1:], func(n int) bool { return n > 0 })
 	switch {
 	case order > 0:
-		return noSign
+		return noEvidence
 	case order < 0, prerelease, nameSuffixed, firstSeries:
 		return possible
 	}
@@ -83,20 +84,20 @@ func imageTag(image string) string {
 	return tag
 }
 
-// runningBinary is what a validator shows about its binary.
+// runningBinary identifies the binary that a validator runs.
 type runningBinary struct {
 	version string // from abci_info; empty if unknown
 	image   string // empty if the image has several binaries
 }
 
 // sign returns the evidence that the binary has a handler. declared is the image in the upgrade's entry of spec.upgrades.
-func (r runningBinary) sign(name, declared string) handlerSign {
+func (r runningBinary) sign(name, declared string) handlerEvidence {
 	if r.image != "" && r.image == declared {
-		return handlerSign{probable, fmt.Sprintf("runs %s, which spec.upgrades has as the image of that upgrade", r.image)}
+		return handlerEvidence{probable, fmt.Sprintf("runs %s, which spec.upgrades has as the image of that upgrade", r.image)}
 	}
-	byVersion := handlerSign{handlerIn(r.version, name), fmt.Sprintf("reports version %.100q", r.version)}
-	byTag := handlerSign{handlerIn(imageTag(r.image), name), "runs " + r.image}
-	if numbers, _ := parseVersion(r.version); numbers != nil { // a tag is only a label
+	byVersion := handlerEvidence{handlerIn(r.version, name), fmt.Sprintf("reports version %.100q", r.version)}
+	byTag := handlerEvidence{handlerIn(imageTag(r.image), name), "runs " + r.image}
+	if numbers, _ := parseVersion(r.version); numbers != nil { // the reported version is more reliable than an image tag
 		byTag.likelihood = min(byTag.likelihood, possible)
 	}
 	if byTag.likelihood > byVersion.likelihood {
@@ -105,8 +106,8 @@ func (r runningBinary) sign(name, declared string) handlerSign {
 	return byVersion
 }
 
-// findHandlerSign returns the strongest evidence among the validators. It asks one node for each image.
-func (b *ballot) findHandlerSign(ctx context.Context, f *Facts, declared string) (strongest handlerSign) {
+// findHandlerEvidence returns the strongest evidence among the validators. It queries one node for each image.
+func (b *ballot) findHandlerEvidence(ctx context.Context, f *Facts, declared string) (strongest handlerEvidence) {
 	inspector, inspects := b.s.Adapter.(chain.Inspector)
 	asked := map[string]bool{}
 	for _, o := range roster.WithoutFollowers(slices.Sorted(maps.Keys(f.Nodes))) {
@@ -124,28 +125,31 @@ func (b *ballot) findHandlerSign(ctx context.Context, f *Facts, declared string)
 			running.version = info.Version
 		}
 		if sign := running.sign(b.upgrade.Name, declared); sign.likelihood > strongest.likelihood {
-			strongest = handlerSign{sign.likelihood, b.s.Order.Title(o) + " " + sign.evidence}
+			strongest = handlerEvidence{sign.likelihood, b.s.Order.Title(o) + " " + sign.evidence}
 		}
 	}
 	return strongest
 }
 
-// checkHandler refuses a name whose handler the running binary probably has, and otherwise returns a warning
-// if it may have it. An entry of spec.upgrades with the new image confirms the name, so every way to start a run can.
+// checkHandler refuses an upgrade name whose handler the running binary probably has, and returns a warning if it
+// possibly has it. A user overrides the refusal with an entry in spec.upgrades that has the new image. Unlike a
+// flag, that works for every way to start a run.
 func (b *ballot) checkHandler(ctx context.Context, f *Facts, t Target) (warning remedy.Advice, err error) {
 	entry, declared := network.UpgradeEntry(b.s.Network, t.Propose), ""
 	if entry != nil {
 		declared = entry.Image
 	}
-	sign := b.findHandlerSign(ctx, f, declared)
+	sign := b.findHandlerEvidence(ctx, f, declared)
 	confirmed := entry != nil && (t.Image == "" || t.Image == declared)
 	switch {
-	case sign.likelihood == noSign:
+	case sign.likelihood == noEvidence:
 		return remedy.None, nil
 	case sign.likelihood == possible, confirmed:
-		return remedy.New("the running binary may have the handler %q, because %s; if it does, the chain halts after the vote", t.Propose, sign.evidence), nil
+		return remedy.New("the running binary may have the handler %q, because %s; if it does, the chain halts after the vote",
+			t.Propose, sign.evidence), nil
 	}
-	return remedy.None, fault.New(fault.Refused, "the running binary probably has the handler %q, so the chain would halt after the vote", t.Propose).
+	return remedy.None, fault.New(fault.Refused, "the running binary probably has the handler %q, so the chain would halt after the vote",
+		t.Propose).
 		Because("%s", sign.evidence).
 		Hint("propose a handler that only the new binary has, or deploy an image without a new handler with %s; "+
 			"if the running binary lacks this handler, put {name: %q, image: %q} into spec.upgrades with %s, and %s",

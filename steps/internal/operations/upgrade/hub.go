@@ -18,9 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// BypassHub follows the restart of all nodes. If the run had to reconnect them, only the node that it has
-// restarted for that knows the others' addresses, and its loss would halt the chain. The restart of a
-// second node gives them another path. If the chain can spare none, BypassHub only warns.
+// BypassHub runs after all nodes were restarted. If one node had to be restarted again to reconnect them, it is now
+// a hub: only that node has the others' new addresses, and its loss would halt the chain. BypassHub restarts a
+// second node, which gives them another path. It only warns if the quorum allows no restart.
 func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
 	hubs := g.Redialed()
 	if len(hubs) == 0 && g.Last != nil {
@@ -47,8 +47,8 @@ func BypassHub(ctx context.Context, s *step.Session, g *restart.Runner) error {
 	return g.Settle(ctx)
 }
 
-// restartedLater returns the node that an interrupted run may have restarted to reconnect the others: its pod
-// was created once the DNS caches had all other addresses.
+// restartedLater returns the node that an interrupted run may have restarted to reconnect the others. That node's
+// pod was created after the DNS caches had the addresses of all other pods.
 func restartedLater(u *workload.Units) roster.Ordinals {
 	pods := u.Pods()
 	for o, pod := range pods {
@@ -59,30 +59,36 @@ func restartedLater(u *workload.Units) roster.Ordinals {
 	return nil
 }
 
-// awaitBypass returns the restart of a validator that depends on a hub; none if the quorum needs no hub.
-func awaitBypass(ctx context.Context, s *step.Session, g *restart.Runner, hubs roster.Ordinals) (batch map[int]*v1alpha1.Transition, err error) {
-	err = s.Wait(ctx, "a second connection between the validators", restart.DNSCacheTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
-		c, err := g.Decide(ctx)
-		if err != nil {
-			return step.Outcome{}, err
-		}
-		batch = nil
-		refusal := plan.RefuseHubs(c, hubs)
-		if !errors.As(refusal, new(*plan.DependentsError)) {
-			return step.Done(), refusal
-		}
-		v := plan.Redial(s.Network, c, refusal, nil, 1)
-		if v == nil || restart.FreshAddresses(c.Units, s.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
-			return step.Waiting("a validator that the chain can spare"), nil
-		}
-		t, err := admitBypass(ctx, s, g, c, *v)
-		batch = map[int]*v1alpha1.Transition{v.Ordinal: t}
-		return step.Done(), err
-	})
+// awaitBypass plans the restart of a validator that depends on a hub. The batch is empty if the quorum depends on no
+// hub.
+func awaitBypass(
+	ctx context.Context, s *step.Session, g *restart.Runner, hubs roster.Ordinals,
+) (batch map[int]*v1alpha1.Transition, err error) {
+	err = s.Wait(ctx, "a second connection between the validators",
+		restart.DNSCacheTime, time.Second, func(ctx context.Context) (step.Outcome, error) {
+			c, err := g.Decide(ctx)
+			if err != nil {
+				return step.Outcome{}, err
+			}
+			batch = nil
+			refusal := plan.RefuseHubs(c, hubs)
+			if !errors.As(refusal, new(*plan.DependentsError)) {
+				return step.Done(), refusal
+			}
+			v := plan.Redial(s.Network, c, refusal, nil, 1)
+			if v == nil || restart.FreshAddresses(c.Units, s.Now(), hubs.And(roster.Ordinals{v.Ordinal})...) {
+				return step.Waiting("a validator that the chain can spare"), nil
+			}
+			t, err := admitBypass(ctx, s, g, c, *v)
+			batch = map[int]*v1alpha1.Transition{v.Ordinal: t}
+			return step.Done(), err
+		})
 	return batch, err
 }
 
-func admitBypass(ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, v census.Validator) (*v1alpha1.Transition, error) {
+func admitBypass(
+	ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, v census.Validator,
+) (*v1alpha1.Transition, error) {
 	planned, err := RefuseNear(ctx, s, c)
 	if err != nil {
 		return nil, err

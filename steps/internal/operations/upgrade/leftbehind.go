@@ -19,9 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file finds the nodes that an upgrade leaves behind: unfit followers, and nodes that the network does not describe.
+// This file finds the nodes that an upgrade leaves on the previous binary. These are followers (nodes without a
+// validator, such as sentries) that cannot be upgraded, and nodes that the ValidatorNetwork does not list.
 
-// leftOut returns why a follower is no part of an upgrade with an image; empty for any other node.
+// leftOut returns why a follower is excluded from an upgrade to an image. It returns "" for a node that is included.
 func (f *Facts) leftOut(ordinal int, image string) string {
 	if f.onOtherChain(ordinal) {
 		return f.failures[ordinal].Error()
@@ -33,7 +34,7 @@ func (f *Facts) onOtherChain(ordinal int) bool {
 	return roster.IsFollower(ordinal) && fault.Is(f.failures[ordinal], fault.Config)
 }
 
-// included returns those of some nodes that are part of an upgrade with an image.
+// included returns the nodes that an upgrade to an image does not exclude.
 func (f *Facts) included(nodes roster.Ordinals, image string) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return f.leftOut(o, image) != "" })
 }
@@ -62,8 +63,8 @@ func (f *Facts) obstacles(ctx context.Context, image string) map[int]remedy.Advi
 	return found
 }
 
-// refuseStranding refuses an upgrade that cannot reach followers on which validators depend. A follower that
-// Rollcall does not edit has a tool of its own for upgrades, so the plan only warns of it.
+// refuseStranding refuses an upgrade that cannot upgrade the followers through which validators reach their peers.
+// It ignores a follower that another tool manages: that tool upgrades it, so the plan only warns.
 func refuseStranding(ctx context.Context, s *step.Session, u *workload.Units, image string) error {
 	obstacles := (&Facts{s: s, Units: u}).obstacles(ctx, image)
 	maps.DeleteFunc(obstacles, func(o int, _ remedy.Advice) bool { return u.Each[o].Image == "" || u.Each[o].Controller != "" })
@@ -84,21 +85,24 @@ func refuseStranding(ctx context.Context, s *step.Session, u *workload.Units, im
 	for _, o := range followers {
 		causes = append(causes, remedy.New("%s: %s", s.Order.Name(o), obstacles[o]))
 	}
-	return fault.New(fault.Refused, "%s would be cut off, because the upgrade cannot reach the sentries", strings.Join(s.Order.Names(stranded), ", ")).
+	return fault.New(fault.Refused, "%s would be cut off, because the upgrade cannot reach the sentries",
+		strings.Join(s.Order.Names(stranded), ", ")).
 		Because("%s", remedy.Join("; ", causes...)).
-		Hint("fix that, and %s; if the nodes need different images, put each into its pod template, and run: %s", remedy.CommandAgain, remedy.Upgrade())
+		Hint("fix that, and %s; if the nodes need different images, put each into its pod template, and run: %s",
+			remedy.CommandAgain, remedy.Upgrade())
 }
 
 // leftBehindWarnings names the nodes that keep the previous binary, and the validators that depend on them.
 func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *plan.Upgrading) (all []remedy.Advice) {
 	s, obstacles := f.s, f.obstacles(ctx, up.Requested)
 	for _, o := range withoutHaltHeight(s, c, haltHeightOf(s, up.Name)) {
-		obstacles[o] = cmp.Or(obstacles[o], remedy.New("it has failed, and gets the halt height only if it works again in time; otherwise run after the upgrade: %s", remedy.Resync(s.Order.Name(o))))
+		obstacles[o] = cmp.Or(obstacles[o], remedy.New("it has failed, and gets the halt height only if it works again in time; otherwise run after the upgrade: %s",
+			remedy.Resync(s.Order.Name(o))))
 	}
 	for _, o := range s.Order.Followers() {
 		if why, left := obstacles[o]; left {
 			all = append(all, remedy.New("%s is left behind: %s", s.Order.Title(o), why))
-		} else if note := unusual(c, o, up); note != "" {
+		} else if note := followerNote(c, o, up); note != "" {
 			all = append(all, remedy.Text(s.Order.Title(o)+" "+note))
 		}
 	}
@@ -109,10 +113,11 @@ func (f *Facts) leftBehindWarnings(ctx context.Context, c *census.Census, up *pl
 			strings.Join(pods, ", "), remedy.Adopt()))
 	}
 	s.ReadMesh(ctx, c)
-	// Peers with public addresses on a chain with other operators are theirs to upgrade.
+	// On a chain with other operators, a peer with a public address is assumed to be theirs to upgrade.
 	ours := func(p chain.Peer) bool { return len(c.External()) == 0 || !isPublic(p.IP) }
 	if stranded := plan.Stranded(c, slices.Sorted(maps.Keys(obstacles)), ours); len(stranded) > 0 {
-		all = append(all, remedy.Text(strings.Join(s.Order.Names(stranded), ", ")+" cannot sign after the height until peers that this upgrade leaves behind have the new binary"))
+		all = append(all, remedy.Text(strings.Join(s.Order.Names(stranded), ", ")+
+			" cannot sign after the height until peers that this upgrade leaves behind have the new binary"))
 	}
 	return all
 }
@@ -124,18 +129,23 @@ func withoutHaltHeight(s *step.Session, c *census.Census, height int64) roster.O
 	})
 }
 
-// noteAddedFollowers records the revisions of halted followers that a user has listed since the upgrade started.
-// Their image need not be one that the validators had.
+// noteAddedFollowers records the revisions of halted followers that a user has added to the network since the
+// upgrade started. Their image may differ from the validators' previous images, so it is not recorded yet.
 func (d *deployment) noteAddedFollowers(ctx context.Context, f *Facts) {
 	for _, o := range roster.FollowersAmong(d.scope) {
-		if unit := f.Units.Each[o]; unit.Pod != nil && !unit.Switches && !d.pending(o) && !d.onTarget(unit) && !d.needs(o, unit) && f.halted(ctx, o, d.upgrade()) {
+		unit := f.Units.Each[o]
+		if unit.Pod == nil || unit.Switches || d.pending(o) {
+			continue
+		}
+		if !d.onTarget(unit) && !d.needsNewBinary(o, unit) && f.halted(ctx, o, d.upgrade()) {
 			d.record.PreviousRevisions = append(d.record.PreviousRevisions, unit.Revision)
 		}
 	}
 }
 
-// unusual returns how a follower that gets the new binary differs from what a user may expect.
-func unusual(c *census.Census, follower int, up *plan.Upgrading) string {
+// followerNote returns a warning about a follower that is upgraded although it has a stake, is unhealthy, or has another
+// image than the validators. It returns "" otherwise.
+func followerNote(c *census.Census, follower int, up *plan.Upgrading) string {
 	if v := c.Get(follower); v != nil {
 		switch h := c.Health(*v); {
 		case h.Reason == census.ReasonHasStake:

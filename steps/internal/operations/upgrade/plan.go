@@ -22,18 +22,21 @@ func Plan(ctx context.Context, s *step.Session, opts planning.Options, t Target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	if u := p.Rolling.Upgrade; u.Name != "" && network.UpgradeEntry(s.Network, u.Name) == nil && network.UpgradeRecord(s.Network, u.Name) == nil {
+	u := p.Rolling.Upgrade
+	if u.Name != "" && network.UpgradeEntry(s.Network, u.Name) == nil && network.UpgradeRecord(s.Network, u.Name) == nil {
 		if s.Network, err = s.Store.SetUpgradeEntry(ctx, v1alpha1.UpgradeSpec{Name: u.Name, Image: u.Requested}); err != nil {
 			return step.Result{}, err
 		}
 	}
-	// At the height nothing can be proven any more, and the upgrade replaces the pods anyway.
+	// Finish the pending work of earlier runs, except at the height: no new block could verify it, and the upgrade
+	// replaces the pods anyway.
 	if p.Height != p.Rolling.Upgrade.Height {
 		if _, err := opts.Finishers.Finish(ctx, s, opts.Patience); err != nil {
 			return step.Result{}, err
 		}
 	}
-	if entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name); entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
+	entry := network.UpgradeEntry(s.Network, p.Rolling.Upgrade.Name)
+	if entry != nil && network.UpgradeRecord(s.Network, entry.Name) == nil {
 		if err := revertFailedTrials(ctx, s, restart.New(s, opts.Patience), *entry); err != nil {
 			return step.Result{}, err
 		}

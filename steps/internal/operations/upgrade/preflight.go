@@ -19,8 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// preflight checks what would make an upgrade fail at its height: the permission to replace every pod, and
-// the admission of every node. restarts are those of the nodes whose pods are asked for.
+// preflight checks what would make an upgrade fail at its height: the permission to delete every pod, and the safety
+// checks for every restart. restarts cover the nodes that should have a pod.
 func preflight(ctx context.Context, s *step.Session, u *workload.Units, restarts []restartcheck.Restart) error {
 	for _, o := range roster.WithoutFollowers(Scope(ctx, s, u)) {
 		unit := u.Each[o]
@@ -32,9 +32,9 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units, restarts
 		if unit.Asked {
 			continue
 		}
-		// The upgrade changes only its pod template, from which it may start later.
-		x := admission.Subject{Session: s, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Start, Plan: &admission.Plan{}}
-		if err := admission.Refuse(ctx, x); err != nil {
+		// This node is scaled to zero. The upgrade changes only its pod template, from which it may start later.
+		subject := admission.Subject{Session: s, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Start, Plan: &admission.Plan{}}
+		if err := admission.Refuse(ctx, subject); err != nil {
 			return err
 		}
 	}
@@ -44,13 +44,14 @@ func preflight(ctx context.Context, s *step.Session, u *workload.Units, restarts
 	return workload.MayStartHeldBack(ctx, s.Clients, u)
 }
 
-// refuseStart returns why the gate would give a node no new pod. Such a node must keep its pod template too, because a
-// lost pod would otherwise pass the height with the refused key.
+// refuseStart returns why the safety checks would give a node no new pod. Such a node must keep its pod template
+// too, because a recreated pod would otherwise pass the height with the refused key.
 func refuseStart(ctx context.Context, s *step.Session, ordinal int) error {
 	return admission.Refuse(ctx, admission.Subject{Session: s, Ordinal: ordinal, Purpose: admission.Upgrade, Action: admission.Start})
 }
 
-// refusedStartWarnings names the nodes that would keep their pods at the height. Without the upgrade of the others, the chain would halt.
+// refusedStartWarnings names the nodes that would keep their pods at the height. They cause only a warning, because
+// the chain would stay halted if the other nodes were not upgraded.
 func refusedStartWarnings(ctx context.Context, s *step.Session, nodes roster.Ordinals, up *plan.Upgrading) (all []remedy.Advice) {
 	if up.Itself {
 		return nil
@@ -77,10 +78,11 @@ func (d *deployment) warnOfObstacles(ctx context.Context, f *Facts) {
 	ctx, cancel := context.WithTimeout(ctx, warnEvery/4) // the nodes may halt meanwhile
 	defer cancel()
 	for _, o := range roster.WithoutFollowers(d.scope) {
-		if !d.needs(o, f.Units.Each[o]) {
+		if !d.needsNewBinary(o, f.Units.Each[o]) {
 			continue
 		}
-		if err := cmp.Or(admission.RefuseUpgradeKey(ctx, d.s, o), checkScheduling(ctx, d.s, f.Units, o)); fault.Is(err, fault.Refused) {
+		err := cmp.Or(admission.RefuseUpgradeKey(ctx, d.s, o), checkScheduling(ctx, d.s, f.Units, o))
+		if fault.Is(err, fault.Refused) {
 			d.warning = remedy.New("%s: %s", Describe(d.record.Name, d.record.Height), step.Advice(err))
 			break
 		}
@@ -98,15 +100,18 @@ func checkScheduling(ctx context.Context, s *step.Session, u *workload.Units, or
 		return err
 	}
 	return fault.New(fault.Refused, "%s", r.Text()).
-		Hint("make the node schedulable before the height, for example with %s", remedy.Kubectl("uncordon %s", u.Each[ordinal].Pod.Spec.NodeName))
+		Hint("make the node schedulable before the height, for example with %s",
+			remedy.Kubectl("uncordon %s", u.Each[ordinal].Pod.Spec.NodeName))
 }
 
-// keyHint returns the remedy for validators if one of them lacks its key; otherwise it is empty.
+// keyHint returns the advice for the first of the validators whose Secret lacks the staked key. It is empty if there
+// is none.
 func (d *deployment) keyHint(ctx context.Context, ordinals roster.Ordinals) remedy.Advice {
 	for _, o := range ordinals.Without(d.unknown) {
 		otherWork := network.Transition(d.s.Network, o) != nil && !d.pending(o)
 		if !otherWork && fault.Is(admission.CompareUpgradeKey(ctx, d.s, o), fault.Refused) {
-			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"), d.s.Order.Name(o), remedy.Upgrade())
+			return remedy.New("%s of %s, then run: %s", remedy.RestoreKey.As("restore the staked key in the Secret"),
+				d.s.Order.Name(o), remedy.Upgrade())
 		}
 	}
 	return remedy.None

@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// staleBlock is the age of the last block from which the log of a ready node is read. A node whose consensus
-// has failed still responds, and may pass its readiness probe.
+// staleBlock is the age of a ready node's last block above which its log is read. A node whose consensus has failed
+// still responds, and may pass its readiness probe.
 const staleBlock = 10 * time.Second
 
 // observeReachable is Observe for a run that waits for an upgrade's height. It fails if the validators cannot
@@ -36,14 +36,16 @@ func observeReachable(ctx context.Context, s *step.Session) (*Facts, error) {
 		return f, nil
 	}
 	image := workload.NodeContainer(f.Units.Each[stopped[0]].Pod).Image
-	return f, fault.New(fault.Chain, "the validators have stopped before the height of upgrade %q, because %s already has its handler", name, image).
+	return f, fault.New(fault.Chain, "the validators have stopped before the height of upgrade %q, because %s already has its handler",
+		name, image).
 		Because("%s logged BINARY UPDATED BEFORE TRIGGER, as does every binary with that handler", fault.Names(f.Units.Order.Names(stopped))).
 		Hint("restart the chain with a compatible binary that lacks the handler: %s; then %s; "+
 			"without such a binary, start the chain again from its genesis, and run: %s",
 			remedy.RecoverWith("IMAGE"), remedy.CommandAgain, remedy.ForgetChain())
 }
 
-// stoppedBeforeTrigger returns the validators whose binary from before an upgrade has stopped for it, and that upgrade's name.
+// stoppedBeforeTrigger returns the validators that have stopped with x/upgrade's error BINARY UPDATED BEFORE TRIGGER
+// although Rollcall has not upgraded them. It also returns the upgrade's name.
 func (f *Facts) stoppedBeforeTrigger(ctx context.Context, validators roster.Ordinals) (name string, stopped roster.Ordinals) {
 	readLogs := true
 	for _, o := range validators {
@@ -53,7 +55,8 @@ func (f *Facts) stoppedBeforeTrigger(ctx context.Context, validators roster.Ordi
 		if readLogs && stale && workload.Ready(pod) {
 			log, _ := workload.LogTail(ctx, f.s.Clients, pod) // without the log there is no evidence
 			st = parseStop(log)
-			// On a slow chain every block is stale. The nodes fail alike, so one log without the message suffices.
+			// On a slow chain every block is stale. All nodes would fail in the same way, so stop reading logs after
+			// a node at the head lacks the message.
 			readLogs = st.kind == premature || node.Height < f.Head
 		}
 		if st.kind == premature && f.awaitsImage(o, st.Name) {

@@ -22,14 +22,16 @@ import (
 type votes struct {
 	proposals []chain.Proposal
 	unknown   bool
-	// cosmovisor is true if the pods need the new binary before the height, and no entry in spec.upgrades.
+	// cosmovisor is true if the pods run Cosmovisor. They then need the new binary before the height, but no entry
+	// in spec.upgrades.
 	cosmovisor bool
-	// hidden is the result of hiddenCosmovisor.
+	// hidden is the note for a network whose start script may run Cosmovisor. See hiddenCosmovisor.
 	hidden string
 }
 
-// readVotes must precede the query for the chain's plan: a proposal that passes between the two is
-// then in both answers, not in neither. A failure is no error, so that it delays no other repair.
+// readVotes queries the upgrade proposals. It must precede the query for the chain's plan, so that a proposal that
+// passes between the two queries appears in both results rather than in neither. A failure is only logged, so that
+// reconcile continues with its repairs.
 func readVotes(ctx context.Context, s *step.Session, c *census.Census) votes {
 	governed, ok := s.Adapter.(chain.Governed)
 	if !ok {
@@ -47,8 +49,8 @@ func readVotes(ctx context.Context, s *step.Session, c *census.Census) votes {
 	return votes{proposals: all, unknown: err != nil, cosmovisor: c.Units.RunCosmovisor(s.Wanted), hidden: hiddenCosmovisor(s, c.Units)}
 }
 
-// hold returns why reconcile must not roll out a pod template, which may have the proposed binary;
-// empty if it may.
+// hold returns why reconcile must not roll out a pod template, which may contain the proposed binary. It returns ""
+// if a rollout is allowed.
 func (v votes) hold() string {
 	switch {
 	case v.cosmovisor:
@@ -60,13 +62,14 @@ func (v votes) hold() string {
 	return ""
 }
 
-// announce adds the votes to the reason and the message of UpgradeUnprepared that the chain's plan has
-// given. A problem of the plan comes first. An earlier warning stays while the votes are unknown.
+// announce returns the reason and the message of the condition UpgradeUnprepared. The given reason, which concerns
+// the chain's plan, takes precedence over the proposals. An earlier warning stays while the proposals are unknown.
 func (v votes) announce(s *step.Session, reason string, message remedy.Advice) (string, remedy.Advice) {
 	if reason != "" {
 		return reason, message
 	}
-	if c := meta.FindStatusCondition(s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); v.unknown && c != nil && c.Reason == v1alpha1.ReasonProposalInVoting {
+	c := meta.FindStatusCondition(s.Network.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	if v.unknown && c != nil && c.Reason == v1alpha1.ReasonProposalInVoting {
 		return c.Reason, network.Advice(s.Network, c.Message)
 	}
 	for _, p := range v.proposals {
@@ -76,7 +79,8 @@ func (v votes) announce(s *step.Session, reason string, message remedy.Advice) (
 		case slices.ContainsFunc(s.WantedNodes(), s.Order.Uneditable):
 			return v1alpha1.ReasonProposalInVoting, remedy.Text(describeVote(p) + v.hidden + "; prepare the upgrade with the tool that manages the pods")
 		case network.UpgradeEntry(s.Network, p.Name) == nil:
-			return v1alpha1.ReasonProposalInVoting, remedy.New("%s; add its name and image to spec.upgrades: %s", describeVote(p)+v.hidden, edit.Network(s.Network))
+			return v1alpha1.ReasonProposalInVoting, remedy.New("%s; add its name and image to spec.upgrades: %s",
+				describeVote(p)+v.hidden, edit.Network(s.Network))
 		}
 	}
 	return "", remedy.None

@@ -18,8 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// Propose makes the chain plan the upgrade that t.Propose names, unless that is empty. It holds the lock for the
-// transactions, but not for the voting period, which may take days.
+// Propose submits a governance proposal for the upgrade that t.Propose names, votes for it, and waits until it
+// passes. It does nothing if t.Propose is empty. It holds the lock for the transactions, but not for the voting
+// period, which may take days.
 func Propose(ctx context.Context, s *step.Session, t Target, lockWait time.Duration) error {
 	if t.Propose == "" {
 		return nil
@@ -31,8 +32,8 @@ func Propose(ctx context.Context, s *step.Session, t Target, lockWait time.Durat
 	return err
 }
 
-// removeOwnEntry removes an entry of spec.upgrades unless a user has declared it. An earlier attempt may have
-// added it, so only the field managers show that.
+// removeOwnEntry removes an entry of spec.upgrades unless a user has declared it. An earlier attempt of this run may
+// have added the entry, so only the field managers show who owns it.
 func removeOwnEntry(ctx context.Context, s *step.Session, name string) {
 	if fieldmanager.UserHasEntry(s.Network.ManagedFields, name, "spec", "upgrades") {
 		return
@@ -51,7 +52,7 @@ func passVote(ctx context.Context, s *step.Session, t Target, lockWait time.Dura
 	if b.plan == nil {
 		return nil
 	}
-	if b.id == 0 { // only another vote could cancel the plan
+	if b.id == 0 { // check the image first: once the proposal has passed, only another vote can cancel the plan
 		if err := b.pullImage(ctx); err != nil {
 			return err
 		}
@@ -64,7 +65,8 @@ func passVote(ctx context.Context, s *step.Session, t Target, lockWait time.Dura
 		if err != nil {
 			return err
 		}
-		if b, err = awaitBallot(ctx, s, t, minHeight); err != nil || b.plan == nil {
+		b, err = awaitBallot(ctx, s, t, minHeight)
+		if err != nil || b.plan == nil {
 			return err
 		}
 		return b.cast(ctx)
@@ -75,8 +77,8 @@ func passVote(ctx context.Context, s *step.Session, t Target, lockWait time.Dura
 	return b.awaitResult(ctx)
 }
 
-// releaseLeftLock frees the lock of an earlier attempt that was killed while it sent the transactions. After a
-// failure here, the next run takes the lock over.
+// releaseLeftLock releases the lock of an earlier attempt that was killed while it sent the transactions. It ignores
+// errors, because the next run can take the lock over.
 func releaseLeftLock(ctx context.Context, s *step.Session) {
 	l, err := s.Lock(s.Network)
 	if err != nil {
@@ -95,13 +97,14 @@ func (b *ballot) pullImage(ctx context.Context) error {
 	return imagepull.BeforeHalt(ctx, b.s, units, b.plan.Rolling.Ordinals, b.plan.Rolling.Upgrade.Requested, Near/2)
 }
 
-// cast sends the proposal and the votes that are missing. The entry of spec.upgrades comes first, so that reconcile
-// deploys the image if the run is lost after the votes.
+// cast sends the proposal and the missing votes. It writes the entry of spec.upgrades first, so that reconcile
+// deploys the image if the run dies after the votes.
 func (b *ballot) cast(ctx context.Context) error {
 	if err := b.s.PrintPlan(b.plan); err != nil {
 		return err
 	}
-	if _, err := b.s.Store.SetUpgradeEntry(ctx, v1alpha1.UpgradeSpec{Name: b.upgrade.Name, Image: b.plan.Rolling.Upgrade.Requested}); err != nil {
+	entry := v1alpha1.UpgradeSpec{Name: b.upgrade.Name, Image: b.plan.Rolling.Upgrade.Requested}
+	if _, err := b.s.Store.SetUpgradeEntry(ctx, entry); err != nil {
 		return err
 	}
 	if b.id == 0 {
@@ -118,7 +121,7 @@ func (b *ballot) submit(ctx context.Context, origin chain.Origin) error {
 		return err
 	}
 	b.minHeight = max(b.minHeight, r.Height)
-	err = b.s.Wait(ctx, "the proposal's ID", answerLimit, time.Second, func(ctx context.Context) (step.Outcome, error) {
+	err = b.s.Wait(ctx, "the proposal's ID", responseTimeout, time.Second, func(ctx context.Context) (step.Outcome, error) {
 		err := b.findProposal(ctx)
 		return step.Done(), err
 	})
@@ -128,17 +131,19 @@ func (b *ballot) submit(ctx context.Context, origin chain.Origin) error {
 	case b.id == 0:
 		return fault.New(fault.Transient, "the vote on upgrade %q has ended meanwhile", b.upgrade.Name).Hint("%s", remedy.CommandAgain)
 	case r.Sent:
-		note := fmt.Sprintf("%s submitted proposal %d for %s", b.s.Order.Title(b.proposer.Ordinal), b.id, Describe(b.upgrade.Name, b.upgrade.Height))
+		note := fmt.Sprintf("%s submitted proposal %d for %s",
+			b.s.Order.Title(b.proposer.Ordinal), b.id, Describe(b.upgrade.Name, b.upgrade.Height))
 		b.s.Log.Info(note, "tx", r.Hash, "height", r.Height)
 		b.s.Event(ctx, network.Normal, v1alpha1.EventUpgradeProposed, fmt.Sprintf("%s: transaction %s in block %d", note, r.Hash, r.Height))
 	}
 	return nil
 }
 
-// awaitResult waits until the proposal has passed, and the node that the upgrade follows reports its plan.
+// awaitResult waits until the proposal has passed, and the most advanced node reports the plan.
 func (b *ballot) awaitResult(ctx context.Context) error {
-	s, every := b.s, min(pollEvery, max(time.Second, b.rules.Period/100))
-	return s.Wait(ctx, fmt.Sprint("the vote on proposal ", b.id), b.rules.Period+Near, every, func(ctx context.Context) (step.Outcome, error) {
+	s, every := b.s, min(heightPollInterval, max(time.Second, b.rules.Period/100))
+	return s.Wait(ctx, fmt.Sprint("the vote on proposal ",
+		b.id), b.rules.Period+Near, every, func(ctx context.Context) (step.Outcome, error) {
 		if err := s.Read(ctx); err != nil {
 			return step.Outcome{}, err
 		}

@@ -50,7 +50,7 @@ func TestAnUpgradeReconnectsABystanderOnlyOnAHaltedChain(t *testing.T) {
 			require.NoError(t, err)
 			d := &deployment{s: s, gate: restart.New(s, steptest.Patience), proof: gate.NewProof(s, steptest.Patience)}
 			d.record.Height = steptest.Height
-			w := waiter{deployment: d, stopped: c.stopped, then: &gate.Effects{}}
+			w := waiter{deployment: d, stopped: c.stopped, effects: &gate.Effects{}}
 			outcome, err := w.prove(t.Context(), &Facts{Units: units, Outside: c.outside}, nil)
 			require.NoError(t, err)
 			require.False(t, outcome.Done)

@@ -15,9 +15,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
-// Restarts describes the restarts of an upgrade or a recovery for the checks. bases is the result of
-// Bases. Scheduling is skipped, because the pod of a halted node is of no use.
-func Restarts(s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, bases map[string]string) (all []restartcheck.Restart) {
+// Restarts describes the restarts of an upgrade or a recovery for package restartcheck. bases is the result of
+// Bases. The scheduling check is skipped, because deleting the pod of a halted node loses nothing.
+func Restarts(
+	s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, bases map[string]string,
+) (all []restartcheck.Restart) {
 	wanted := s.WantedNodes()
 	for _, o := range ordinals {
 		unit := u.Each[o]
@@ -25,7 +27,7 @@ func Restarts(s *step.Session, u *workload.Units, ordinals roster.Ordinals, imag
 			Ordinal: o, Revision: cmp.Or(bases[unit.Template], unit.Template), Image: image, Edits: image != "" && unit.Image != image,
 			Skip: []restartcheck.Name{restartcheck.Scheduling, restartcheck.Rollback, restartcheck.Digests},
 		}
-		if !wanted.Has(o) && !roster.IsFollower(o) { // the keys of a retired validator may have been destroyed
+		if !wanted.Has(o) && !roster.IsFollower(o) { // the keys of a removed validator may have been destroyed
 			r.Skip = append(r.Skip, restartcheck.References)
 		}
 		all = append(all, r)
@@ -40,8 +42,8 @@ func cannotStart(ctx context.Context, s *step.Session, u *workload.Units, ordina
 	return r.Verdict == restartcheck.Refused && !control.Disabled("pruned-reference"), err
 }
 
-// refuseHalted returns why the pod of a halted node must stay: its data would be lost, or its operator
-// would revert the image. Any other obstacle can still be removed after the deletion.
+// refuseHalted returns why the pod of a halted node must stay: its data would be lost, or its Kubernetes operator
+// would revert the image. Any other problem can still be fixed after the deletion.
 func refuseHalted(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, image string) error {
 	r := Restarts(s, u, roster.Ordinals{ordinal}, image, nil)[0]
 	r.Skip = append(r.Skip, restartcheck.References, restartcheck.Admission)
@@ -49,7 +51,9 @@ func refuseHalted(ctx context.Context, s *step.Session, u *workload.Units, ordin
 	if err == nil {
 		return nil
 	}
-	if r.Revision = rollout.Of(s.Network, u).Withheld(ordinal, image); r.Revision != "" { // the template may be reverted
+	// The upgrade may revert the pending template, so the revision that it would use instead decides.
+	r.Revision = rollout.Of(s.Network, u).Withheld(ordinal, image)
+	if r.Revision != "" {
 		err = s.Checks(u).Refuse(ctx, r)
 	}
 	return err
@@ -62,12 +66,12 @@ func refuseAllHalted(ctx context.Context, s *step.Session, u *workload.Units, p 
 	}
 	for _, change := range p.Changes {
 		o, image := change.Ordinal, p.Rolling.Upgrade.Requested
-		// Without a Plan, these are the checks that the gate still makes on a halted chain.
-		x := admission.Subject{
+		// A Subject without a Plan gets only the checks that still apply on a halted chain.
+		subject := admission.Subject{
 			Session: s, Ordinal: o, Purpose: admission.Upgrade, Action: admission.Replace,
 			Units: u, Revision: cmp.Or(rollout.Of(s.Network, u).Withheld(o, image), u.Each[o].Template),
 		}
-		err := cmp.Or(refuseHalted(ctx, s, u, o, image), admission.Refuse(ctx, x))
+		err := cmp.Or(refuseHalted(ctx, s, u, o, image), admission.Refuse(ctx, subject))
 		if !fault.Is(err, fault.Refused) {
 			return nil
 		}

@@ -18,9 +18,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// SetHaltHeight makes the halt height in the pod templates match spec.upgrades before a roll of all
-// validators. It returns a current census, and the change that the pods still need.
-func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Patience, c *census.Census) (*census.Census, plan.HaltHeightChange, error) {
+// SetHaltHeight makes the halt height in the pod templates match spec.upgrades before a rolling restart of all
+// validators. It returns a current census (a snapshot of the pods, the nodes and the chain), and the change that the
+// pods still need.
+func SetHaltHeight(
+	ctx context.Context, s *step.Session, patience readiness.Patience, c *census.Census,
+) (*census.Census, plan.HaltHeightChange, error) {
 	s.ReadHaltHeights(ctx, c)
 	h := plan.PendingHaltHeight(s.Network, c, s.Wanted)
 	if h.Empty() || s.Held == nil || len(s.Common.Names) > 0 {
@@ -28,14 +31,17 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	}
 	var err error
 	if h.Height > 0 {
-		// The roll has other work then, and may be the remedy for the refusal.
-		if h, err = AdmitHaltHeight(ctx, s, c); fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
+		h, err = AdmitHaltHeight(ctx, s, c)
+		// After a refusal the rolling restart continues without the halt height, because its other changes may fix
+		// the cause.
+		if fault.Is(err, fault.Refused) || fault.Is(err, fault.Config) {
 			s.Log.Warn("this roll does not set the halt height", "error", err)
 			return c, plan.HaltHeightChange{}, nil
 		}
 	}
 	if err == nil && h.Abandoned > 0 {
-		s.Event(ctx, network.Warning, "HaltHeightAbandoned", "the halt height is removed from the nodes: "+step.Line(h.RefuseLate(s.Network, c)))
+		s.Event(ctx, network.Warning, "HaltHeightAbandoned",
+			"the halt height is removed from the nodes: "+step.Line(h.RefuseLate(s.Network, c)))
 	}
 	if err == nil {
 		err = writeHaltHeight(ctx, s, restart.New(s, patience), c.Units, h)
@@ -52,7 +58,8 @@ func SetHaltHeight(ctx context.Context, s *step.Session, patience readiness.Pati
 	return c, h, err
 }
 
-// recheckTemplates ends a run whose pod template was edited since the admission of a halt height. Its plan would include that edit.
+// recheckTemplates ends a run if a pod template was edited after AdmitHaltHeight checked it. The run's plan would
+// include that edit.
 func recheckTemplates(ctx context.Context, s *step.Session, c *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes {
 		if err := checkTemplate(ctx, s, c, o); fault.Is(err, fault.Refused) { // the next attempt omits the halt height
@@ -65,8 +72,8 @@ func recheckTemplates(ctx context.Context, s *step.Session, c *census.Census, no
 	return nil
 }
 
-// writeHaltHeight changes the templates. A removal by reconcile reverts the pending changes that it would
-// deploy: it cannot wait for a user, and no user has asked for them.
+// writeHaltHeight changes the pod templates. If reconcile removes a halt height, it also reverts the templates'
+// pending changes. The removal cannot wait for a user, and no user has requested that those changes be deployed.
 func writeHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner, u *workload.Units, h plan.HaltHeightChange) error {
 	var plans []workload.SetPlan
 	facts, seen := g.Facts(u), map[string]bool{}
@@ -75,7 +82,8 @@ func writeHaltHeight(ctx context.Context, s *step.Session, g *restart.Runner, u 
 		if seen[unit.Template] {
 			continue
 		}
-		if seen[unit.Template] = true; h.Height == 0 && s.Common.Resume && h.Pods.Has(o) {
+		seen[unit.Template] = true
+		if h.Height == 0 && s.Common.Resume && h.Pods.Has(o) {
 			unit.Revision = facts.Base(o)
 			if pending, err := workload.PendingChange(ctx, s.Clients, unit); err != nil {
 				return err

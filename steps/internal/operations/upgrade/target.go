@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// ErrHaltHeightUnset is in the error of a run whose nodes lack its halt height. A roll sets it.
+// ErrHaltHeightUnset is wrapped in the error of a run whose nodes lack its halt height. A rolling restart sets it.
 var ErrHaltHeightUnset = errors.New("the nodes do not have the halt height yet")
 
 // Target is the image of an upgrade, and its expected height.
@@ -26,14 +26,16 @@ type Target struct {
 	Propose    string `desc:"upgrade only: name of the upgrade that the run proposes and votes for, unless the chain already plans it"`
 }
 
-// proposedName fits into a proposal's title. The name must equal the handler's, so a stray space would halt the chain.
+// proposedName matches the upgrade names that fit into a proposal's title. The name must equal the handler's name,
+// so a leading or trailing space would halt the chain.
 var proposedName = regexp.MustCompile(`^[[:graph:]]([[:print:]]{0,126}[[:graph:]])?$`)
 
 func (t Target) checkProposal() error {
 	switch {
 	case t.Propose == "":
 	case !proposedName.MatchString(t.Propose):
-		return fault.New(fault.Config, "invalid upgrade name %+.140q: must be at most 128 printable ASCII characters, without a space at either end", t.Propose).
+		return fault.New(fault.Config, "invalid upgrade name %+.140q: must be at most 128 printable ASCII characters, without a space at either end",
+			t.Propose).
 			Hint("specify the name of the new binary's upgrade handler")
 	case t.HaltHeight != 0:
 		return fault.New(fault.Config, "an upgrade at a halt height has no proposal").Hint("omit either --propose or --halt-height")
@@ -62,7 +64,7 @@ func (t Target) declare(s *step.Session) (Target, error) {
 	return t, nil
 }
 
-// haltHeightOf returns the halt height of an entry of spec.upgrades; 0 for a plan of the chain.
+// haltHeightOf returns the halt height of an entry of spec.upgrades, or 0 for an x/upgrade plan.
 func haltHeightOf(s *step.Session, name string) int64 {
 	if entry := network.UpgradeEntry(s.Network, name); entry != nil {
 		return entry.HaltHeight
@@ -79,13 +81,16 @@ func adviseSignalling(ctx context.Context, s *step.Session, f *Facts, cause erro
 	signal, err := signaller.SignalledUpgrade(ctx, f.Witness)
 	advice := remedy.New("put the new image into the pod template, and deploy it before that height: %s", remedy.Roll())
 	if s.Order.HasDeployments() {
-		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s", advice, remedy.Verify())
+		advice = remedy.New("%s; an edit restarts a Deployment immediately, so edit one at a time, and after each run: %s",
+			advice, remedy.Verify())
 	}
 	switch {
 	case err != nil:
 		return cause
 	case signal.Height > 0:
-		return fault.New(fault.Config, "the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d", signal.Version, signal.Height, f.Head).Hint("%s", advice)
+		return fault.New(fault.Config, "the chain upgrades by signalling, without a halt: app version %d takes effect at height %d, and the chain is at height %d",
+			signal.Version, signal.Height, f.Head).
+			Hint("%s", advice)
 	}
 	return fault.New(fault.Config, "the chain upgrades by signalling, without a halt, and has not scheduled a height yet").Hint("%s", advice)
 }

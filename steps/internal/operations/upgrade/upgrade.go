@@ -1,4 +1,4 @@
-// Package upgrade admits, plans, carries out and finishes the entries of spec.upgrades.
+// Package upgrade checks, plans, executes and finishes the chain upgrades in spec.upgrades.
 //
 // A pod is replaced only on evidence that its own node has halted for the upgrade: the node has
 // the block at the height and its state still holds the plan, or its log shows the halt. The image
@@ -28,7 +28,9 @@ import (
 const MigrationLimit = time.Hour
 
 // Run deploys an upgrade. stragglers is how long to wait for nodes that are behind, once the others sign.
-func Run(ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit) (step.Result, error) {
+func Run(
+	ctx context.Context, s *step.Session, g *restart.Runner, handovers Handovers, u chain.Upgrade, stragglers step.Limit,
+) (step.Result, error) {
 	units, err := g.Pause(ctx)
 	if err == nil && Incomplete(s.Network, units) {
 		err = finishPrevious(ctx, s, g, handovers, u)
@@ -64,8 +66,8 @@ func describeSigning(validators int) string {
 	return fmt.Sprintf("%d validators sign with the new binary", validators)
 }
 
-// Finish proves the pods that an earlier run has given the new binary. Only an upgrade replaces the
-// other pods, so their transitions stay pending.
+// Finish waits for the nodes to which an earlier run has given the new binary to sign. Only an upgrade run replaces
+// the other pods, so their transitions (the status records of their unfinished upgrade) stay pending.
 func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error {
 	replaced := slices.DeleteFunc(slices.Clone(batch), func(o int) bool {
 		return rollout.PodPredates(s.Network, u.Each[o]) != nil || gate.Untouched(u.Each[o], g.Pending(o))
@@ -78,8 +80,9 @@ func Finish(ctx context.Context, s *step.Session, g *restart.Runner, batch roste
 	return g.Conclude(ctx, replaced, nil)
 }
 
-// markApplied closes the newest upgrade before its last transitions end. In the other order, a killed run would
-// leave a dead end: recover refuses an upgrade that is not applied, and upgrade replaces no pod without a transition.
+// markApplied marks the newest upgrade as applied before its last transitions are removed. In the other order, a
+// killed run would leave a dead end: the operation recover refuses an upgrade that is not applied, and the operation
+// upgrade replaces no pod without a transition.
 func markApplied(ctx context.Context, s *step.Session, g *restart.Runner, proven roster.Ordinals) error {
 	started := s.Network.Status.Upgrades
 	if len(started) == 0 || len(roster.WithoutFollowers(transitions(s.Network)).Without(proven)) > 0 || g.Last.Height <= started[0].Height+1 {

@@ -23,7 +23,7 @@ type voter struct {
 	failure  error
 }
 
-// sendVotes sends the missing votes at once, because the voting period may be only a few blocks. The session
+// sendVotes sends the missing votes concurrently, because the voting period may be only a few blocks. The session
 // must hold the lock.
 func (b *ballot) sendVotes(ctx context.Context) error {
 	return b.s.Transact(ctx, v1alpha1.TxVote, func(origin chain.Origin) error {
@@ -46,7 +46,8 @@ func (b *ballot) reportVotes(voters []*voter, receipts []chain.Receipt) error {
 	for i, v := range voters {
 		title := b.s.Order.Title(v.keys.Ordinal)
 		switch {
-		// The other votes or a repetition may pass the proposal, and the run must then carry out the upgrade.
+		// Continue after these errors. The other votes or a retry may pass the proposal, and the run must then
+		// deploy the upgrade.
 		case fault.Is(v.failure, fault.Chain), fault.Is(v.failure, fault.TimedOut):
 			b.s.Log.Warn("the vote of "+title+" has failed", "error", v.failure)
 		case v.failure != nil:

@@ -77,7 +77,7 @@ func TestWhichUpgradeNeedsAVote(t *testing.T) {
 		"the run repeats it":             {started: records{record("v2", "chain:v2", true)}},
 		"the chain plans another":        {planned: "v3", refusal: "is already planned"},
 		"another is incomplete":          {started: records{record("v1", "chain:v1", false)}, refusal: "is incomplete"},
-		"no node responds":               {noAnswer: true, refusal: errNoAnswer.Error()},
+		"no node responds":               {noAnswer: true, refusal: errNoResponse.Error()},
 		"the status has used the name":   {started: records{record("v2", "other", true)}, refusal: "already took place at height 500"},
 		"the chain has applied the name": {appliedAt: 400, refusal: "already took place at height 400"},
 	} {

@@ -18,6 +18,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// This file determines which nodes an upgrade covers, and what a started upgrade has left to do. A transition is the
+// status record of a node's unfinished upgrade; it is stalled if it needs a user. A follower is a node without a
+// validator.
+
 // Scope returns the validators whose workloads an upgrade changes: all that exist, with or
 // without a stake. A follower, or a spare node in a StatefulSet of its own, is left out if Rollcall may not
 // delete its pod.
@@ -47,8 +51,11 @@ func Incomplete(n *v1alpha1.ValidatorNetwork, u *workload.Units) bool {
 		return true
 	}
 	for o, unit := range u.Each {
-		if unit.Asked && plan.LeftBehind(n, u, o, n.Status.Upgrades[0].Image) == "" &&
-			(rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil || parseStop(exitMessage(unit)).kind == premature) {
+		if !unit.Asked || plan.LeftBehind(n, u, o, n.Status.Upgrades[0].Image) != "" {
+			continue
+		}
+		hasPrevious := rollout.PodPredates(n, unit) != nil || rollout.NextPredates(n, unit) != nil
+		if hasPrevious || parseStop(exitMessage(unit)).kind == premature {
 			return true
 		}
 	}
@@ -67,24 +74,25 @@ func transitions(n *v1alpha1.ValidatorNetwork) roster.Ordinals {
 	return slices.DeleteFunc(network.InTransition(n), func(o int) bool { return network.Transition(n, o).Kind != v1alpha1.TransitionUpgrade })
 }
 
-// fixable reports whether a unit's template has the new binary, or gets it with the record's image.
-func fixable(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u workload.Unit) bool {
+// canFixTemplate reports whether a workload's template has the new binary, or would get it from the upgrade's image.
+func canFixTemplate(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, u workload.Unit) bool {
 	return rollout.Predates(n, u.Template, u.Image) == nil || record.Image != "" && u.Image != record.Image
 }
 
-// mayDowngrade reports whether a pod that got the new binary too early may get the previous revision
-// again. Meanwhile a shared StatefulSet would give that revision to every other lost pod, which is
-// acceptable only if the chain has stopped at the upgrade and may need this validator.
+// mayDowngrade reports whether a pod that got the new binary too early may get the previous revision again. During
+// that change, a shared StatefulSet would give the previous revision to any other recreated pod. That is acceptable
+// only if the chain has stopped at the upgrade, and may need this validator.
 func (f *Facts) mayDowngrade(record v1alpha1.UpgradeStatus, ordinal int, stopped bool) bool {
 	u := f.Units
 	if passed := max(f.Head, f.s.Network.Status.Height) > record.Height+1; passed && !f.Outside && len(u.Asked()) > 1 {
-		stopped = false // for another cause
+		stopped = false // the chain has stopped later, for another cause
 	}
-	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) && (!u.Shared(ordinal) || stopped || control.Disabled("shared-downgrade"))
+	return slices.Contains(record.PreviousRevisions, u.Each[ordinal].Current) &&
+		(!u.Shared(ordinal) || stopped || control.Disabled("shared-downgrade"))
 }
 
-// Remaining describes what the newest started upgrade still lacks; empty when nothing. actionable
-// is true if a run can do something about it now. c is nil when no census could be taken.
+// Remaining describes the work that the newest started upgrade has left, or returns "" if there is none. actionable
+// is true if a run can do that work now. c is nil if the chain could not be observed.
 func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, actionable bool) {
 	n := f.s.Network
 	record, stalled := n.Status.Upgrades[0], false
@@ -100,7 +108,8 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 		t := network.Transition(n, o)
 		// One node that works does not resume a halted chain, and another run would only keep the lock.
 		unblocked := c != nil && !c.Halted() && plan.Unblocked(c, o, t)
-		if t.Stalled == "" || unblocked || entry != nil && entry.Image != record.Image {
+		imageChanged := entry != nil && entry.Image != record.Image
+		if t.Stalled == "" || unblocked || imageChanged {
 			return f.Units.Order.Title(o) + " is not proven to sign with the new binary", true
 		}
 		what, stalled = t.Stalled, true
@@ -109,14 +118,15 @@ func (f *Facts) Remaining(ctx context.Context, c *census.Census) (what string, a
 		return "no upgraded validator has signed a block yet", true
 	}
 	for _, o := range f.included(f.Units.AskedNodes(), record.Image) {
-		if what, actionable = f.remainingOf(ctx, c, o, what); actionable {
+		what, actionable = f.remainingOf(ctx, c, o, what)
+		if actionable {
 			return what, true
 		}
 	}
 	return what, false
 }
 
-// remainingOf is Remaining for one validator. It returns what unchanged if it finds nothing more urgent.
+// remainingOf is Remaining for one node. It returns the argument what unchanged if it finds nothing more urgent.
 func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what string) (_ string, actionable bool) {
 	n := f.s.Network
 	record := n.Status.Upgrades[0]
@@ -124,22 +134,25 @@ func (f *Facts) remainingOf(ctx context.Context, c *census.Census, o int, what s
 	unit, title := f.Units.Each[o], f.Units.Order.Title(o)
 	t := network.Transition(n, o)
 	switch {
-	case t != nil && t.Kind == v1alpha1.TransitionUpgrade && !wouldLoseBinary(n, record, unit): // stalled
+	case t != nil && t.Kind == v1alpha1.TransitionUpgrade && !wouldLoseBinary(n, record, unit): // stalled; Remaining has reported it
 	case awaitsSuccessor(n, unit):
 	case rollout.PodPredates(n, unit) != nil && refuseStart(ctx, f.s, o) != nil:
 		what = title + " is not restarted while its Secret holds another private key, or that of a remote signer or of another network"
 	case rollout.PodPredates(n, unit) != nil && f.halted(ctx, o, u):
-		if what = title + " has halted with the previous binary"; fixable(n, record, unit) {
+		what = title + " has halted with the previous binary"
+		if canFixTemplate(n, record, unit) {
 			return what, true
 		}
 		what += ", and its pod template still has that binary"
 	case unit.Pod != nil && f.early(ctx, o, u) && slices.Contains(record.PreviousRevisions, unit.Current):
-		if what = title + " has the new binary below the height"; f.mayDowngrade(record, o, getsNoBlocks(c)) {
+		what = title + " has the new binary below the height"
+		if f.mayDowngrade(record, o, getsNoBlocks(c)) {
 			return what, true
 		}
 		what += fmt.Sprintf(", and needs a snapshot from above height %d", record.Height)
 	case rollout.NextPredates(n, unit) != nil && f.needsNewTemplate(o):
-		if what = "a lost pod of " + f.Units.Order.Workload(o).String() + " would get the previous binary"; fixable(n, record, unit) {
+		what = "a lost pod of " + f.Units.Order.Workload(o).String() + " would get the previous binary"
+		if canFixTemplate(n, record, unit) {
 			return what, true
 		}
 	case rollout.PodPredates(n, unit) != nil && what == "":
@@ -163,7 +176,8 @@ func (f *Facts) needsNewTemplate(ordinal int) bool {
 
 // wouldLoseBinary reports whether an upgraded pod would come back with the previous binary, and a run can correct that.
 func wouldLoseBinary(n *v1alpha1.ValidatorNetwork, record v1alpha1.UpgradeStatus, unit workload.Unit) bool {
-	return unit.Pod != nil && rollout.PodPredates(n, unit) == nil && rollout.NextPredates(n, unit) != nil && fixable(n, record, unit)
+	upgraded := unit.Pod != nil && rollout.PodPredates(n, unit) == nil
+	return upgraded && rollout.NextPredates(n, unit) != nil && canFixTemplate(n, record, unit)
 }
 
 // awaitsSuccessor reports whether a pod is terminating, and its successor gets the new binary.

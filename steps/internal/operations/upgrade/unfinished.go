@@ -20,10 +20,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// This file handles transitions that an upgrade's height overtakes. Their nodes are down and below
-// the height, and must reach it with the previous binary before the upgrade can replace their pods.
+// This file handles restarts, key handovers and earlier upgrades that are still unfinished when the chain reaches an
+// upgrade's height. The status records each of them as a transition. Their nodes are down and below the height, and
+// must reach it with the previous binary before the upgrade can replace their pods.
 
-// Handovers continues the handovers that an upgrade's height overtakes.
+// Handovers continues the key handovers that are unfinished at an upgrade's height.
 type Handovers interface {
 	// AwaitsRelease reports whether a validator's node cannot sync until its handover continues.
 	AwaitsRelease(ordinal int, unit workload.Unit) bool
@@ -31,12 +32,12 @@ type Handovers interface {
 	ResumeRelease(ctx context.Context, ordinal int) error
 }
 
-// successorLimit bounds how long the replacement of such a pod may delay an upgrade.
+// successorLimit bounds how long an upgrade waits for the replacement of such a node's pod.
 const successorLimit = time.Minute
 
-// revertFailedTrials rolls back the restarts whose new pods cannot start, and waits until the next
-// pods exist. It must precede an upgrade's first effect, which makes the previous revision
-// unreachable. It returns only errors that end the run: the chain needs the upgrade regardless.
+// revertFailedTrials rolls back the restarts whose new pods cannot start, and waits until the next pods exist. It
+// must run before the upgrade changes a StatefulSet, after which no pod can get the previous revision. It tolerates
+// a failed rollback, because the chain needs the upgrade regardless.
 func revertFailedTrials(ctx context.Context, s *step.Session, g *restart.Runner, upgrade v1alpha1.UpgradeSpec) error {
 	u, err := g.Units(ctx)
 	if err != nil {
@@ -58,7 +59,8 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *restart.Runner,
 		return nil
 	}
 	s.Event(ctx, network.Warning, "PutBack", g.Names(failed)+" is rolled back before the upgrade, because its new pod cannot start")
-	if err = g.NoteFailure(ctx, u, trials, trials); err == nil {
+	err = g.NoteFailure(ctx, u, trials, trials)
+	if err == nil {
 		err = g.Revert(ctx, failed)
 	}
 	if err == nil {
@@ -67,12 +69,18 @@ func revertFailedTrials(ctx context.Context, s *step.Session, g *restart.Runner,
 	return tolerate(ctx, s, err, "the rollback of "+g.Names(failed))
 }
 
-// awaitRevisions waits until the nodes have pods of a revision, which an upgrade then makes unreachable.
-func awaitRevisions(ctx context.Context, s *step.Session, g *restart.Runner, nodes roster.Ordinals, revision func(ordinal int) string) error {
-	return s.Wait(ctx, "pods with the previous revision", successorLimit, 500*time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
-		u, err := s.Workload.List(ctx)
-		return step.DoneIf(err == nil && !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Revision != revision(o) }), g.Names(nodes)), err
-	})
+// awaitRevisions waits until each node has a pod of the given revision. Once the upgrade starts, no pod can get that
+// revision.
+func awaitRevisions(
+	ctx context.Context, s *step.Session, g *restart.Runner, nodes roster.Ordinals, revision func(ordinal int) string,
+) error {
+	return s.Wait(ctx, "pods with the previous revision",
+		successorLimit, 500*time.Millisecond, func(ctx context.Context) (step.Outcome, error) {
+			u, err := s.Workload.List(ctx)
+			return step.DoneIf(err == nil && !slices.ContainsFunc(nodes, func(o int) bool {
+				return u.Each[o].Revision != revision(o)
+			}), g.Names(nodes)), err
+		})
 }
 
 // failsTrial reports whether a pod cannot start with its new template, for another cause than the upgrade.
@@ -81,9 +89,13 @@ func failsTrial(t *v1alpha1.Transition, unit workload.Unit, upgrade v1alpha1.Upg
 	return onTrial && workload.Trouble(unit.Pod) != "" && !restart.ExitedFor(unit.Pod, []v1alpha1.UpgradeSpec{upgrade})
 }
 
-// tolerate logs the failure of work that a later run can repeat, and returns any other error.
+// tolerate logs and ignores the failure of work that a later run can repeat. It returns the error if the run is
+// cancelled, has lost the lock, or can retry.
 func tolerate(ctx context.Context, s *step.Session, err error, work string) error {
-	if err == nil || ctx.Err() != nil || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Transient) {
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	if fault.Is(err, fault.LockLost) || fault.Is(err, fault.Transient) {
 		return err
 	}
 	s.Log.Warn(work+" is unfinished", "error", err)
@@ -119,8 +131,9 @@ func finishPrevious(ctx context.Context, s *step.Session, g *restart.Runner, han
 	return tolerate(ctx, s, err, Describe(previous.Name, previous.Height))
 }
 
-// replaceUnproven gives nodes the binary of the previous upgrade while the chain is halted for the next
-// one, so that no block can prove them. They then halt for that upgrade, whose run proves them.
+// replaceUnproven gives nodes the binary of the previous upgrade while the chain is halted for the next one. It
+// cannot wait for their signatures, because there are no new blocks. The nodes then halt for the next upgrade, whose
+// run verifies them.
 func replaceUnproven(ctx context.Context, s *step.Session, g *restart.Runner, u *workload.Units, late roster.Ordinals) error {
 	late = slices.DeleteFunc(late, func(o int) bool {
 		return rollout.NextPredates(s.Network, u.Each[o]) != nil || refuseStart(ctx, s, o) != nil

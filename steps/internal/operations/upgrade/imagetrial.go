@@ -21,21 +21,22 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// withDeclared returns the reason and the message of UpgradeUnprepared for a failed image, unless there is another problem.
-func withDeclared(
+// withImageFailure returns the reason and the message of the condition UpgradeUnprepared. It replaces the given ones if
+// an image in spec.upgrades is unusable, unless they report another problem.
+func withImageFailure(
 	ctx context.Context, s *step.Session, c *census.Census, u *drift.Upgrades, reason string, message remedy.Advice,
 ) (string, remedy.Advice) {
 	if reason == "" || reason == v1alpha1.ReasonCosmovisor {
-		if failed := checkDeclared(ctx, s, c, u); !failed.Empty() {
+		if failed := checkDeclaredImages(ctx, s, c, u); !failed.Empty() {
 			return v1alpha1.ReasonImageFailed, failed
 		}
 	}
 	return reason, message
 }
 
-// checkDeclared tries the images of spec.upgrades, one at a time and each once, and returns the message for an image that has
-// failed. The run of a due upgrade pulls its image itself.
-func checkDeclared(ctx context.Context, s *step.Session, c *census.Census, u *drift.Upgrades) remedy.Advice {
+// checkDeclaredImages tests the images of spec.upgrades in a pod, one at a time and each once. It returns the message for
+// an image that has failed. It starts no test while an upgrade is due, because that run pulls its image itself.
+func checkDeclaredImages(ctx context.Context, s *step.Session, c *census.Census, u *drift.Upgrades) remedy.Advice {
 	earlier := failedImage(s.Network)
 	for _, entry := range rollout.FutureUpgrades(s.Network) {
 		if entry.Image == "" || slices.Contains(s.Network.Status.TriedImages, entry.Image) {
@@ -43,12 +44,13 @@ func checkDeclared(ctx context.Context, s *step.Session, c *census.Census, u *dr
 		}
 		var trial imagepull.Trial
 		if c != nil && !u.Due {
-			trial = try(ctx, s, c.Units, entry)
+			trial = testImage(ctx, s, c.Units, entry)
 		}
 		switch subject := fmt.Sprintf("image %s of upgrade %q is unusable", entry.Image, entry.Name); {
 		case slices.Contains(s.Network.Status.TriedImages, entry.Image):
 			continue
-		case !trial.Passed && strings.HasPrefix(earlier.String(), subject): // the kubelet alternates between the cause and its back-off
+		// Keep the first message, because the kubelet alternates between the cause and a back-off message.
+		case !trial.Passed && strings.HasPrefix(earlier.String(), subject):
 			return earlier
 		case trial.Cause != "":
 			return remedy.New("%s: %s; publish the image, or correct the entry or the pull secret: %s",
@@ -64,8 +66,9 @@ func checkDeclared(ctx context.Context, s *step.Session, c *census.Census, u *dr
 	return remedy.None
 }
 
-// try only logs a failed request, so that it delays no repair.
-func try(ctx context.Context, s *step.Session, u *workload.Units, entry v1alpha1.UpgradeSpec) imagepull.Trial {
+// testImage starts or polls the test of an entry's image. It only logs a failed request, so that reconcile continues with
+// its repairs.
+func testImage(ctx context.Context, s *step.Session, u *workload.Units, entry v1alpha1.UpgradeSpec) imagepull.Trial {
 	trial, err := imagepull.Try(ctx, s, u, entry.Image)
 	if trial.Passed {
 		err = recordTried(ctx, s, entry.Image)
@@ -79,9 +82,10 @@ func try(ctx context.Context, s *step.Session, u *workload.Units, entry v1alpha1
 	return trial
 }
 
-// failedImage returns the stored message of checkDeclared.
+// failedImage returns the message about an unusable image that the condition UpgradeUnprepared holds, if any.
 func failedImage(n *v1alpha1.ValidatorNetwork) remedy.Advice {
-	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared); c != nil && c.Reason == v1alpha1.ReasonImageFailed {
+	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
+	if c != nil && c.Reason == v1alpha1.ReasonImageFailed {
 		return network.Advice(n, c.Message)
 	}
 	return remedy.None

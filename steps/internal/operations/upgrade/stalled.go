@@ -15,12 +15,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// This file keeps Stalled current. Other commands replace it when they take the lock, but an upgrade can end before that.
+// This file updates the condition Stalled after a failed upgrade. Other commands replace the condition when they
+// take the lock, but an upgrade run can end before it takes the lock.
 
-// failedUpgrade returns the last operation if it is an upgrade that has failed and left no transition.
+// failedUpgrade returns the last operation if it is an upgrade that has failed, and has left no unfinished change of
+// a node.
 func failedUpgrade(n *v1alpha1.ValidatorNetwork) *v1alpha1.Operation {
 	op := n.Status.LastOperation
-	if op == nil || op.Type != operation.Upgrade || op.Phase != v1alpha1.OperationFailed || len(network.InTransition(n)) > 0 {
+	if op == nil || op.Type != operation.Upgrade {
+		return nil
+	}
+	if op.Phase != v1alpha1.OperationFailed || len(network.InTransition(n)) > 0 {
 		return nil
 	}
 	return op
@@ -38,7 +43,10 @@ func ClearWithdrawn(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 		return false
 	}
 	u := p.Rolling.Upgrade
-	if !u.Entered || u.Name == "" || network.UpgradeEntry(n, u.Name) != nil || network.UpgradeRecord(n, u.Name) != nil {
+	if !u.Entered || u.Name == "" {
+		return false
+	}
+	if network.UpgradeEntry(n, u.Name) != nil || network.UpgradeRecord(n, u.Name) != nil {
 		return false
 	}
 	return meta.SetStatusCondition(&n.Status.Conditions, metav1.Condition{
@@ -47,14 +55,17 @@ func ClearWithdrawn(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 	})
 }
 
-// recordRefusal replaces the advice to repeat an interrupted upgrade with the refusal of that repetition.
+// recordRefusal updates the status if a repeated upgrade is refused. The status would otherwise still advise the
+// user to repeat the interrupted upgrade.
 func recordRefusal(ctx context.Context, s *step.Session, cause error) {
 	replace := func(n *v1alpha1.ValidatorNetwork) bool {
 		op, stalled := failedUpgrade(n), meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionStalled)
-		interrupted := stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason == fault.Transient.String() || network.Retrying(n)
+		stalledByInterruption := stalled != nil && stalled.Status == metav1.ConditionTrue && stalled.Reason == fault.Transient.String()
+		interrupted := stalledByInterruption || network.Retrying(n)
 		return op != nil && interrupted && network.Fail(n, op.Run.UID, "", fault.Refused.String(), step.Advice(cause), s.Now())
 	}
-	if !fault.Is(cause, fault.Refused) || s.Common.DryRun || s.Common.Resume || !replace(s.Network.DeepCopy()) {
+	byUser := !s.Common.DryRun && !s.Common.Resume
+	if !fault.Is(cause, fault.Refused) || !byUser || !replace(s.Network.DeepCopy()) {
 		return
 	}
 	if _, err := s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), replace); err != nil {
