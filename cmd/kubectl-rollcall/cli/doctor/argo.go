@@ -17,27 +17,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// staleAfter is when a new workflow without a phase means that no controller works.
+// staleAfter is the age at which a Workflow without a phase indicates that no controller is running.
 const staleAfter = 20 * time.Second
 
 func argoResource(name string) schema.GroupVersionResource {
 	return wfv1.SchemeGroupVersion.WithResource(name)
 }
 
-// argo checks the WorkflowTemplates and the controller, and adds the templates' images to users.
-func (x *examination) argo(ctx context.Context, users imageUsers) {
+// checkArgo checks the WorkflowTemplates and the Argo controller, and adds the templates' images to users.
+func (x *examination) checkArgo(ctx context.Context, users imageUsers) {
 	const check, asJobs = "workflow templates", "so operations run as Jobs (docs/guides/without-argo.md)"
-	ns := x.d.Clients.Namespace
+	ns := x.session.Clients.Namespace
 	// Argo CD serves the same API group.
-	served, err := x.d.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
-	if apierrors.IsNotFound(err) || err == nil && !crds.Serves(served, "workflowtemplates") {
+	served, err := x.session.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
+	if apierrors.IsNotFound(err) || (err == nil && !crds.Serves(served, "workflowtemplates")) {
 		x.note("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
 		return
 	}
 	var problems []string
 	for _, o := range operation.Templates() {
 		name := string(o.Name)
-		object, err := x.d.Clients.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).Get(ctx, name, metav1.GetOptions{})
+		object, err := x.session.Clients.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).
+			Get(ctx, name, metav1.GetOptions{})
 		var t wfv1.WorkflowTemplate
 		if err == nil {
 			err = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &t)
@@ -51,11 +52,11 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 			return
 		}
 		x.usesArgo = true
-		shapes, err := workflowShapes(&t)
+		plannedPods, err := workflowPods(&t)
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s has an invalid podSpecPatch: %v", name, err))
 		}
-		x.shapes = append(x.shapes, shapes...)
+		x.plannedPods = append(x.plannedPods, plannedPods...)
 		for _, p := range o.Parameters() {
 			if t.Spec.Arguments.GetParameterByName(p.Name) == nil {
 				problems = append(problems, fmt.Sprintf("WorkflowTemplate %s lacks the parameter %s", name, p.Name))
@@ -72,21 +73,25 @@ func (x *examination) argo(ctx context.Context, users imageUsers) {
 		return
 	}
 	x.addProblems(check, fmt.Sprintf("all %d exist", len(operation.Templates())), x.reinstall(ctx), problems)
-	x.controller(ctx)
+	x.checkArgoController(ctx)
 }
 
-func (x *examination) controller(ctx context.Context) {
-	l, err := x.d.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(x.d.Clients.Namespace).List(ctx, metav1.ListOptions{})
+func (x *examination) checkArgoController(ctx context.Context) {
+	l, err := x.session.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(x.session.Clients.Namespace).
+		List(ctx, metav1.ListOptions{})
 	if err != nil {
 		x.note("Argo", Unknown, "cannot list workflows: %v", err)
 		return
 	}
 	var problems []string
 	for _, w := range l.Items {
-		if phase, _, _ := unstructured.NestedString(w.Object, "status", "phase"); phase == "" && time.Since(w.GetCreationTimestamp().Time) > staleAfter {
-			problems = append(problems, fmt.Sprintf("workflow %s was created at %s, and no controller has started it", w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
+		phase, _, _ := unstructured.NestedString(w.Object, "status", "phase")
+		if phase == "" && time.Since(w.GetCreationTimestamp().Time) > staleAfter {
+			problems = append(problems, fmt.Sprintf("workflow %s was created at %s, and no controller has started it",
+				w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 		}
 	}
-	x.addProblems("Argo", "no workflow is waiting for a controller", remedy.New("check that the controller is running and watches this namespace: %s",
-		remedy.Kubectl("get deployment workflow-controller").In("argo")), problems)
+	x.addProblems("Argo", "no workflow is waiting for a controller",
+		remedy.New("check that the controller is running and watches this namespace: %s",
+			remedy.Kubectl("get deployment workflow-controller").In("argo")), problems)
 }

@@ -12,22 +12,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// oldest is the oldest Kubernetes that Rollcall is tested with.
-var oldest = version.MustParseGeneric("1.30.0")
+// minKubernetes is the oldest Kubernetes version that Rollcall is tested with.
+var minKubernetes = version.MustParseGeneric("1.30.0")
 
-// resources checks the cluster's version and the CRDs, and reports whether both CRDs exist.
-func (x *examination) resources(ctx context.Context) bool {
+// checkCRDs checks the cluster's version and the CRDs, and reports whether both CRDs exist.
+func (x *examination) checkCRDs(ctx context.Context) bool {
 	const check = "CRDs"
 	fix := remedy.ForceCRDs().Advice()
-	client := x.d.Clients.Kube.Discovery()
+	client := x.session.Clients.Kube.Discovery()
 	if v, err := client.ServerVersion(); err == nil {
-		if now, err := version.ParseGeneric(v.GitVersion); err == nil && now.LessThan(oldest) {
-			x.note("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later", v.GitVersion, oldest.Major(), oldest.Minor())
+		if running, err := version.ParseGeneric(v.GitVersion); err == nil && running.LessThan(minKubernetes) {
+			x.note("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
+				v.GitVersion, minKubernetes.Major(), minKubernetes.Minor())
 		}
 	}
-	missing, err := crds.Missing(x.d.Clients)
+	missing, err := crds.Missing(x.session.Clients)
 	if err != nil {
-		x.add(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")), "the API server does not respond: %v", err)
+		x.add(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
+			"the API server does not respond: %v", err)
 		return false
 	}
 	for i := range missing {
@@ -37,7 +39,7 @@ func (x *examination) resources(ctx context.Context) bool {
 		x.addProblems(check, "", fix, missing)
 		return false
 	}
-	switch unknown, err := crds.UnknownFields(ctx, x.d.Clients); {
+	switch unknown, err := crds.UnknownFields(ctx, x.session.Clients); {
 	case err != nil:
 		x.note(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
 	case len(unknown) == 1 && unknown[0] == "ValidatorNetwork.status.block":

@@ -41,38 +41,39 @@ type Check struct {
 	message, fix remedy.Advice
 }
 
-// For returns a check of Run with commands that reach the caller's network.
+// For returns the check with the caller's connection flags in its commands.
 func (c Check) For(to remedy.Caller) Check {
-	c.Message, c.Fix, c.Remedies = to.Render(c.message), to.Render(c.fix), nil
+	c.Message, c.Fix = to.Render(c.message), to.Render(c.fix)
+	c.Remedies = nil
 	if all := to.Remedies(c.Name, remedy.Join("; ", c.message, c.fix)); len(all) > 0 {
 		c.Remedies = &all
 	}
 	return c
 }
 
-// Run makes all checks. network may be empty if the namespace has only one; account is the
-// ServiceAccount of the runs.
+// Run performs all checks. network may be empty if the namespace has only one network. account is the ServiceAccount
+// of Rollcall's Workflows and Jobs.
 func Run(ctx context.Context, s *step.Session, contexts members.Contexts, network, account string) []Check {
 	s.Partial = true
-	x := &examination{d: s, contexts: contexts, account: account}
+	x := &examination{session: s, contexts: contexts, account: account}
 	x.run(ctx, network)
 	return x.checks
 }
 
-// examination is one run of the doctor.
+// examination holds the state that the checks share, and their results.
 type examination struct {
-	d        *step.Session
+	session  *step.Session
 	contexts members.Contexts
 	account  string
-	n        *v1alpha1.ValidatorNetwork
-	order    roster.Order
-	units    *workload.Units // nil until the pods are listed
-	// candidate is the validator that joins next, if its keys may exist.
-	candidate []int
-	sources   map[string]string // where each consensus key of the validators is, by address
-	usesArgo  bool              // the namespace has WorkflowTemplates of Rollcall
-	shapes    []shape           // the pods of the templates
-	checks    []Check
+	network  *v1alpha1.ValidatorNetwork // nil if the ValidatorNetwork cannot be read
+	order    roster.Order               // maps an ordinal, which is a node's index in the network, to the node's names
+	units    *workload.Units            // the nodes' workloads and pods; nil until they are listed
+	// candidate has the ordinal of the validator that joins next. It is empty if that validator has no Secret.
+	candidate   []int
+	sources     map[string]string // the location of each consensus key, by its address
+	usesArgo    bool              // the namespace has WorkflowTemplates of Rollcall
+	plannedPods []plannedPod      // the pods of the templates
+	checks      []Check
 	// awaitsGenesis is true until the genesis Job of a new network has generated the keys.
 	awaitsGenesis bool
 }
@@ -81,7 +82,8 @@ func (x *examination) add(check string, result Result, fix remedy.Advice, format
 	if result == OK {
 		fix = remedy.None
 	}
-	x.checks = append(x.checks, Check{Name: check, Result: result, message: remedy.New(format, args...), fix: fix}.For(remedy.Caller{Via: remedy.ViaPlugin}))
+	c := Check{Name: check, Result: result, message: remedy.New(format, args...), fix: fix}
+	x.checks = append(x.checks, c.For(remedy.Caller{Via: remedy.ViaPlugin}))
 }
 
 // note adds a check that has no fix.
@@ -113,32 +115,32 @@ func (x *examination) addError(check string, err error, command remedy.Advice) {
 }
 
 func (x *examination) run(ctx context.Context, name string) {
-	if !x.resources(ctx) {
+	if !x.checkCRDs(ctx) {
 		return
 	}
-	found := x.network(ctx, name)
+	found := x.checkNetwork(ctx, name)
 	if found {
-		x.genesis(ctx)
-		x.workload(ctx)
-		x.manifests(ctx)
-		x.hazards(ctx)
-		x.leftBehind(ctx)
-		x.keys(ctx)
-		x.movedKeys(ctx)
-		x.nextCandidate(ctx)
-		x.clusters(ctx)
+		x.checkGenesis(ctx)
+		x.checkWorkloads(ctx)
+		x.checkManifests(ctx)
+		x.checkHazards(ctx)
+		x.checkUpgradeCoverage(ctx)
+		x.checkKeys(ctx)
+		x.checkMovedKeys(ctx)
+		x.checkNextCandidate(ctx)
+		x.checkClusters(ctx)
 	}
-	x.volumes(ctx)
-	x.templates(ctx)
-	x.permissions(ctx)
-	x.resync(ctx)
-	x.ownPermissions(ctx)
-	x.image(ctx)
-	x.pods(ctx)
+	x.checkStorageClass(ctx)
+	x.checkTemplates(ctx)
+	x.checkPermissions(ctx)
+	x.checkResync(ctx)
+	x.checkUserPermissions(ctx)
+	x.checkImagePulls(ctx)
+	x.checkAdmission(ctx)
 	if found {
-		x.nodes(ctx)
-		x.reconcile(ctx)
-		x.lock(ctx)
-		x.conditions()
+		x.checkNodes(ctx)
+		x.checkReconciler(ctx)
+		x.checkLock(ctx)
+		x.checkConditions()
 	}
 }

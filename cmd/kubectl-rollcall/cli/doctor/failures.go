@@ -19,9 +19,9 @@ import (
 // recentRestart is how long a container restart is reported. Kubernetes keeps events as long by default.
 const recentRestart = time.Hour
 
-// containerFailures reports recent exits with the causes of the first few, and the full disks of unready pods.
+// checkContainerFailures reports recent exits with the causes of the first few, and the full disks of unready pods.
 // Exits are warnings, because a pod that is still down fails the check of the pods.
-func (x *examination) containerFailures(ctx context.Context) {
+func (x *examination) checkContainerFailures(ctx context.Context) {
 	const check = "container restarts"
 	var down, ready, unready []*corev1.Pod
 	for _, o := range slices.Sorted(maps.Keys(x.units.Each)) {
@@ -45,12 +45,12 @@ func (x *examination) containerFailures(ctx context.Context) {
 	if len(pods) > len(failures) {
 		x.add(check, Warning, x.kubectl("get pods"), "containers of %d pods in total have exited in the last hour", len(pods))
 	}
-	x.fullDisks(ctx, unready)
+	x.checkDisks(ctx, unready)
 }
 
-// refusedPods reports the pods that Kubernetes refuses to create, and returns their nodes.
-func (x *examination) refusedPods(ctx context.Context, check string) []int {
-	refused := workload.Refusals(ctx, x.d.Clients, x.units, x.units.AskedNodes())
+// checkRefusedPods reports the pods that Kubernetes refuses to create, and returns their nodes.
+func (x *examination) checkRefusedPods(ctx context.Context, check string) []int {
+	refused := workload.Refusals(ctx, x.session.Clients, x.units, x.units.AskedNodes())
 	nodes := slices.Sorted(maps.Keys(refused))
 	for _, o := range nodes {
 		details := x.kubectlFor(o, "describe %s", x.order.Workload(o).Path())
@@ -59,12 +59,12 @@ func (x *examination) refusedPods(ctx context.Context, check string) []int {
 	return nodes
 }
 
-// readyButFailing reports the full disks of ready pods, whose failure only a census shows.
-func (x *examination) readyButFailing(ctx context.Context, c *census.Census) {
-	x.fullDisks(ctx, slices.DeleteFunc(live.Suspects(c), func(p *corev1.Pod) bool { return !workload.Ready(p) }))
+// checkReadyPodDisks reports the full disks of pods that are ready although their nodes do not work.
+func (x *examination) checkReadyPodDisks(ctx context.Context, c *census.Census) {
+	x.checkDisks(ctx, slices.DeleteFunc(live.Suspects(c), func(p *corev1.Pod) bool { return !workload.Ready(p) }))
 }
 
-func (x *examination) fullDisks(ctx context.Context, pods []*corev1.Pod) {
+func (x *examination) checkDisks(ctx context.Context, pods []*corev1.Pod) {
 	for i, f := range x.readFailures(ctx, pods, workload.RunningFailure) {
 		if f.Text != "" {
 			x.add("disk space", Failed, x.fixFailure(pods[i], f), "%s", f)
@@ -73,9 +73,11 @@ func (x *examination) fullDisks(ctx context.Context, pods []*corev1.Pod) {
 }
 
 // readFailures returns the failures of the first few pods, in their order.
-func (x *examination) readFailures(ctx context.Context, pods []*corev1.Pod, read func(context.Context, *kube.Clients, *corev1.Pod) workload.Failure) []workload.Failure {
+func (x *examination) readFailures(
+	ctx context.Context, pods []*corev1.Pod, read func(context.Context, *kube.Clients, *corev1.Pod) workload.Failure,
+) []workload.Failure {
 	return concurrent.Map(pods[:min(len(pods), workload.MaxExplained)], workload.MaxExplained, func(p *corev1.Pod) workload.Failure {
-		return read(ctx, x.d.Clients, p)
+		return read(ctx, x.session.Clients, p)
 	})
 }
 

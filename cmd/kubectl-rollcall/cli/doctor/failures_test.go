@@ -28,9 +28,9 @@ func TestARecentRestartOfAReadyPodIsAWarning(t *testing.T) {
 		}}
 		return workload.Unit{Pod: p}
 	}
-	x := examination{d: &step.Session{}, units: &workload.Units{Each: map[int]workload.Unit{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
-	x.d.Clients = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}
-	x.containerFailures(t.Context())
+	x := examination{session: &step.Session{}, units: &workload.Units{Each: map[int]workload.Unit{0: restarted("v-0", 2*time.Hour), 1: restarted("v-1", time.Minute), 2: {}}}}
+	x.session.Clients = &kube.Clients{Namespace: "net", Kube: fake.NewClientset()}
+	x.checkContainerFailures(t.Context())
 	require.Len(t, x.checks, 1)
 	c := x.checks[0].For(remedy.Caller{Context: "test"})
 	require.Equal(t, "container restarts", c.Name)

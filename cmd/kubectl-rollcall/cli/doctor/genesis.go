@@ -16,23 +16,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// genesis reports the result of a devnet's genesis Job, and the edits that the stored genesis lacks.
-func (x *examination) genesis(ctx context.Context) {
-	state := storedgenesis.Read(ctx, x.d.Clients, x.n.Name)
-	if len(state.Pods) > 0 { // otherwise it is another kind of network, or was made long ago
-		x.genesisJob(state)
+// checkGenesis reports the result of a devnet's genesis Job, and the settings that have changed since the genesis
+// was generated.
+func (x *examination) checkGenesis(ctx context.Context) {
+	state := storedgenesis.Read(ctx, x.session.Clients, x.network.Name)
+	if len(state.Pods) > 0 { // otherwise the network is not a devnet, or the Job's pods have been deleted
+		x.checkGenesisJob(state)
 	}
 	if len(state.Edits) > 0 {
 		x.add("genesis settings", Warning, remedy.Text(genesis.EditAdvice), "%s", genesis.DescribeEdits(state.Edits))
 	}
 }
 
-func (x *examination) genesisJob(state storedgenesis.State) {
+func (x *examination) checkGenesisJob(state storedgenesis.State) {
 	const check = "keys and genesis"
 	last := state.Pods[len(state.Pods)-1]
 	succeeded := last.Status.Phase == corev1.PodSucceeded
-	x.awaitsGenesis = !succeeded && state.StoredAt.IsZero() && len(x.n.Status.Roster) == 0
-	switch why := cmp.Or(ending(&last), workload.Trouble(&last)); {
+	x.awaitsGenesis = !succeeded && state.StoredAt.IsZero() && len(x.network.Status.Roster) == 0
+	switch why := cmp.Or(terminationMessage(&last), workload.Trouble(&last)); {
 	case succeeded && state.StoredAt.IsZero():
 		x.note(check, Unknown, "pod %s has succeeded, but ConfigMap %s is missing or cannot be read", last.Name, genesis.ConfigMap)
 	case succeeded && state.Author() != "":
@@ -40,20 +41,22 @@ func (x *examination) genesisJob(state storedgenesis.State) {
 	case succeeded:
 		x.note(check, OK, "generated at %s; pod %s has left them unchanged", state.StoredAt.UTC().Format(time.RFC3339), last.Name)
 	case why != "":
-		x.add(check, Failed, remedy.New("fix the network's manifest and apply it again; if no new pod starts within minutes, the Job has reached its backoff limit: first run %s",
-			remedy.Kubectl("delete job -l app.kubernetes.io/component=genesis").In(x.n.Namespace)), "%s", why)
+		x.add(check, Failed,
+			remedy.New("fix the network's manifest and apply it again; if no new pod starts within minutes, the Job has reached its backoff limit: first run %s",
+				remedy.Kubectl("delete job -l app.kubernetes.io/component=genesis").In(x.network.Namespace)), "%s", why)
 	default:
 		x.note(check, Unknown, "pod %s is generating them", last.Name)
 	}
 }
 
-// ending is the last message of the container that a pod has failed with; empty when none has.
-func ending(p *corev1.Pod) string {
+// terminationMessage returns the termination message of a pod's failed container, or an empty string if none has
+// failed.
+func terminationMessage(p *corev1.Pod) string {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		if end := c.State.Terminated; end != nil && end.ExitCode != 0 {
-			var told struct{ Message string } // as the steps write it
-			if json.Unmarshal([]byte(end.Message), &told) == nil && told.Message != "" {
-				return told.Message
+			var structured struct{ Message string } // the format of Rollcall's steps
+			if json.Unmarshal([]byte(end.Message), &structured) == nil && structured.Message != "" {
+				return structured.Message
 			}
 			lines := strings.Split(strings.TrimSpace(end.Message), "\n")
 			return cmp.Or(strings.TrimPrefix(lines[len(lines)-1], "rollcall-node: "), end.Reason)

@@ -15,9 +15,9 @@ func TestWhyAPodHasEnded(t *testing.T) {
 			{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Reason: "Error", Message: message}}},
 		}}}
 	}
-	require.Equal(t, "gaiad is not in this image", ending(ended(2, "starting\nrollcall-node: gaiad is not in this image\n")))
-	require.Equal(t, "Secret a/b is gone", ending(ended(5, `{"step":"make-genesis","exitCode":5,"message":"Secret a/b is gone"}`)))
-	require.Equal(t, "Error", ending(ended(137, "")))
-	require.Empty(t, ending(ended(0, "done")))
-	require.Empty(t, ending(&corev1.Pod{}))
+	require.Equal(t, "gaiad is not in this image", terminationMessage(ended(2, "starting\nrollcall-node: gaiad is not in this image\n")))
+	require.Equal(t, "Secret a/b is gone", terminationMessage(ended(5, `{"step":"make-genesis","exitCode":5,"message":"Secret a/b is gone"}`)))
+	require.Equal(t, "Error", terminationMessage(ended(137, "")))
+	require.Empty(t, terminationMessage(ended(0, "done")))
+	require.Empty(t, terminationMessage(&corev1.Pod{}))
 }

@@ -35,10 +35,10 @@ func examineGenesis(t *testing.T, settings string, pods ...runtime.Object) []Che
 	}}
 	current := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "chain-settings"}, Data: map[string]string{"genesis.yaml": settings}}
 	x := &examination{
-		d: &step.Session{Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset(append(pods, stored, current)...)}}},
-		n: &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "dev"}},
+		session: &step.Session{Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset(append(pods, stored, current)...)}}},
+		network: &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "dev"}},
 	}
-	x.genesis(t.Context())
+	x.checkGenesis(t.Context())
 	return x.checks
 }
 

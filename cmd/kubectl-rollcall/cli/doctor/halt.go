@@ -8,9 +8,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// halt reports the likely cause of a halt, and the nodes by their state. failure is the error of the census.
-func (x *examination) halt(ctx context.Context, c *census.Census, failure error) {
-	d := live.Diagnose(ctx, x.d, x.n, c, failure)
+// checkHalt reports the likely cause of a halt, and the nodes grouped by their state. c is the snapshot of the
+// validators; failure is the error if that snapshot could not be taken.
+func (x *examination) checkHalt(ctx context.Context, c *census.Census, failure error) {
+	d := live.Diagnose(ctx, x.session, x.network, c, failure)
 	if d == nil {
 		return
 	}

@@ -23,10 +23,10 @@ func TestOnlyAHazardThatIsCertainToBlockFailsTheCheck(t *testing.T) {
 	n.Spec.Workload.StatefulSet, set.Name, set.Spec.Replicas = "val", "val", new(int32(4))
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "node", Args: []string{"--consensus.double_sign_check_height=10"}}}
 	x := &examination{
-		d: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, n: n,
+		session: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: fake.NewClientset()}}}, network: n,
 		units: &workload.Units{Order: roster.OrderOf(n), Set: set, Each: map[int]workload.Unit{0: {Asked: true}}},
 	}
-	x.hazards(t.Context())
+	x.checkHazards(t.Context())
 	results := map[string]Result{}
 	for _, c := range x.checks {
 		results[c.Name] = c.Result

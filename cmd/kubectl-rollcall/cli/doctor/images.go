@@ -20,16 +20,17 @@ import (
 // pullSecrets has the names of the pull secrets of each ServiceAccount that exists and can be read.
 type pullSecrets map[string][]corev1.LocalObjectReference
 
-// image reports the pods of Rollcall and of the network that wait for an image, and pull secrets that are missing.
-func (x *examination) image(ctx context.Context) {
+// checkImagePulls reports the pods of Rollcall and of the network that wait for an image, and pull secrets that are missing.
+func (x *examination) checkImagePulls(ctx context.Context) {
 	const check = "image pulls"
-	pods, err := x.d.Clients.Kube.CoreV1().Pods(x.d.Clients.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
+	pods, err := x.session.Clients.Kube.CoreV1().Pods(x.session.Clients.Namespace).
+		List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
 		x.note(check, Unknown, "cannot list pods: %v", err)
 		return
 	}
-	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.FailedPull(&p) == "" || !x.concerns(&p) })
-	accounts := x.pullSecrets(ctx, waiting)
+	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.FailedPull(&p) == "" || !x.isRelevantPod(&p) })
+	accounts := x.readPullSecrets(ctx, waiting)
 	problems, missing := x.missingPullSecrets(ctx, accounts, waiting)
 	for i := range waiting {
 		problems = append(problems, describePull(&waiting[i]))
@@ -38,7 +39,7 @@ func (x *examination) image(ctx context.Context) {
 	for _, name := range missing {
 		fixes = append(fixes, x.createPullSecret(name))
 	}
-	if lacking, secret := accounts.unlikeOthers(); len(lacking) > 0 {
+	if lacking, secret := accounts.accountsWithoutSecret(); len(lacking) > 0 {
 		for _, name := range lacking {
 			problems = append(problems, fmt.Sprintf("ServiceAccount %s has no pull secret, unlike the others", name))
 		}
@@ -48,12 +49,14 @@ func (x *examination) image(ctx context.Context) {
 	x.addProblems(check, "no pod is waiting for an image", remedy.Join("; ", append(fixes, x.fixPulls(accounts, waiting)...)...), problems)
 }
 
-// concerns reports whether a pod is one of Rollcall's, of the genesis Job, or a node of the network.
-func (x *examination) concerns(p *corev1.Pod) bool {
-	if slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) || x.n != nil && p.Labels["rollcall.dev/network"] == x.n.Name {
+// isRelevantPod reports whether a pod belongs to Rollcall, to the genesis Job, or to a node of the network.
+func (x *examination) isRelevantPod(p *corev1.Pod) bool {
+	if slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) || x.network != nil && p.Labels["rollcall.dev/network"] == x.network.Name {
 		return true
 	}
-	return x.units != nil && slices.ContainsFunc(slices.Collect(maps.Values(x.units.Pods())), func(node *corev1.Pod) bool { return node.UID == p.UID })
+	return x.units != nil && slices.ContainsFunc(slices.Collect(maps.Values(x.units.Pods())), func(node *corev1.Pod) bool {
+		return node.UID == p.UID
+	})
 }
 
 func describePull(p *corev1.Pod) string {
@@ -62,24 +65,26 @@ func describePull(p *corev1.Pod) string {
 	return fmt.Sprintf("pod %s (ServiceAccount %s) cannot pull %s: %s", p.Name, p.Spec.ServiceAccountName, c.Image, c.State.Waiting.Message)
 }
 
-// pullSecrets reads Rollcall's accounts, and those of some pods.
-func (x *examination) pullSecrets(ctx context.Context, pods []corev1.Pod) pullSecrets {
+// readPullSecrets reads the pull secrets of Rollcall's ServiceAccounts, and of the given pods' ServiceAccounts.
+func (x *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pullSecrets {
 	names := slices.Clone(rbac.Accounts)
 	for _, p := range pods {
 		names = append(names, p.Spec.ServiceAccountName)
 	}
 	all := pullSecrets{}
 	for _, name := range distinct(names) {
-		if a, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(x.d.Clients.Namespace).Get(ctx, name, metav1.GetOptions{}); err == nil {
+		a, err := x.session.Clients.Kube.CoreV1().ServiceAccounts(x.session.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+		if err == nil {
 			all[name] = a.ImagePullSecrets
 		}
 	}
 	return all
 }
 
-// unlikeOthers returns Rollcall's accounts that have no pull secret, if another has one, and the name of that secret.
-// The names may differ, because OpenShift gives each account a secret of its own.
-func (all pullSecrets) unlikeOthers() (lacking []string, secret string) {
+// accountsWithoutSecret returns Rollcall's ServiceAccounts that lack a pull secret although another of them has one,
+// and the name of that secret. It does not compare names, because OpenShift gives each ServiceAccount its own
+// secret.
+func (all pullSecrets) accountsWithoutSecret() (lacking []string, secret string) {
 	for _, name := range rbac.Accounts {
 		if secrets, exists := all[name]; len(secrets) > 0 {
 			secret = cmp.Or(secret, secrets[0].Name)
@@ -93,7 +98,8 @@ func (all pullSecrets) unlikeOthers() (lacking []string, secret string) {
 	return lacking, secret
 }
 
-// missingPullSecrets returns the references to pull secrets that do not exist, and the names of those.
+// missingPullSecrets describes each reference to a pull secret that does not exist, and returns those secrets'
+// names.
 func (x *examination) missingPullSecrets(ctx context.Context, accounts pullSecrets, pods []corev1.Pod) (problems, names []string) {
 	references := map[string][]corev1.LocalObjectReference{}
 	for name, secrets := range accounts {
@@ -104,7 +110,8 @@ func (x *examination) missingPullSecrets(ctx context.Context, accounts pullSecre
 	}
 	for holder, secrets := range references {
 		for _, s := range secrets {
-			if _, err := x.d.Clients.Kube.CoreV1().Secrets(x.d.Clients.Namespace).Get(ctx, s.Name, metav1.GetOptions{}); apierrors.IsNotFound(err) {
+			_, err := x.session.Clients.Kube.CoreV1().Secrets(x.session.Clients.Namespace).Get(ctx, s.Name, metav1.GetOptions{})
+			if apierrors.IsNotFound(err) {
 				problems = append(problems, fmt.Sprintf("%s references the pull secret %s, which does not exist", holder, s.Name))
 				names = append(names, s.Name)
 			}
@@ -127,22 +134,26 @@ func (x *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixe
 		if len(accounts[p.Spec.ServiceAccountName]) == 0 {
 			withoutSecret = append(withoutSecret, p.Spec.ServiceAccountName)
 		}
-		if workload.Started(&p).IsZero() { // a node may sign while its sidecar waits
+		if workload.Started(&p).IsZero() { // never advise deleting a started pod: its node may be signing while a sidecar waits
 			recreate = append(recreate, p.Name)
 		}
 	}
 	if len(waiting) > 0 {
-		fixes = append(fixes, remedy.New("make sure that registry %s responds, has the image and accepts the pull secret, or load the image onto the Kubernetes nodes",
-			strings.Join(distinct(registries), " and ")))
+		fixes = append(fixes,
+			remedy.New("make sure that registry %s responds, has the image and accepts the pull secret, or load the image onto the Kubernetes nodes",
+				strings.Join(distinct(registries), " and ")))
 	}
 	if byDigest {
-		fixes = append(fixes, remedy.Text("a copy may have changed the image's digest, so copy it with skopeo copy --all --preserve-digests"))
+		fixes = append(fixes,
+			remedy.Text("a copy may have changed the image's digest, so copy it with skopeo copy --all --preserve-digests"))
 	}
 	if len(withoutSecret) > 0 {
-		fixes = append(fixes, remedy.New("if the registry requires credentials: %s && %s", x.createPullSecret("registry"), x.patchAccounts(distinct(withoutSecret), "registry")))
+		fixes = append(fixes, remedy.New("if the registry requires credentials: %s && %s",
+			x.createPullSecret("registry"), x.patchAccounts(distinct(withoutSecret), "registry")))
 	}
 	if len(recreate) > 0 {
-		fixes = append(fixes, remedy.New("only a new pod gets the pull secrets of its ServiceAccount: %s", x.kubectl("delete pod %s", strings.Join(recreate, " "))))
+		fixes = append(fixes, remedy.New("only a new pod gets the pull secrets of its ServiceAccount: %s",
+			x.kubectl("delete pod %s", strings.Join(recreate, " "))))
 	}
 	return fixes
 }

@@ -56,9 +56,9 @@ func TestTheAdviceForAPodThatWaitsForItsImage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			x := &examination{d: &step.Session{}, n: &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "net"}}}
-			x.d.Clients = &kube.Clients{Kube: fake.NewClientset(c.objects...)}
-			x.image(t.Context())
+			x := &examination{session: &step.Session{}, network: &v1alpha1.ValidatorNetwork{ObjectMeta: metav1.ObjectMeta{Name: "net"}}}
+			x.session.Clients = &kube.Clients{Kube: fake.NewClientset(c.objects...)}
+			x.checkImagePulls(t.Context())
 			require.Equal(t, Failed, x.checks[0].Result)
 			require.Regexp(t, c.fix, x.checks[0].Fix)
 			require.NotRegexp(t, c.not, x.checks[0].Fix)

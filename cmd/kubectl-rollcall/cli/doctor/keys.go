@@ -19,21 +19,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// load returns a validator's keys, as a run would read them.
-func (x *examination) load(ctx context.Context, ordinal int) (keys.Validator, error) {
+// loadKeys returns a validator's keys, as an operation would read them.
+func (x *examination) loadKeys(ctx context.Context, ordinal int) (keys.Validator, error) {
 	if key := x.order.PublicKey(ordinal); key != nil {
-		return keys.Validator{Ordinal: ordinal, Consensus: key, Source: "the entry " + x.order.Name(ordinal) + " of spec.workload.nodes"}, nil
+		return keys.Validator{Ordinal: ordinal, Consensus: key,
+			Source: "the entry " + x.order.Name(ordinal) + " of spec.workload.nodes"}, nil
 	}
-	name := census.SecretName(x.n, ordinal)
+	name := census.SecretName(x.network, ordinal)
 	source := "Secret " + name + kube.InCluster(x.order.Cluster(ordinal))
-	s, err := x.clientsOf(ordinal).Kube.CoreV1().Secrets(x.n.Namespace).Get(ctx, name, metav1.GetOptions{})
+	s, err := x.clientsOf(ordinal).Kube.CoreV1().Secrets(x.network.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return keys.Validator{}, fmt.Errorf("%s: %w", source, err)
 	}
-	return census.LoadKeys(x.n, s.Data, source, ordinal)
+	return census.LoadKeys(x.network, s.Data, source, ordinal)
 }
 
-func (x *examination) keys(ctx context.Context) {
+func (x *examination) checkKeys(ctx context.Context) {
 	const check = "keys"
 	if x.awaitsGenesis {
 		x.note(check, Unknown, "the genesis Job has not generated them yet")
@@ -41,12 +42,13 @@ func (x *examination) keys(ctx context.Context) {
 	}
 	var problems []string
 	var loaded []keys.Validator
-	signers := 0
+	remoteSigners := 0
 	x.sources = map[string]string{}
-	for _, o := range x.readable(check) {
-		k, err := x.load(ctx, o)
+	for _, o := range x.readableValidators(check) {
+		k, err := x.loadKeys(ctx, o)
 		if apierrors.IsForbidden(err) {
-			x.note(check, Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below", census.SecretName(x.n, o))
+			x.note(check, Unknown, "you do not have permission to read Secret %s; the ServiceAccount's permissions are checked below",
+				census.SecretName(x.network, o))
 			return
 		}
 		if err != nil {
@@ -55,7 +57,7 @@ func (x *examination) keys(ctx context.Context) {
 		}
 		loaded = append(loaded, k)
 		if k.Remote {
-			signers++
+			remoteSigners++
 		}
 		address := keys.Address(k.Consensus)
 		if other := x.sources[address]; other != "" {
@@ -64,49 +66,52 @@ func (x *examination) keys(ctx context.Context) {
 		x.sources[address] = k.Source
 	}
 	valid := fmt.Sprintf("%d consensus keys are valid and distinct", len(x.sources))
-	if signers > 0 {
-		valid += fmt.Sprintf("; %d Secrets contain only a public key, for a remote signer", signers)
+	if remoteSigners > 0 {
+		valid += fmt.Sprintf("; %d Secrets contain only a public key, for a remote signer", remoteSigners)
 	}
-	x.addProblems(check, valid, remedy.New("correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: %s", x.plugin(remedy.Restore())), problems)
-	x.stakedKeys(loaded)
-	x.operatorKeys(ctx, loaded)
+	x.addProblems(check, valid,
+		remedy.New("correct the Secrets (docs/guides/manage-keys.md), or restore missing ones from a backup: %s",
+			x.plugin(remedy.Restore())), problems)
+	x.checkStakedKeys(loaded)
+	x.checkOperatorKeys(ctx, loaded)
 }
 
-// stakedKeys reports the valid keys that are not the staked ones. It needs no chain node.
-func (x *examination) stakedKeys(loaded []keys.Validator) {
-	ready := meta.FindStatusCondition(x.n.Status.Conditions, v1alpha1.ConditionReady)
+// checkStakedKeys reports each valid key that differs from the key that the validator has staked. It queries no
+// chain node.
+func (x *examination) checkStakedKeys(loaded []keys.Validator) {
+	ready := meta.FindStatusCondition(x.network.Status.Conditions, v1alpha1.ConditionReady)
 	halted := ready != nil && (ready.Reason == v1alpha1.ReasonChainHalted || ready.Reason == v1alpha1.ReasonChainUnreachable)
 	for _, k := range loaded {
-		recorded := network.Entry(x.n, k.Ordinal)
+		recorded := network.Entry(x.network, k.Ordinal)
 		if recorded == nil {
 			continue
 		}
 		e := *recorded
-		e.SecretKey = census.SecretKeyOf(x.n, e, k)
-		subject := census.Subject{Network: x.n, Order: x.order, Ordinal: k.Ordinal, Halted: halted}
+		e.SecretKey = census.SecretKeyOf(x.network, e, k)
+		subject := census.Subject{Network: x.network, Order: x.order, Ordinal: k.Ordinal, Halted: halted}
 		if f, found := subject.KeyFinding(e); found {
 			x.add("staked keys", Failed, x.fix(f), "%s: %s", f.Node, f.Message)
 		}
 	}
 }
 
-// nextCandidate checks the validator that a scale-up or a replacement would add. A network needs no
-// candidate, so only an unusable one fails the check.
-func (x *examination) nextCandidate(ctx context.Context) {
+// checkNextCandidate checks the validator that a scale-up or a replacement would add. A missing candidate is not an
+// error; only an unusable candidate fails the check.
+func (x *examination) checkNextCandidate(ctx context.Context) {
 	const check, blocked = "next candidate", "so scale-up and replace would fail"
-	more, err := x.order.First(x.wanted() + 1)
+	more, err := x.order.First(x.desiredCount() + 1)
 	if err != nil {
-		fix := x.order.OrAddCandidate(remedy.AdoptSpare("NAME").Advice(), x.order.Next(x.wanted()))
+		fix := x.order.OrAddCandidate(remedy.AdoptSpare("NAME").Advice(), x.order.Next(x.desiredCount()))
 		x.add(check, Absent, fix.Map(x.qualified), "spec.workload.names has no further validator, "+blocked)
 		return
 	}
-	ordinal := more.Without(x.ordinals())[0]
-	name, secret := x.order.Name(ordinal), census.SecretName(x.n, ordinal)
-	if x.unknown(ordinal) {
+	ordinal := more.Without(x.desiredOrdinals())[0]
+	name, secret := x.order.Name(ordinal), census.SecretName(x.network, ordinal)
+	if x.clusterUnreadable(ordinal) {
 		x.note(check, Unknown, "not checked for %s: %s", name, x.units.Each[ordinal].Lacks)
 		return
 	}
-	k, err := x.load(ctx, ordinal)
+	k, err := x.loadKeys(ctx, ordinal)
 	if apierrors.IsNotFound(err) {
 		x.add(check, Absent, x.createKeys(ordinal), "Secret %s of %s does not exist, "+blocked, secret, name)
 		return
@@ -114,7 +119,8 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	x.candidate = []int{ordinal}
 	other := x.sources[keys.Address(k.Consensus)]
 	if err == nil && other == "" {
-		secret, err = x.operatorSecret(ordinal), x.operatorKey(ctx, k)
+		secret = x.operatorSecret(ordinal)
+		err = x.validateOperatorKey(ctx, k)
 	}
 	switch {
 	case errors.Is(err, census.ErrNoOperatorKey):
@@ -124,27 +130,28 @@ func (x *examination) nextCandidate(ctx context.Context) {
 	case err != nil:
 		x.addError(check, err, x.kubectlFor(ordinal, "edit secret %s", secret))
 	case other != "":
-		x.add(check, Failed, remedy.New("give it a new key: %s", x.kubectlFor(ordinal, "edit secret %s", secret)), "%s has the same consensus key as %s, and would double-sign", name, other)
+		x.add(check, Failed, remedy.New("give it a new key: %s", x.kubectlFor(ordinal, "edit secret %s", secret)),
+			"%s has the same consensus key as %s, and would double-sign", name, other)
 	default:
-		x.candidateMount(ctx, check, ordinal)
+		x.checkCandidateMount(ctx, check, ordinal)
 	}
 }
 
 // createKeys returns the command that gives a candidate its missing Secret.
 func (x *examination) createKeys(ordinal int) remedy.Advice {
-	hadKeys := network.Entry(x.n, ordinal) != nil || x.units != nil && workload.Ready(x.units.Each[ordinal].Pod)
+	hadKeys := network.Entry(x.network, ordinal) != nil || x.units != nil && workload.Ready(x.units.Each[ordinal].Pod)
 	if x.order.GeneratesKeys() && !hadKeys {
 		return x.plugin(remedy.AddCandidate(x.order.Name(ordinal)))
 	}
 	return x.kubectlFor(ordinal, "create secret generic %s --from-file=%s=FILE", x.order.Secret(ordinal), x.order.ConsensusEntry(ordinal))
 }
 
-// candidateMount reports whether the pod of a candidate with valid keys would get them.
-func (x *examination) candidateMount(ctx context.Context, check string, ordinal int) {
+// checkCandidateMount reports whether the pod of a candidate with valid keys would get them.
+func (x *examination) checkCandidateMount(ctx context.Context, check string, ordinal int) {
 	var r restartcheck.Result
 	var err error
 	if x.units != nil {
-		r, err = x.d.Checks(x.units).CheckFirstPod(ctx, ordinal)
+		r, err = x.session.Checks(x.units).CheckFirstPod(ctx, ordinal)
 	}
 	switch name := x.order.Name(ordinal); {
 	case err != nil:

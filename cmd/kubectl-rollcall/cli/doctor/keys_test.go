@@ -23,7 +23,7 @@ func examineFour(change func(*v1alpha1.ValidatorNetwork)) *examination {
 	change(n)
 	s := &step.Session{}
 	s.Clients = &kube.Clients{Namespace: n.Namespace, Kube: fake.NewSimpleClientset()}
-	return &examination{d: s, n: n, order: roster.OrderOf(n)}
+	return &examination{session: s, network: n, order: roster.OrderOf(n)}
 }
 
 func TestTheFixForAMissingCandidate(t *testing.T) {
@@ -40,7 +40,7 @@ func TestTheFixForAMissingCandidate(t *testing.T) {
 		}, "add-candidate NAME --from ACCOUNT"},
 	} {
 		x := examineFour(c.change)
-		x.nextCandidate(t.Context())
+		x.checkNextCandidate(t.Context())
 		require.Contains(t, x.checks[0].Fix, c.fix, name)
 	}
 }
@@ -51,9 +51,9 @@ func TestAValidKeyThatIsNotStakedFails(t *testing.T) {
 	x := examineFour(func(n *v1alpha1.ValidatorNetwork) {
 		*network.Ensure(n, 0) = v1alpha1.RosterEntry{Address: keys.Address(staked.Consensus), State: v1alpha1.BondBonded}
 	})
-	x.stakedKeys([]keys.Validator{staked})
+	x.checkStakedKeys([]keys.Validator{staked})
 	require.Empty(t, x.checks)
-	x.stakedKeys([]keys.Validator{other})
+	x.checkStakedKeys([]keys.Validator{other})
 	require.Equal(t, Failed, x.checks[0].Result)
 	require.Contains(t, x.checks[0].Message, "validator-0: its Secret holds consensus key "+keys.Address(other.Consensus))
 	require.Regexp(t, "restore the staked key in the Secret, or finish the change: kubectl rollcall .*rotate validator-0", x.checks[0].Fix)

@@ -18,58 +18,65 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// wanted is how many validators the network should have.
-func (x *examination) wanted() int {
-	return int(network.Target(x.n, network.Facts{Runs: x.n.Status.Validators}))
+// desiredCount returns the desired number of validators.
+func (x *examination) desiredCount() int {
+	return int(network.Target(x.network, network.Facts{Runs: x.network.Status.Validators}))
 }
 
-// set is the StatefulSet that runs all validators; nil when there is none.
-func (x *examination) set(ctx context.Context) *appsv1.StatefulSet {
-	u, err := x.d.Workload.List(ctx)
+// sharedStatefulSet returns the StatefulSet that runs all validators, or nil if there is none.
+func (x *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet {
+	u, err := x.session.Workload.List(ctx)
 	if err != nil {
 		return nil
 	}
 	return u.Set
 }
 
-// manifests looks at who else writes the numbers that Rollcall works with.
-func (x *examination) manifests(ctx context.Context) {
+// checkManifests checks whether an applied manifest overwrites the validator count, in spec.wanted or in the
+// StatefulSet's replicas.
+func (x *examination) checkManifests(ctx context.Context) {
 	const check = "manifests"
-	desired := network.DesiredFor(x.n, network.Facts{Runs: x.n.Status.Validators})
+	desired := network.DesiredFor(x.network, network.Facts{Runs: x.network.Status.Validators})
 	switch {
 	case desired.Copied != "":
-		x.add(check, Failed, remedy.New("remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run %s",
-			x.plugin(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
+		x.add(check, Failed,
+			remedy.New("remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run %s",
+				x.plugin(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
 	case desired.Overridden != nil:
-		x.note(check, Differs, "%s", desired.Advice(x.n))
+		x.note(check, Differs, "%s", desired.Advice(x.network))
 	}
-	set := x.set(ctx)
+	set := x.sharedStatefulSet(ctx)
 	if set == nil {
-		return // each validator has its own, or another check tells
+		return // each validator has its own workload, or checkWorkloads reports the error
 	}
-	var by []string
+	var writers []string
 	for _, w := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
-		if w.Kind == fieldmanager.Manifest && !ownsOnlyDefault(w, set) && fieldmanager.GitOps(set) == "" { // the field's owner shows nothing about those tools' settings
-			by = append(by, w.Name)
+		// Skip Flux and Argo CD: the field's owner does not show whether they are configured to ignore it.
+		if w.Kind == fieldmanager.Manifest && !ownsOnlyDefault(w, set) && fieldmanager.GitOps(set) == "" {
+			writers = append(writers, w.Name)
 		}
 	}
-	if len(by) == 0 {
+	if len(writers) == 0 {
 		if desired.Copied == "" && desired.Overridden == nil && fieldmanager.GitOps(set) == "" {
 			x.note(check, OK, "no manifest sets a conflicting validator count")
 		}
 		return
 	}
-	who := strings.Join(by, ", ")
-	kept, err := x.kept(ctx, set)
+	writerNames := strings.Join(writers, ", ")
+	kept, err := x.preservesReplicas(ctx, set)
 	switch {
 	case err != nil:
-		x.note(check, Unknown, "%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v", who, set.Name, err)
+		x.note(check, Unknown,
+			"%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v",
+			writerNames, set.Name, err)
 	case kept:
-		x.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value", who, set.Name)
+		x.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value",
+			writerNames, set.Name)
 	default:
-		x.add(check, Failed, remedy.New("keep the number in the manifest current, or remove it safely (docs/guides/manifests.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
-			remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
-			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", who, set.Name)
+		x.add(check, Failed,
+			remedy.New("keep the number in the manifest current, or remove it safely (docs/guides/manifests.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
+				remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
+			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", writerNames, set.Name)
 	}
 }
 
@@ -81,11 +88,11 @@ func ownsOnlyDefault(w fieldmanager.Writer, set *appsv1.StatefulSet) bool {
 	return w.Name == "kubectl-client-side-apply" && err == nil && applied.Spec.Replicas == nil
 }
 
-// kept asks the API server, without changing anything, whether it keeps the replicas
-// whatever is applied.
-func (x *examination) kept(ctx context.Context, set *appsv1.StatefulSet) (bool, error) {
-	is := workload.Replicas(set)
-	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"replicas": is + 1}})
+// preservesReplicas sends a dry-run patch to find out whether an admission policy preserves the current
+// spec.replicas.
+func (x *examination) preservesReplicas(ctx context.Context, set *appsv1.StatefulSet) (bool, error) {
+	current := workload.Replicas(set)
+	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"replicas": current + 1}})
 	if err != nil {
 		return false, err
 	}
@@ -97,5 +104,5 @@ func (x *examination) kept(ctx context.Context, set *appsv1.StatefulSet) (bool, 
 	if err != nil {
 		return false, err
 	}
-	return workload.Replicas(got) == is, nil
+	return workload.Replicas(got) == current, nil
 }

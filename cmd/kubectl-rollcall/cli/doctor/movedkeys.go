@@ -12,22 +12,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// movedKeys checks the places that a private key has left.
-func (x *examination) movedKeys(ctx context.Context) {
+// checkMovedKeys searches for leftover copies of consensus keys that have moved to a remote signer, another cluster
+// or another network. A node that starts with such a copy would double-sign.
+func (x *examination) checkMovedKeys(ctx context.Context) {
 	const check = "moved keys"
-	order, places := roster.OrderOf(x.n), keycopy.Forbidden(x.n)
+	order, places := roster.OrderOf(x.network), keycopy.Forbidden(x.network)
 	if len(places) == 0 {
 		return
 	}
-	found, before := keycopy.Search{Clients: x.d.Clients, Order: order}.In(ctx, places), len(x.checks)
+	found := keycopy.Search{Clients: x.session.Clients, Order: order}.In(ctx, places)
+	before := len(x.checks)
 	for _, c := range found.Copies {
-		x.add(check, Failed, remedy.New("%s: %s", keycopy.Remedy, commandIn(c.Cluster, x.kubectl("edit secret %s", c.Secret))), "%s", c.Describe(x.n))
+		x.add(check, Failed, remedy.New("%s: %s", keycopy.Remedy, commandIn(c.Cluster, x.kubectl("edit secret %s", c.Secret))),
+			"%s", c.Describe(x.network))
 	}
 	if errs := slices.Concat(found.Unread, found.Denied); len(errs) > 0 {
 		x.note(check, Unknown, "the search for copies of consensus keys is incomplete: %s", step.Advice(errs[0]))
 	}
 	for _, o := range slices.Sorted(maps.Keys(found.Keyless)) {
-		if err := keycopy.RefuseRestorable(x.n, o, found.Keyless[o]); err != nil {
+		if err := keycopy.RefuseRestorable(x.network, o, found.Keyless[o]); err != nil {
 			r := fault.Describe(err)
 			x.add(check, Warning, r.Advice(), "%s: %s", r.Summary, r.Cause)
 		}

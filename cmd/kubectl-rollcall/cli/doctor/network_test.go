@@ -17,18 +17,18 @@ func TestTheFixForAConditionIsItsOwnRemedy(t *testing.T) {
 		Type: v1alpha1.ConditionUpgradeUnprepared, Status: metav1.ConditionTrue, Message: "spec.upgrades has no entry; run: " + command.String(),
 	}}
 	n.Status.Remedies = []v1alpha1.Remedy{{RemedyAction: v1alpha1.RemedyAction(command)}}
-	x := &examination{n: n}
-	x.conditions()
+	x := &examination{network: n}
+	x.checkConditions()
 	require.Equal(t, "kubectl rollcall upgrade IMAGE", x.checks[0].Fix)
 }
 
 func TestADesiredCountAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	x := examineFour(func(n *v1alpha1.ValidatorNetwork) { n.Spec.Safety.MaxValidators = 4 })
-	x.count()
+	x.checkCount()
 	require.Empty(t, x.checks)
-	x.n.Spec.Safety.MaxValidators = 3
-	x.count()
+	x.network.Spec.Safety.MaxValidators = 3
+	x.checkCount()
 	require.Equal(t, Failed, x.checks[0].Result)
 	require.Equal(t, "4 validators are above the limit of 3", x.checks[0].Message)
 }

@@ -31,13 +31,13 @@ func withSentry(t *testing.T) *examination {
 		require.NoError(t, api.Tracker().Add(set))
 		u.Each[o] = workload.Unit{Asked: true}
 	}
-	return &examination{d: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: api}, Network: n}}, n: n, order: u.Order, units: u}
+	return &examination{session: &step.Session{Now: time.Now, Taker: census.Taker{Clients: &kube.Clients{Kube: api}, Network: n}}, network: n, order: u.Order, units: u}
 }
 
 func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
 	t.Parallel()
 	x := withSentry(t)
-	x.resync(t.Context())
+	x.checkResync(t.Context())
 	require.Len(t, x.checks, 1)
 	require.Equal(t, Warning, x.checks[0].Result)
 	require.Contains(t, x.checks[0].Message, "a resync of alice, bob, sentry would fail")
@@ -47,18 +47,18 @@ func TestAResyncThatItsJobWouldRefuseIsReported(t *testing.T) {
 func TestOneCommandPausesAllRollouts(t *testing.T) {
 	t.Parallel()
 	x := withSentry(t)
-	x.hazards(t.Context())
+	x.checkHazards(t.Context())
 	require.Equal(t, Failed, x.checks[0].Result)
 	require.Contains(t, x.checks[0].Message, "StatefulSets alice, bob, sentry")
 	require.Contains(t, x.checks[0].Fix, "adopt --pause-rollouts")
-	require.NotEqual(t, checkStrategy, x.checks[1].Name)
+	require.NotEqual(t, strategyCheck, x.checks[1].Name)
 }
 
 func TestOnlyAFollowerWithAStakeFailsTheCheck(t *testing.T) {
 	t.Parallel()
 	for want, node := range map[Result]*chain.Node{Warning: nil, Failed: {Address: "AA"}} {
 		x := withSentry(t)
-		x.followers(&census.Census{
+		x.checkFollowers(&census.Census{
 			Units: x.units, Set: chain.Set{Members: []chain.Member{{Address: "AA"}}}, Further: []census.Validator{{Ordinal: x.order.Followers()[0], Node: node}},
 		})
 		require.Len(t, x.checks, 1)

@@ -15,17 +15,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// operatorKeys checks the keys that sign the validators' transactions. A validator needs none until
+// checkOperatorKeys checks the keys that sign the validators' transactions. A validator needs none until
 // its stake changes, so only a wrong key fails the check.
-func (x *examination) operatorKeys(ctx context.Context, validators []keys.Validator) {
+func (x *examination) checkOperatorKeys(ctx context.Context, validators []keys.Validator) {
 	const check = "operator keys"
-	if len(validators) == 0 || adapters.OperatorEntry(x.n.Spec) == "" || x.n.Spec.Keys.Offline {
+	if len(validators) == 0 || adapters.OperatorEntry(x.network.Spec) == "" || x.network.Spec.Keys.Offline {
 		return
 	}
 	before := len(x.checks)
 	var without []string
 	for _, k := range validators {
-		switch err := x.operatorKey(ctx, k); {
+		switch err := x.validateOperatorKey(ctx, k); {
 		case errors.Is(err, census.ErrNoOperatorKey):
 			without = append(without, x.order.Name(k.Ordinal))
 		case apierrors.IsForbidden(err):
@@ -45,33 +45,38 @@ func (x *examination) operatorKeys(ctx context.Context, validators []keys.Valida
 	}
 }
 
-// operatorKey returns an error unless the validator's operator key can sign for it, or none is needed.
-func (x *examination) operatorKey(ctx context.Context, k keys.Validator) error {
-	k, err := x.d.WithOperatorKey(ctx, k)
+// validateOperatorKey returns an error unless the validator's operator key can sign for it, or none is needed.
+func (x *examination) validateOperatorKey(ctx context.Context, k keys.Validator) error {
+	k, err := x.session.WithOperatorKey(ctx, k)
 	// The other adapters derive an address only inside the cluster.
-	if err != nil || len(k.Operator) == 0 || !adapters.OnCometBFT(x.n.Spec.Chain.Adapter) {
+	if err != nil || len(k.Operator) == 0 || !adapters.OnCometBFT(x.network.Spec.Chain.Adapter) {
 		return err
 	}
-	id, err := x.d.Adapter.Identity(k)
+	id, err := x.session.Adapter.Identity(k)
 	if err != nil {
 		return err
 	}
-	for _, e := range x.n.Status.Roster {
+	for _, e := range x.network.Status.Roster {
 		staked := chain.Status(e.State).Eligible()
-		// Voting power without a stake means that the stake was searched under the wrong operator.
-		if e.Address == id.Address && (staked && e.Operator != "" && e.Operator != id.Operator || e.Power > 0 && chain.Status(e.State) == chain.Unstaked) {
-			return fault.New(fault.Config, "the operator key of %s belongs to %s, which does not operate this validator", x.order.Name(k.Ordinal), id.Operator)
+		// A validator with voting power cannot be unstaked. That state means that its stake was queried with the wrong
+		// operator address.
+		unstakedWithPower := e.Power > 0 && chain.Status(e.State) == chain.Unstaked
+		otherOperator := staked && e.Operator != "" && e.Operator != id.Operator
+		if e.Address == id.Address && (otherOperator || unstakedWithPower) {
+			return fault.New(fault.Config, "the operator key of %s belongs to %s, which does not operate this validator",
+				x.order.Name(k.Ordinal), id.Operator)
 		}
 	}
 	return nil
 }
 
 func (x *examination) operatorSecret(ordinal int) string {
-	return cmp.Or(census.OperatorSecretName(x.n, ordinal), census.SecretName(x.n, ordinal))
+	return cmp.Or(census.OperatorSecretName(x.network, ordinal), census.SecretName(x.network, ordinal))
 }
 
 // storeOperatorKey returns the command that adds an operator key, and keeps a Secret's other entries.
 func (x *examination) storeOperatorKey(ordinal int) remedy.Advice {
-	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml", x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.n.Spec), ordinal)).
-		Into("kubectl apply --server-side --field-manager=operator-key -f -").In(x.n.Namespace).InCluster(x.order.Cluster(ordinal)).Advice()
+	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml",
+		x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.network.Spec), ordinal)).
+		Into("kubectl apply --server-side --field-manager=operator-key -f -").In(x.network.Namespace).InCluster(x.order.Cluster(ordinal)).Advice()
 }

@@ -15,42 +15,42 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-const checkPermissions = "permissions"
+const permissionsCheck = "permissions"
 
-// needs are the permissions of one ServiceAccount, by the command that grants them.
-type needs struct {
+// requiredPermissions are the permissions of one ServiceAccount, grouped by the source that grants them.
+type requiredPermissions struct {
 	installed    []permission // from the installation's manifests
 	network      []permission // from the network's Role
-	ownWorkloads []permission // from the component of that name
+	ownWorkloads []permission // from manifests/components/own-workloads
 }
 
-// permissions reviews what the manifests of this version declare for each ServiceAccount in use,
-// and what the network's Role declares for the validators in use.
-func (x *examination) permissions(ctx context.Context) {
-	ns := x.d.Clients.Namespace
+// checkPermissions checks that each ServiceAccount in use has the permissions that this version's manifests declare,
+// and those that the network's Role declares for the current validators.
+func (x *examination) checkPermissions(ctx context.Context) {
+	ns := x.session.Clients.Namespace
 	if x.lacksAccount(ctx, x.account) {
-		x.add(checkPermissions, Failed, x.withoutAccount(ctx), "ServiceAccount %s/%s does not exist", ns, x.account)
+		x.add(permissionsCheck, Failed, x.fixMissingAccount(ctx), "ServiceAccount %s/%s does not exist", ns, x.account)
 		return
 	}
-	accounts, err := x.needs(ctx)
+	accounts, err := x.permissionsByAccount(ctx)
 	if err != nil {
-		x.note(checkPermissions, Unknown, "%v", err)
+		x.note(permissionsCheck, Unknown, "%v", err)
 		return
 	}
 	names := slices.Sorted(maps.Keys(accounts))
 	before, total := len(x.checks), 0
-	reported := map[string]int{} // the index of the check, by the denied permissions
+	reported := map[string]int{} // from a list of denied permissions to the index of the check that reports it
 	for _, account := range names {
 		if account != x.account && x.lacksAccount(ctx, account) {
-			x.add(checkPermissions, Failed, x.reinstall(ctx), "ServiceAccount %s/%s does not exist", ns, account)
+			x.add(permissionsCheck, Failed, x.reinstall(ctx), "ServiceAccount %s/%s does not exist", ns, account)
 			continue
 		}
-		n := accounts[account]
-		all := slices.Concat(n.installed, n.network, n.ownWorkloads)
+		required := accounts[account]
+		all := slices.Concat(required.installed, required.network, required.ownWorkloads)
 		total += len(all)
 		denied, err := x.denied(ctx, account, all)
 		if err != nil {
-			x.note(checkPermissions, Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
+			x.note(permissionsCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", account, err)
 			return
 		}
 		what := describe(denied)
@@ -59,50 +59,53 @@ func (x *examination) permissions(ctx context.Context) {
 			x.checks[i] = x.checks[i].For(remedy.Caller{Via: remedy.ViaPlugin})
 		} else if what != "" {
 			reported[what] = len(x.checks)
-			x.add(checkPermissions, Failed, x.grant(ctx, n, denied), "ServiceAccount %s lacks permission to %s", account, what)
+			x.add(permissionsCheck, Failed, x.fixPermissions(ctx, required, denied),
+				"ServiceAccount %s lacks permission to %s", account, what)
 		}
 	}
 	if len(x.checks) == before {
-		x.note(checkPermissions, OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
+		x.note(permissionsCheck, OK, "all %d are granted, to %s", total, strings.Join(names, ", "))
 	}
 }
 
 func (x *examination) lacksAccount(ctx context.Context, name string) bool {
-	_, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(x.d.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+	_, err := x.session.Clients.Kube.CoreV1().ServiceAccounts(x.session.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	return apierrors.IsNotFound(err)
 }
 
-// grant returns the commands that give an account its denied permissions.
-func (x *examination) grant(ctx context.Context, n *needs, denied []permission) remedy.Advice {
+// fixPermissions returns the commands that give an account its denied permissions.
+func (x *examination) fixPermissions(ctx context.Context, required *requiredPermissions, denied []permission) remedy.Advice {
 	lacks := func(some []permission) bool {
 		return slices.ContainsFunc(denied, func(p permission) bool { return slices.Contains(some, p) })
 	}
 	var commands []remedy.Advice
-	if lacks(n.installed) {
+	if lacks(required.installed) {
 		commands = append(commands, x.reinstall(ctx))
 	}
-	if lacks(n.network) {
+	if lacks(required.network) {
 		commands = append(commands, x.plugin(remedy.ApplyRBAC()))
 	}
-	if lacks(n.ownWorkloads) {
+	if lacks(required.ownWorkloads) {
 		commands = append(commands, remedy.New("%s && %s",
-			x.kubectl("create role rollcall-create-workloads --verb=create --resource=statefulsets"), x.kubectl("create rolebinding rollcall-create-workloads --role=rollcall-create-workloads --serviceaccount=%s:%s", x.n.Namespace, x.account)))
+			x.kubectl("create role rollcall-create-workloads --verb=create --resource=statefulsets"),
+			x.kubectl("create rolebinding rollcall-create-workloads --role=rollcall-create-workloads --serviceaccount=%s:%s",
+				x.network.Namespace, x.account)))
 	}
 	return remedy.Join("; ", commands...)
 }
 
-// needs returns the permissions of each ServiceAccount that an installed part uses.
-func (x *examination) needs(ctx context.Context) (map[string]*needs, error) {
+// permissionsByAccount returns the required permissions of each ServiceAccount that an installed component uses.
+func (x *examination) permissionsByAccount(ctx context.Context) (map[string]*requiredPermissions, error) {
 	shared, err := rbac.SharedRules()
 	if err != nil {
 		return nil, err
 	}
 	var named []permission
-	if x.n != nil {
-		named = expand(rbac.Rules(x.n, x.order, x.reachable()))
+	if x.network != nil {
+		named = expand(rbac.Rules(x.network, x.order, x.affectedOrdinals()))
 	}
 	dirs, budgets := x.installedParts(ctx)
-	accounts := map[string]*needs{}
+	accounts := map[string]*requiredPermissions{}
 	for _, dir := range dirs {
 		m, err := rbac.Read(dir)
 		if err != nil {
@@ -112,24 +115,27 @@ func (x *examination) needs(ctx context.Context) (map[string]*needs, error) {
 			if account == rbac.Accounts[0] {
 				account = x.account
 			}
-			// The last two directories only add to the accounts of other parts.
-			if accounts[account] == nil && (dir == drainGuard || dir == ownWorkloads) || account == "rollcall-try" && !x.usesArgo {
+			// The drain guard and own-workloads only add permissions to the accounts of other components.
+			onlyExtends := dir == drainGuard || dir == ownWorkloads
+			unusedWithoutArgo := account == "rollcall-try" && !x.usesArgo
+			if (onlyExtends && accounts[account] == nil) || unusedWithoutArgo {
 				continue
 			}
 			if accounts[account] == nil {
-				accounts[account] = &needs{}
+				accounts[account] = &requiredPermissions{}
 			}
-			n := accounts[account]
+			required := accounts[account]
 			for _, role := range roles {
 				switch rules := m.Roles[role]; {
 				case role == rbac.Accounts[0]:
-					n.installed, n.network = append(n.installed, expand(shared)...), named
+					required.installed = append(required.installed, expand(shared)...)
+					required.network = named
 				case dir == ownWorkloads:
-					n.ownWorkloads = expand(rules)
+					required.ownWorkloads = expand(rules)
 				case dir == drainGuard:
-					n.installed = append(n.installed, expand(withNames(rules, budgets))...)
+					required.installed = append(required.installed, expand(withNames(rules, budgets))...)
 				default:
-					n.installed = append(n.installed, expand(rules)...)
+					required.installed = append(required.installed, expand(rules)...)
 				}
 			}
 		}
@@ -150,30 +156,33 @@ const (
 	ownWorkloads = "components/own-workloads"
 )
 
-// installedParts returns the directories below manifests whose permissions the namespace needs, and
-// the budgets of the drain guard.
+// installedParts returns the directories below manifests/ of the installed components. It also returns the
+// PodDisruptionBudgets with which the drain guard blocks unsafe node drains.
 func (x *examination) installedParts(ctx context.Context) (dirs, budgets []string) {
-	c, ns := x.d.Clients, x.d.Clients.Namespace
+	c, ns := x.session.Clients, x.session.Clients.Namespace
 	dirs = []string{"base"}
 	if j, err := c.Kube.BatchV1().CronJobs(ns).Get(ctx, "reconcile", metav1.GetOptions{}); err == nil {
-		dirs, budgets = append(dirs, "components/cronjob"), x.guardedBudgets(ctx, j.Spec.JobTemplate.Spec.Template.Spec)
+		dirs = append(dirs, "components/cronjob")
+		budgets = x.guardedBudgets(ctx, j.Spec.JobTemplate.Spec.Template.Spec)
 	}
 	if _, err := c.Kube.AppsV1().Deployments(ns).Get(ctx, "rollcall-watch", metav1.GetOptions{}); err == nil {
 		dirs = append(dirs, "components/watcher")
 	}
-	if _, err := c.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).Get(ctx, "backup-state", metav1.GetOptions{}); err == nil {
+	_, err := c.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).Get(ctx, "backup-state", metav1.GetOptions{})
+	if err == nil {
 		dirs = append(dirs, "components/backup")
 	}
 	if len(budgets) > 0 {
 		dirs = append(dirs, drainGuard)
 	}
-	if x.n != nil && x.n.Spec.Workload.Template != "" {
+	if x.network != nil && x.network.Spec.Workload.Template != "" {
 		dirs = append(dirs, ownWorkloads)
 	}
 	return dirs, budgets
 }
 
-// guardedBudgets follows the pod's reference, because kustomize adds a hash to the ConfigMap's name.
+// guardedBudgets returns the PodDisruptionBudgets that ROLLCALL_GUARD names. It follows the pod's ConfigMap
+// reference, because kustomize adds a hash to that ConfigMap's name.
 func (x *examination) guardedBudgets(ctx context.Context, pod corev1.PodSpec) []string {
 	for _, v := range pod.Containers[0].Env {
 		if v.Name != "ROLLCALL_GUARD" {
@@ -181,7 +190,8 @@ func (x *examination) guardedBudgets(ctx context.Context, pod corev1.PodSpec) []
 		}
 		if v.ValueFrom != nil && v.ValueFrom.ConfigMapKeyRef != nil {
 			ref := v.ValueFrom.ConfigMapKeyRef
-			if m, err := x.d.Clients.Kube.CoreV1().ConfigMaps(x.d.Clients.Namespace).Get(ctx, ref.Name, metav1.GetOptions{}); err == nil {
+			m, err := x.session.Clients.Kube.CoreV1().ConfigMaps(x.session.Clients.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+			if err == nil {
 				v.Value = m.Data[ref.Key]
 			}
 		}
@@ -190,10 +200,10 @@ func (x *examination) guardedBudgets(ctx context.Context, pod corev1.PodSpec) []
 	return nil
 }
 
-// reachable are the validators that the next operation can act on: the desired ones, the next
-// candidate, and any other whose pod runs.
-func (x *examination) reachable() []int {
-	ordinals := slices.Concat(x.ordinals(), x.candidate)
+// affectedOrdinals returns the nodes that the next operation can act on: the desired validators, the validator that
+// joins next, and any other validator with a pod in a shared StatefulSet.
+func (x *examination) affectedOrdinals() []int {
+	ordinals := slices.Concat(x.desiredOrdinals(), x.candidate)
 	if x.units != nil && x.units.Set != nil { // a roll also updates the retired pods of a shared StatefulSet
 		ordinals = slices.AppendSeq(ordinals, maps.Keys(x.units.Pods()))
 	}
@@ -201,9 +211,9 @@ func (x *examination) reachable() []int {
 	return x.order.NodesOf(ordinals).And(nil)
 }
 
-// withoutAccount returns the fix for a missing ServiceAccount of the runs.
-func (x *examination) withoutAccount(ctx context.Context) remedy.Advice {
-	if l, err := x.d.Clients.Kube.CoreV1().ServiceAccounts(x.d.Clients.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
+// fixMissingAccount returns the fix for a missing ServiceAccount of Rollcall's Workflows and Jobs.
+func (x *examination) fixMissingAccount(ctx context.Context) remedy.Advice {
+	if l, err := x.session.Clients.Kube.CoreV1().ServiceAccounts(x.session.Clients.Namespace).List(ctx, metav1.ListOptions{}); err == nil {
 		for _, a := range l.Items {
 			own := slices.Contains(rbac.Accounts, a.Name) || a.Name == "rollcall-try" || a.Name == rbac.MemberAccount
 			if strings.HasSuffix(a.Name, "-"+x.account) || strings.HasPrefix(a.Name, x.account+"-") && !own {
@@ -215,9 +225,9 @@ func (x *examination) withoutAccount(ctx context.Context) remedy.Advice {
 	return x.reinstall(ctx)
 }
 
-// ownPermissions reviews whether the user can submit operations. A user who only inspects networks
-// need not, so the check never fails.
-func (x *examination) ownPermissions(ctx context.Context) {
+// checkUserPermissions checks whether the user can submit operations. It never fails, because a user may only need
+// to inspect networks.
+func (x *examination) checkUserPermissions(ctx context.Context) {
 	const check = "your permissions"
 	m, err := rbac.Read("components/user-roles")
 	if err != nil {
@@ -234,7 +244,8 @@ func (x *examination) ownPermissions(ctx context.Context) {
 			return
 		}
 		if len(denied) > 0 {
-			all, commands = append(all, denied...), append(commands, x.kubectl("create rolebinding USER-%[1]s --role=%[1]s --user=USER", role))
+			all = append(all, denied...)
+			commands = append(commands, x.kubectl("create rolebinding USER-%[1]s --role=%[1]s --user=USER", role))
 		}
 	}
 	if len(all) == 0 {

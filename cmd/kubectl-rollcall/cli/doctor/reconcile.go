@@ -12,20 +12,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// reconcile warns if neither a watcher nor a CronJob reconciles the network. One in any member cluster is enough.
-func (x *examination) reconcile(ctx context.Context) {
+// checkReconciler warns if neither Rollcall's watcher nor its CronJob reconciles the network. Either of them, in any
+// member cluster, is enough.
+func (x *examination) checkReconciler(ctx context.Context) {
 	const check = "drift repair"
 	cause, fix := "neither the watcher nor the reconcile CronJob is installed for it", remedy.None
-	var unknown error
+	var listErr error
 	clusters := []string{""}
-	if x.n.Spec.Clusters != nil {
-		clusters = append(clusters, x.n.Spec.Clusters.Names...)
+	if x.network.Spec.Clusters != nil {
+		clusters = append(clusters, x.network.Spec.Clusters.Names...)
 	}
 	for _, cluster := range clusters {
-		c := x.d.Clients.In(cluster)
+		c := x.session.Clients.In(cluster)
 		watchers, watcherErr := c.Kube.AppsV1().Deployments(c.Namespace).List(ctx, metav1.ListOptions{})
 		cronJobs, cronJobErr := c.Kube.BatchV1().CronJobs(c.Namespace).List(ctx, metav1.ListOptions{})
-		unknown = cmp.Or(unknown, watcherErr, cronJobErr)
+		listErr = cmp.Or(listErr, watcherErr, cronJobErr)
 		for _, d := range watchers.Items {
 			switch {
 			case !x.runsStep(d.Spec.Template.Spec, "watch"):
@@ -50,22 +51,22 @@ func (x *examination) reconcile(ctx context.Context) {
 			}
 		}
 	}
-	if unknown != nil {
-		x.note(check, Unknown, "cannot find the watcher or the reconcile CronJob: %v", unknown)
+	if listErr != nil {
+		x.note(check, Unknown, "cannot find the watcher or the reconcile CronJob: %v", listErr)
 		return
 	}
 	if fix.Empty() {
 		fix = x.installReconcile(ctx)
 	}
 	x.add(check, Warning, fix, "nothing reconciles network %s, so an edited count has no effect and no interrupted run is finished: %s",
-		x.n.Name, cause)
+		x.network.Name, cause)
 }
 
 // runsStep reports whether a pod runs a step for the examined network.
 func (x *examination) runsStep(pod corev1.PodSpec, step string) bool {
 	return slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool {
 		return slices.Equal(c.Command, []string{step}) && !slices.ContainsFunc(c.Env, func(v corev1.EnvVar) bool {
-			return v.Name == "ROLLCALL_NETWORK" && v.Value != "" && v.Value != x.n.Name
+			return v.Name == "ROLLCALL_NETWORK" && v.Value != "" && v.Value != x.network.Name
 		})
 	})
 }

@@ -45,9 +45,9 @@ func TestANetworkThatNothingReconcilesIsAWarning(t *testing.T) {
 		"a failing watcher":              {watcher(1, 0), "describe deployment rollcall-watch"},
 	} {
 		clients := &kube.Clients{Kube: fake.NewClientset(c.object)}
-		x := &examination{d: &step.Session{Taker: census.Taker{Clients: clients}}, n: &v1alpha1.ValidatorNetwork{}}
-		x.n.Name = "demo"
-		x.reconcile(t.Context())
+		x := &examination{session: &step.Session{Taker: census.Taker{Clients: clients}}, network: &v1alpha1.ValidatorNetwork{}}
+		x.network.Name = "demo"
+		x.checkReconciler(t.Context())
 		if c.fix == "" {
 			require.Empty(t, x.checks, name)
 			continue

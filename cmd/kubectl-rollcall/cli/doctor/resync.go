@@ -10,16 +10,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-const checkResync = "resync"
+const resyncCheck = "resync"
 
-// resync reports the nodes whose resync would be refused, or needs a flag or a permission.
-func (x *examination) resync(ctx context.Context) {
+// checkResync reports the nodes for which a resync (a replacement of their chain data) would be refused, or would
+// need a flag or a permission.
+func (x *examination) checkResync(ctx context.Context) {
 	if x.units == nil {
 		return
 	}
-	var found []capability.Verdict // the first with each fix
+	var found []capability.Verdict // the first verdict for each distinct fix
 	var byJob []string
-	nodes, checker := map[remedy.Advice][]string{}, x.d.Checks(x.units)
+	nodes, checker := map[remedy.Advice][]string{}, x.session.Checks(x.units)
 	for _, o := range x.units.AskedNodes() {
 		v, needsJob := capability.Resync(ctx, checker, o)
 		if needsJob {
@@ -36,20 +37,20 @@ func (x *examination) resync(ctx context.Context) {
 	for _, v := range found {
 		switch names := strings.Join(nodes[v.Fix], ", "); v.Answer {
 		case capability.No:
-			x.add(checkResync, Warning, v.Fix, "a resync of %s would fail: %s", names, v.Reason)
+			x.add(resyncCheck, Warning, v.Fix, "a resync of %s would fail: %s", names, v.Reason)
 		case capability.Yes:
-			x.add(checkResync, Warning, v.Fix, "a resync of %s needs preparation: %s", names, v.Reason)
+			x.add(resyncCheck, Warning, v.Fix, "a resync of %s needs preparation: %s", names, v.Reason)
 		case capability.Unknown:
-			x.note(checkResync, Unknown, "not checked for %s: %s", names, v.Reason)
+			x.note(resyncCheck, Unknown, "not checked for %s: %s", names, v.Reason)
 		}
 	}
 	if len(byJob) > 0 {
-		x.resyncJob(ctx, byJob, len(found) > 0)
+		x.checkResyncJob(ctx, byJob, len(found) > 0)
 	}
 }
 
-// resyncJob checks the optional permission to create a Job. hindered is true if a node has another problem.
-func (x *examination) resyncJob(ctx context.Context, names []string, hindered bool) {
+// checkResyncJob checks the optional permission to create a Job. hindered is true if a node has another problem.
+func (x *examination) checkResyncJob(ctx context.Context, names []string, hindered bool) {
 	m, err := rbac.Read("components/resync-job")
 	var denied []permission
 	if err == nil {
@@ -57,15 +58,16 @@ func (x *examination) resyncJob(ctx context.Context, names []string, hindered bo
 	}
 	switch {
 	case err != nil:
-		x.note(checkResync, Unknown, "cannot review the permissions of ServiceAccount %s: %v", x.account, err)
+		x.note(resyncCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", x.account, err)
 	case len(denied) == 0 && hindered:
 	case len(denied) == 0:
-		x.note(checkResync, OK, "ServiceAccount %s may create the Job that replaces chain data", x.account)
+		x.note(resyncCheck, OK, "ServiceAccount %s may create the Job that replaces chain data", x.account)
 	default:
 		fix := remedy.New("in a checkout of Rollcall's repository, run %s", x.kubectl("apply -f manifests/components/resync-job/rbac.yaml"))
 		if upgrade, _ := x.helmUpgrade(ctx); upgrade != "" {
 			fix = remedy.Text(upgrade + " --set resyncJob.enabled=true")
 		}
-		x.add(checkResync, Absent, remedy.New("when needed: %s", fix), "a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Names(names), describe(denied))
+		x.add(resyncCheck, Absent, remedy.New("when needed: %s", fix),
+			"a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Names(names), describe(denied))
 	}
 }

@@ -67,24 +67,26 @@ const concurrentReviews = 8
 // denied returns the permissions that the API server does not give a ServiceAccount, or the user
 // if account is empty.
 func (x *examination) denied(ctx context.Context, account string, all []permission) ([]permission, error) {
-	return x.deniedAt(ctx, x.d.Config, account, all)
+	return x.deniedAt(ctx, x.session.Config, account, all)
 }
 
 // deniedAt is denied for another cluster or identity.
-func (x *examination) deniedAt(ctx context.Context, config *rest.Config, account string, all []permission) (denied []permission, err error) {
+func (x *examination) deniedAt(
+	ctx context.Context, config *rest.Config, account string, all []permission,
+) (denied []permission, err error) {
 	config = rest.CopyConfig(config)
 	config.QPS, config.Timeout = -1, kube.TimeoutOf(config)
 	client, err := authorization.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
-	// An error ends only the queue, because client-go logs each request that is cancelled.
+	// An error cancels only the queue and not the pending requests, because client-go logs each cancelled request.
 	queue, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	allowed := make([]bool, len(all))
 	workqueue.ParallelizeUntil(queue, concurrentReviews, len(all), func(i int) {
 		var err error
-		if allowed[i], err = review(ctx, client, x.d.Clients.Namespace, account, all[i]); err != nil {
+		if allowed[i], err = review(ctx, client, x.session.Clients.Namespace, account, all[i]); err != nil {
 			cancel(err)
 		}
 	})
@@ -96,9 +98,18 @@ func (x *examination) deniedAt(ctx context.Context, config *rest.Config, account
 	return denied, context.Cause(queue)
 }
 
-func review(ctx context.Context, client authorization.AuthorizationV1Interface, ns, account string, p permission) (allowed bool, err error) {
+func review(
+	ctx context.Context, client authorization.AuthorizationV1Interface, ns, account string, p permission,
+) (allowed bool, err error) {
 	resource, subresource, _ := strings.Cut(p.resource, "/")
-	request := &authorizationv1.ResourceAttributes{Namespace: ns, Verb: p.verb, Group: p.group, Resource: resource, Subresource: subresource, Name: p.name}
+	request := &authorizationv1.ResourceAttributes{
+		Namespace:   ns,
+		Verb:        p.verb,
+		Group:       p.group,
+		Resource:    resource,
+		Subresource: subresource,
+		Name:        p.name,
+	}
 	if account == "" {
 		got, err := client.SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
 			Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: request},

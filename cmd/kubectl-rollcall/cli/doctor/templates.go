@@ -21,20 +21,20 @@ type imageUsers map[string][]string
 
 func (u imageUsers) add(user string, containers []corev1.Container) {
 	for _, c := range containers {
-		// An upgrade's trial runs the chain's image, which is a parameter.
+		// Skip the container that tests an upgrade's image, because its image is a workflow parameter.
 		if !strings.Contains(c.Image, "{{") && !slices.Contains(u[c.Image], user) {
 			u[c.Image] = append(u[c.Image], user)
 		}
 	}
 }
 
-// templates checks that every operation has its templates, and that all use one image.
-func (x *examination) templates(ctx context.Context) {
+// checkTemplates checks that every operation has its templates, and that all use one image.
+func (x *examination) checkTemplates(ctx context.Context) {
 	const check = "job templates"
-	ns := x.d.Clients.Namespace
+	ns := x.session.Clients.Namespace
 	users := imageUsers{}
-	x.argo(ctx, users)
-	jobs, err := x.d.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
+	x.checkArgo(ctx, users)
+	jobs, err := x.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		x.note(check, Unknown, "cannot list CronJobs: %v", err)
 		return
@@ -54,13 +54,13 @@ func (x *examination) templates(ctx context.Context) {
 	for _, j := range jobs.Items {
 		if j.Labels["app.kubernetes.io/part-of"] == "rollcall" {
 			users.add("CronJob "+j.Name, j.Spec.JobTemplate.Spec.Template.Spec.Containers)
-			x.shapes = append(x.shapes, shape{"CronJob " + j.Name, j.Spec.JobTemplate.Spec.Template})
+			x.plannedPods = append(x.plannedPods, plannedPod{"CronJob " + j.Name, j.Spec.JobTemplate.Spec.Template})
 		}
 	}
-	x.versions(ctx, users)
+	x.checkImageVersions(ctx, users)
 }
 
-func (x *examination) versions(ctx context.Context, users imageUsers) {
+func (x *examination) checkImageVersions(ctx context.Context, users imageUsers) {
 	switch images := slices.Sorted(maps.Keys(users)); len(images) {
 	case 0: // the missing templates are reported
 	case 1:

@@ -11,13 +11,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-const checkWitnesses = "witnesses"
+const witnessesCheck = "witnesses"
 
-// witnesses reports the entries of spec.chain.witnesses that are not followers.
-func (x *examination) witnesses(c *census.Census) {
+// checkWitnesses reports on spec.chain.witnesses, the additional RPC nodes from which Rollcall reads the chain. It
+// skips those that checkFollowers covers.
+func (x *examination) checkWitnesses(c *census.Census) {
 	var problems, unqueried []string
 	others := slices.DeleteFunc(slices.Clone(c.Witnesses), func(w census.Witness) bool {
-		return slices.ContainsFunc(x.order.Followers(), func(o int) bool { return census.Endpoint(x.n, o) == w.Endpoint })
+		return slices.ContainsFunc(x.order.Followers(), func(o int) bool { return census.Endpoint(x.network, o) == w.Endpoint })
 	})
 	for _, w := range others {
 		switch problem := c.WitnessProblem(w); {
@@ -31,9 +32,10 @@ func (x *examination) witnesses(c *census.Census) {
 	switch {
 	case len(others) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
-		x.note(checkWitnesses, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Names(unqueried))
+		x.note(witnessesCheck, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Names(unqueried))
 	default:
-		x.addProblems(checkWitnesses, "the chain is followed by "+plan.Count(len(others), "witness node"), remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
-			x.editNetwork()), problems)
+		x.addProblems(witnessesCheck, "the chain is followed by "+plan.Count(len(others), "witness node"),
+			remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
+				x.editNetwork()), problems)
 	}
 }

@@ -21,14 +21,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// shape is a pod that Rollcall would create.
-type shape struct {
-	source string
+// plannedPod is a pod that Rollcall would create.
+type plannedPod struct {
+	source string // the template that the pod comes from, for messages
 	pod    corev1.PodTemplateSpec
 }
 
 // key is equal for pods that differ only in the steps that they run.
-func (s shape) key() string {
+func (s plannedPod) key() string {
 	pod := s.pod.DeepCopy()
 	delete(pod.Labels, "rollcall.dev/operation")
 	for i := range pod.Spec.Containers {
@@ -38,9 +38,9 @@ func (s shape) key() string {
 	return pod.String()
 }
 
-// workflowShapes models the pods that Argo assembles from a WorkflowTemplate. The images of Argo and
-// of an upgrade are unknown, so Rollcall's image stands in for both.
-func workflowShapes(w *wfv1.WorkflowTemplate) (shapes []shape, err error) {
+// workflowPods approximates the pods that Argo builds from a WorkflowTemplate. Argo's image and the image of an
+// upgrade are unknown, so Rollcall's image replaces both.
+func workflowPods(w *wfv1.WorkflowTemplate) (plannedPods []plannedPod, err error) {
 	var patch corev1.PodSpec
 	if err := yaml.Unmarshal([]byte(w.Spec.PodSpecPatch), &patch); err != nil {
 		return nil, err
@@ -55,9 +55,12 @@ func workflowShapes(w *wfv1.WorkflowTemplate) (shapes []shape, err error) {
 			pod.Labels, pod.Annotations = m.Labels, m.Annotations
 		}
 		s := &pod.Spec
-		s.RestartPolicy, s.ServiceAccountName, s.SecurityContext = corev1.RestartPolicyNever, w.Spec.ServiceAccountName, w.Spec.SecurityContext
-		s.NodeSelector, s.Tolerations, s.PriorityClassName, s.Volumes = t.NodeSelector, t.Tolerations, t.PriorityClassName, slices.Concat(w.Spec.Volumes, t.Volumes)
-		if t.ServiceAccountName != "" { // the trial, whose affinity consists of parameters
+		s.RestartPolicy = corev1.RestartPolicyNever
+		s.ServiceAccountName, s.SecurityContext = w.Spec.ServiceAccountName, w.Spec.SecurityContext
+		s.NodeSelector, s.Tolerations = t.NodeSelector, t.Tolerations
+		s.PriorityClassName = t.PriorityClassName
+		s.Volumes = slices.Concat(w.Spec.Volumes, t.Volumes)
+		if t.ServiceAccountName != "" { // the pod that tests an upgrade's image; its affinity has unresolved parameters
 			s.ServiceAccountName = t.ServiceAccountName
 		} else {
 			s.Affinity = t.Affinity
@@ -73,18 +76,19 @@ func workflowShapes(w *wfv1.WorkflowTemplate) (shapes []shape, err error) {
 				containers[i].Image = image
 			}
 		}
-		shapes = append(shapes, shape{"WorkflowTemplate " + w.Name, pod})
+		plannedPods = append(plannedPods, plannedPod{"WorkflowTemplate " + w.Name, pod})
 	}
-	return shapes, nil
+	return plannedPods, nil
 }
 
-// helperShapes returns the pods that the steps would create for the first validator.
-func (x *examination) helperShapes(ctx context.Context) ([]shape, error) {
+// helperPods returns the pods that an operation would create for the first validator: one that pre-pulls an image,
+// and that of a resync Job.
+func (x *examination) helperPods(ctx context.Context) ([]plannedPod, error) {
 	if x.units == nil {
 		return nil, nil
 	}
-	pods := x.units.Pods()
-	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(pods)), x.order.Uneditable)
+	nodePods := x.units.Pods()
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), x.order.Uneditable)
 	if len(ordinals) == 0 {
 		return nil, nil
 	}
@@ -92,23 +96,23 @@ func (x *examination) helperShapes(ctx context.Context) ([]shape, error) {
 	if err != nil {
 		return nil, err
 	}
-	validator := pods[ordinals[0]]
+	validator := nodePods[ordinals[0]]
 	node := workload.NodeContainer(validator)
 	pull := pullpod.New(validator, &validator.Spec, []string{node.Image})
 	settings.Pull(pull)
-	shapes := []shape{{"an image pull (pullResources)", corev1.PodTemplateSpec{ObjectMeta: pull.ObjectMeta, Spec: pull.Spec}}}
+	plannedPods := []plannedPod{{"an image pull (pullResources)", corev1.PodTemplateSpec{ObjectMeta: pull.ObjectMeta, Spec: pull.Spec}}}
 	if x.units.Set != nil || nodepod.Runs(node) { // a resync uses no Job
-		return shapes, nil
+		return plannedPods, nil
 	}
 	if resync := x.resyncPod(ctx, ordinals[0]); resync != nil {
 		settings.Resync(resync)
-		shapes = append(shapes, shape{"the resync Job (resyncJob.resources)", *resync})
+		plannedPods = append(plannedPods, plannedPod{"the resync Job (resyncJob.resources)", *resync})
 	}
-	return shapes, nil
+	return plannedPods, nil
 }
 
 func (x *examination) helperSettings(ctx context.Context) (helperpod.Settings, error) {
-	m, err := x.d.Clients.Kube.CoreV1().ConfigMaps(x.d.Clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
+	m, err := x.session.Clients.Kube.CoreV1().ConfigMaps(x.session.Clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return helperpod.Settings{}, nil
 	} else if err != nil {
@@ -119,15 +123,15 @@ func (x *examination) helperSettings(ctx context.Context) (helperpod.Settings, e
 
 // resyncPod returns the pod of a validator's resync Job; nil if a resync without further flags would create none.
 func (x *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTemplateSpec {
-	set, err := workload.StatefulSetOf(ctx, x.d.Clients, x.order, ordinal)
+	set, err := workload.StatefulSetOf(ctx, x.session.Clients, x.order, ordinal)
 	if err != nil {
 		return nil
 	}
-	planned, err := restorejob.Complete(ctx, x.d.Clients, set, x.units.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
+	planned, err := restorejob.Complete(ctx, x.session.Clients, set, x.units.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
 	if err != nil {
 		return nil
 	}
-	job, err := restorejob.New(set, &corev1.Pod{Spec: x.shapes[0].pod.Spec}, planned.ResyncRequest, nodeapi.Resync{})
+	job, err := restorejob.New(set, &corev1.Pod{Spec: x.plannedPods[0].pod.Spec}, planned.ResyncRequest, nodeapi.Resync{})
 	if err != nil {
 		return nil
 	}
