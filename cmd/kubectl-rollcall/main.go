@@ -20,8 +20,8 @@ type interrupted struct{ syscall.Signal }
 
 func (i interrupted) Error() string { return "stopped by a signal: " + i.String() }
 
-// duplicateWindow is how long further signals count as copies of the first. The program timeout
-// sends its signal twice: to the process, and then to the process group.
+// duplicateWindow is how long further signals count as copies of the first. The timeout(1) command sends its signal
+// twice: to the process, and then to the process group.
 const duplicateWindow = 500 * time.Millisecond
 
 // untilSignal returns a context that SIGINT or SIGTERM cancels. After the window, another signal

@@ -19,14 +19,14 @@ import (
 // candidateFlags are the flags of add-candidate.
 type candidateFlags struct {
 	request                 candidate.Request
-	runner                  runner
+	runner                  runnerFlags
 	yes, dryRun, allowPause bool
 	lockWait                time.Duration
 	output                  *output
 }
 
 func (o *options) addCandidate() *cobra.Command {
-	f := candidateFlags{runner: runner{wait: true}}
+	f := candidateFlags{runner: runnerFlags{wait: true}}
 	cmd := &cobra.Command{
 		Use:   "add-candidate NAME... --from ACCOUNT",
 		Short: "Generate and fund the keys of a new validator, so that a scale-up can add it",
@@ -47,7 +47,8 @@ If an apply has reverted its edits, repeat it too: it restores them, also for a 
 			if err := names.UnmarshalText([]byte(strings.Join(args, ","))); err != nil {
 				return fault.New(fault.Config, "names: %w", err)
 			}
-			if f.request.Names = names; len(names) == 0 {
+			f.request.Names = names
+			if len(names) == 0 {
 				return fault.New(fault.Config, "no validator is named")
 			}
 			return o.runAddCandidate(cmd, f)
@@ -60,8 +61,9 @@ If an apply has reverted its edits, repeat it too: it restores them, also for a 
 	set.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	set.BoolVar(&f.dryRun, "dry-run", false, "print the plan and stop, without taking the lock or changing anything")
 	set.BoolVar(&f.allowPause, "allow-pause", false, "accept that the roll pauses the chain, as it does with up to three validators")
-	set.DurationVar(&f.lockWait, "lock-wait", 10*time.Minute, "how long to wait while another run holds the lock; 0s fails immediately with exit code 3")
-	f.runner.flag(cmd)
+	set.DurationVar(&f.lockWait, "lock-wait", 10*time.Minute,
+		"how long to wait while another run holds the lock; 0s fails immediately with exit code 3")
+	f.runner.addTo(cmd)
 	f.output = addOutputFlag(cmd)
 	return cmd
 }
@@ -139,7 +141,13 @@ type candidateResult struct {
 }
 
 func newCandidateResult(to remedy.Caller, p *candidate.Plan, dryRun bool) candidateResult {
-	r := candidateResult{Changes: orEmpty(p.Changes), Roll: p.Roll, Candidates: []genesis.Node{}, Remaining: []string{}, needsScaleUp: p.NeedsScaleUp()}
+	r := candidateResult{
+		Changes:      orEmpty(p.Changes),
+		Roll:         p.Roll,
+		Candidates:   []genesis.Node{},
+		Remaining:    []string{},
+		needsScaleUp: p.NeedsScaleUp(),
+	}
 	for _, task := range p.Remaining {
 		r.Remaining = append(r.Remaining, to.Render(task))
 	}

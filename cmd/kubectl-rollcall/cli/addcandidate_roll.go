@@ -17,16 +17,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// repairDelay is how long add-candidate waits for the watcher's roll. It exceeds the watcher's default resync period.
+// repairDelay is how long add-candidate waits for Rollcall's watcher to start a roll (a rolling restart) as a drift
+// repair. It exceeds the watcher's default resync period.
 const repairDelay = 30 * time.Second
 
-// rollForCandidates deploys the pod template that add-candidate has edited under the lock with a token.
+// rollForCandidates restarts the validators with the pod template that add-candidate has edited. token is the
+// fencing token of the lock that was held during the edit.
 func (o *options) rollForCandidates(cmd *cobra.Command, f candidateFlags, token int64) error {
 	t, err := o.namedTarget(cmd, operation.Roll, nil)
 	if err != nil {
 		return err
 	}
-	// A second roll would make the watcher's fail on the lock, or restart every validator again.
+	// If the watcher starts a roll too, a second roll would make it fail on the lock, or restart every validator again.
 	if t.network.Spec.Drift.Rolls() {
 		if followed, err := o.followRepair(cmd, t, token, f.lockWait); followed {
 			return err
@@ -38,8 +40,8 @@ func (o *options) rollForCandidates(cmd *cobra.Command, f candidateFlags, token 
 	})
 }
 
-// followRepair follows the roll that reconcile starts after a token, and returns its result. There may be
-// none: the watcher is optional, and does not pause a chain.
+// followRepair follows the roll that the watcher starts after the edit, and returns its result. followed is false if
+// there is no such roll: the watcher is optional, and it never starts a roll that would pause the chain.
 func (o *options) followRepair(cmd *cobra.Command, t *target, token int64, lockWait time.Duration) (followed bool, _ error) {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	fmt.Fprintf(out, "spec.drift lets reconcile deploy the pod template; waiting up to %s for its roll\n", repairDelay)
@@ -60,7 +62,7 @@ func (o *options) followRepair(cmd *cobra.Command, t *target, token int64, lockW
 	case workflow != nil:
 		t.run = workflow.Run
 		fmt.Fprintf(out, "%s: %s\n", t.run, t.what)
-		return true, t.attend(cmd, workflow.Runner, runs.Watch{StartTimeout: startTimeout}, false)
+		return true, t.followRun(cmd, workflow.Runner, runs.Watch{StartTimeout: startTimeout}, false)
 	case recorded == nil:
 		return false, nil
 	}
@@ -74,14 +76,16 @@ func (o *options) followRepair(cmd *cobra.Command, t *target, token int64, lockW
 	if err != nil {
 		return true, err
 	}
-	// The roll may have been a user's, for only some validators.
+	// A user may have started this roll for only some validators, so check that no pod is outdated.
 	outdated := slices.ContainsFunc(units.Asked(), func(o int) bool { return units.Each[o].Old })
 	return recorded != nil && recorded.Phase == v1alpha1.OperationSucceeded && !outdated, nil
 }
 
-// rollWorkflow returns the Workflow of the roll that reconcile has submitted after a token; nil if there is none.
+// rollWorkflow returns the Workflow of the roll that the watcher has submitted after the given fencing token, or
+// nil.
 func rollWorkflow(name string, token int64, find func(string) (runs.Found, error)) *runs.Found {
-	// Reconcile cannot look up a plugin that holds the lock, so it may have used the next token to test that lock.
+	// The Workflow's name contains a token. The watcher cannot check whether a plugin process still holds the lock, so
+	// it may have consumed the next token in an attempt to acquire that lock.
 	for _, after := range []int64{token, token + 1} {
 		if run, err := find(runs.RepairName(name, after)); err == nil && run.Operation == operation.Roll {
 			return &run
@@ -90,7 +94,7 @@ func rollWorkflow(name string, token int64, find func(string) (runs.Found, error
 	return nil
 }
 
-// rollAfter returns the latest roll that has started after a token; nil if there is none.
+// rollAfter returns the latest recorded roll with a fencing token above the given token, or nil.
 func rollAfter(n *v1alpha1.ValidatorNetwork, token int64) *v1alpha1.Operation {
 	for _, op := range network.Operations(n) {
 		if op.Token > token && op.Type == operation.Roll {

@@ -71,7 +71,7 @@ it has only watched.`,
 			if err != nil {
 				return err
 			}
-			return f.conclude(cmd, p)
+			return f.printAndApply(cmd, p)
 		},
 	}
 	flags := cmd.Flags()
@@ -83,21 +83,26 @@ it has only watched.`,
 	flags.StringSliceVar(&f.Spares, "spare", nil, "node without a stake that may be staked later, in the order of joining (repeatable)")
 	flags.BoolVar(&f.NoFollowers, "no-followers", false, "add no sentry, RPC node or seed, except those that --follower names")
 	flags.StringSliceVar(&f.Followers, "follower", nil, "node without a stake to add as a follower, even if it has another image (repeatable)")
-	flags.BoolVar(&f.PauseRollouts, "pause-rollouts", false, "pause the rollouts of the nodes' StatefulSets, so that only roll deploys a new pod template")
-	flags.StringArrayVar(&f.operatorKeys, "operator-key", nil, "NAME=FILE with a validator's mnemonic or hex key, stored in a Secret that no pod mounts (repeatable)")
+	flags.BoolVar(&f.PauseRollouts, "pause-rollouts", false,
+		"pause the rollouts of the nodes' StatefulSets, so that only roll deploys a new pod template")
+	flags.StringArrayVar(&f.operatorKeys, "operator-key", nil,
+		"NAME=FILE with a validator's mnemonic or hex key, stored in a Secret that no pod mounts (repeatable)")
 	flags.StringVar(&f.Stake, "stake", "", "stake of later validators; by default the smallest self-delegation of the adopted validators")
-	flags.StringArrayVar(&f.chainOptions, "chain-option", nil, "NAME=VALUE of a chain option that nodes do not report, such as coinType=529 (repeatable)")
+	flags.StringArrayVar(&f.chainOptions, "chain-option", nil,
+		"NAME=VALUE of a chain option that nodes do not report, such as coinType=529 (repeatable)")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print what was found, and apply nothing")
 	f.output = addOutputFlag(cmd)
 	return cmd
 }
 
-// adoptionClients connects to the selected cluster, and to the members if there are any.
+// adoptionClients connects to the selected cluster and, for a network in several clusters, to each member cluster.
 func (o *options) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.Clients, error) {
 	for i, name := range clusters {
-		if clusters[i] = strings.TrimSpace(name); clusters[i] == "" || slices.Contains(clusters[:i], clusters[i]) {
-			return nil, fault.New(fault.Config, "--clusters has an empty or repeated name").Hint("name each member's context once, as in --clusters east,west,north")
+		clusters[i] = strings.TrimSpace(name)
+		if clusters[i] == "" || slices.Contains(clusters[:i], clusters[i]) {
+			return nil, fault.New(fault.Config, "--clusters has an empty or repeated name").
+				Hint("name each member's context once, as in --clusters east,west,north")
 		}
 	}
 	s, err := o.connect(cmd, "")
@@ -114,17 +119,21 @@ func (o *options) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.
 	return contexts.Verified(cmd.Context(), clusters)
 }
 
-// inspectCRDs notes what the clusters can store. If that is unknown, the API server's strict validation
-// still keeps a field from being dropped.
+// inspectCRDs records in the options whether the clusters' CRDs are missing or outdated. It ignores errors, because
+// the API server's strict validation still rejects a field that it cannot store.
 func (f *adoptFlags) inspectCRDs(ctx context.Context, c *kube.Clients) {
 	clusters := f.Clusters
 	if len(clusters) == 0 {
 		clusters = []string{""}
 	}
 	for _, cluster := range clusters {
-		if missing, _ := crds.Missing(c.In(cluster)); f.dryRun && slices.Contains(missing, v1alpha1.NetworkResource.Resource) {
+		missing, _ := crds.Missing(c.In(cluster))
+		if f.dryRun && slices.Contains(missing, v1alpha1.NetworkResource.Resource) {
 			f.WithoutCRDs = append(f.WithoutCRDs, cluster)
-		} else if unknown, _ := crds.UnknownFields(ctx, c.In(cluster)); slices.Contains(unknown, "ValidatorNetwork.spec.workload.followers") {
+			continue
+		}
+		unknown, _ := crds.UnknownFields(ctx, c.In(cluster))
+		if slices.Contains(unknown, "ValidatorNetwork.spec.workload.followers") {
 			f.OlderCRDs = true
 		}
 	}
@@ -133,9 +142,13 @@ func (f *adoptFlags) inspectCRDs(ctx context.Context, c *kube.Clients) {
 // parse fills the options from the flags' text.
 func (f *adoptFlags) parse() (err error) {
 	if f.Selector, err = labels.Parse(f.selector); err != nil {
-		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).Hint("use the form app.kubernetes.io/name=pocketd")
+		return fault.New(fault.Config, "--selector is not a label selector").Because("%w", err).
+			Hint("use the form app.kubernetes.io/name=pocketd")
 	}
-	f.RPCPort, f.Stake, f.ChainOptions, f.OperatorKeys = int32(f.rpcPort), strings.TrimSpace(f.Stake), map[string]string{}, map[string]keys.Secret{}
+	f.RPCPort = int32(f.rpcPort)
+	f.Stake = strings.TrimSpace(f.Stake)
+	f.ChainOptions = map[string]string{}
+	f.OperatorKeys = map[string]keys.Secret{}
 	for _, names := range [][]string{f.Spares, f.Followers} {
 		for i, name := range names {
 			names[i] = strings.ToLower(strings.TrimSpace(name))
@@ -144,21 +157,25 @@ func (f *adoptFlags) parse() (err error) {
 	for _, text := range f.chainOptions {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
-			return fault.New(fault.Config, "--chain-option %+q is not NAME=VALUE", fault.Clip(text, 80)).Hint("docs/reference/chains.md lists the options")
+			return fault.New(fault.Config, "--chain-option %+q is not NAME=VALUE", fault.Clip(text, 80)).
+				Hint("docs/reference/chains.md lists the options")
 		}
 		f.ChainOptions[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}
 	for _, text := range f.operatorKeys {
 		// No error quotes the value: the user may have typed the key itself.
 		name, path, ok := strings.Cut(text, "=")
-		if name = strings.ToLower(strings.TrimSpace(name)); !ok || name == "" {
-			return fault.New(fault.Config, "--operator-key is not NAME=FILE").Hint("save the key in a file, and add for example --operator-key erin=erin.mnemonic")
+		name = strings.ToLower(strings.TrimSpace(name))
+		if !ok || name == "" {
+			return fault.New(fault.Config, "--operator-key is not NAME=FILE").
+				Hint("save the key in a file, and add for example --operator-key erin=erin.mnemonic")
 		}
 		if f.OperatorKeys[name] != nil {
 			return fault.New(fault.Config, "--operator-key names %s twice", name).Hint("give each validator one key")
 		}
 		if f.OperatorKeys[name], err = readOperatorKey(path); err != nil {
-			return fault.New(fault.Config, "cannot use the file of --operator-key %s", name).Because("%w", err).Hint("save only the mnemonic, or the private key in hex, in that file")
+			return fault.New(fault.Config, "cannot use the file of --operator-key %s", name).Because("%w", err).
+				Hint("save only the mnemonic, or the private key in hex, in that file")
 		}
 	}
 	return nil
@@ -183,8 +200,8 @@ func readOperatorKey(path string) (keys.Secret, error) {
 	return keys.ParseOperator(content)
 }
 
-// conclude prints a proposal, and applies it if the user agrees.
-func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
+// printAndApply prints a proposal, and applies it if the user agrees.
+func (f *adoptFlags) printAndApply(cmd *cobra.Command, p *adopt.Proposal) error {
 	out := cmd.OutOrStdout()
 	if f.output.structured() {
 		out = cmd.ErrOrStderr()
@@ -199,7 +216,8 @@ func (f *adoptFlags) conclude(cmd *cobra.Command, p *adopt.Proposal) error {
 	switch {
 	case len(changes) == 0:
 	case f.dryRun && len(f.operatorKeys) > 0 && f.output.structured():
-		fmt.Fprintln(out, "Dry run: nothing was applied. The manifests omit operator keys; store them by running the command without --dry-run.")
+		fmt.Fprintln(out,
+			"Dry run: nothing was applied. The manifests omit operator keys; store them by running the command without --dry-run.")
 	case f.dryRun:
 		fmt.Fprintln(out, "Dry run: nothing was applied.")
 	default:
@@ -233,7 +251,8 @@ func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) (err error) {
 	}
 	pause := f.PauseRollouts
 	// A script that answers the first question does not expect a second one.
-	if !pause && !f.yes && p.Pauses() != "" && interactive(cmd) {
+	canAsk := !f.yes && interactive(cmd)
+	if !pause && canAsk && p.Pauses() != "" {
 		if pause, err = confirm(cmd, "Also "+p.Pauses()+"?"); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// footnote is a change that operations need, with the reasons of all nodes that need it.
+// footnote is a note below the table of operations. It has one fix, and the reasons why nodes need that fix.
 type footnote struct {
 	fix     remedy.Advice
 	reasons []finding
@@ -19,14 +19,16 @@ type footnote struct {
 
 type footnotes []footnote
 
-// mark returns the reference to the footnote of a fix; empty without a reason.
+// mark adds a reason to the footnote of a fix, and returns the footnote's reference, such as " [1]". It returns an
+// empty string if reason is empty.
 func (all *footnotes) mark(reason string, fix remedy.Advice) string {
 	if reason == "" {
 		return ""
 	}
 	i := slices.IndexFunc(*all, func(f footnote) bool { return f.fix == fix })
 	if i < 0 {
-		i, *all = len(*all), append(*all, footnote{fix: fix})
+		i = len(*all)
+		*all = append(*all, footnote{fix: fix})
 	}
 	(*all)[i].reasons = append((*all)[i].reasons, finding{message: reason})
 	return fmt.Sprintf(" [%d]", i+1)

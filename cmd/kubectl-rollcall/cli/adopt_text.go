@@ -25,12 +25,16 @@ func writeAdoption(w io.Writer, to remedy.Caller, p *adopt.Proposal, changes []s
 	if adapters.Stakeless(spec.Chain) {
 		stake = "none; the validator set does not come from x/staking, so Rollcall sends no transaction"
 	}
-	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s\n\n", spec.Chain.ChainID, p.Height, strings.Join(options, " "), stake)
+	fmt.Fprintf(w, "Chain:    %q at height %d\nOptions:  %s\nStake:    %s\n\n",
+		spec.Chain.ChainID, p.Height, strings.Join(options, " "), stake)
 
 	t := newTable(w)
-	fmt.Fprintln(t, "NAME"+column(spec.Clusters != nil, "CLUSTER")+"\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
+	heading := "NAME" + column(spec.Clusters != nil, "CLUSTER")
+	fmt.Fprintln(t, heading+"\tROLE\tWORKLOAD\tADDRESS\tCONSENSUS KEY\tSTATE\tPOWER\tOPERATOR\tROLLCALL CAN")
 	for _, v := range p.Nodes {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n", v.Name+column(spec.Clusters != nil, v.Cluster), v.Role, v.Workload, v.Address, cmp.Or(v.Key, "-"), v.State, v.Power, cmp.Or(v.Operator, "-"), abilities(v))
+		name := v.Name + column(spec.Clusters != nil, v.Cluster)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%.8s\t%s\t%s\t%d\t%s\t%s\n",
+			name, v.Role, v.Workload, v.Address, cmp.Or(v.Key, "-"), v.State, v.Power, cmp.Or(v.Operator, "-"), abilities(v))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -66,19 +70,21 @@ func writeHazards(w io.Writer, to remedy.Caller, hazards []adopt.Hazard) {
 	}
 }
 
-// adoptionNotes explains the nodes that are left out, and the candidates.
+// adoptionNotes returns notes on the nodes that are not adopted, and on the candidates (nodes that may be staked
+// later).
 func adoptionNotes(p *adopt.Proposal) (notes []string) {
 	spec := p.Network.Spec
 	var perNode []finding
 	note := func(format string, args ...any) {
 		perNode = append(perNode, finding{message: fmt.Sprintf(format, args...)})
 	}
+	needsOperatorKeys := !spec.Keys.Offline && !adapters.Stakeless(spec.Chain)
 	for _, v := range p.Nodes {
 		switch {
-		case strings.Contains(v.Name, "@"): // it has a managed node's name, so it cannot be a spare
+		case strings.Contains(v.Name, "@"): // its name collides with that of a managed node, so it cannot become a candidate
 		case v.Role == adopt.Ignored:
 			note("%s has no stake. To make it a candidate, add: --spare %[1]s", v.Name)
-		case v.Role == adopt.Spare && v.Account == "" && !spec.Keys.Offline && !adapters.Stakeless(spec.Chain):
+		case v.Role == adopt.Spare && v.Account == "" && needsOperatorKeys:
 			note("%s can be staked only with its operator key. Now or later, add: --operator-key %[1]s=FILE", v.Name)
 		case v.Operator == "" && v.Account != "":
 			note("%s would be staked from account %s.", v.Name, v.Account)

@@ -9,16 +9,19 @@ import (
 )
 
 const (
-	// startTimeout is how long a Workflow may wait for a controller before it is withdrawn.
+	// startTimeout is how long a Workflow may wait for an Argo controller before the plugin withdraws it.
 	startTimeout = time.Minute
-	// statusPoll matters only if the run's log is unavailable: its last line triggers a check too.
+	// statusPoll is how often the ValidatorNetwork's status is checked. The last line of the run's log also triggers a
+	// check, so this interval matters only if the log is unavailable.
 	statusPoll = 2 * time.Second
 )
 
-// await waits until a run has ended. early is true if the ValidatorNetwork's status has shown its
-// success, which the kubelet and the controller report several seconds later. A failure always
-// waits for the controller, which alone knows whether it retries the run.
-func (t *target) await(ctx context.Context, by runs.Runner, watch runs.Watch, logs *follower, dryRun bool) (end runs.Outcome, early bool, err error) {
+// await waits until a run (the Workflow or Job of an operation) has ended. early is true if the ValidatorNetwork's
+// status showed the success first; the kubelet and the controller report it several seconds later. A failure is
+// never reported early, because the controller may still retry the run.
+func (t *target) await(
+	ctx context.Context, runner runs.Runner, watch runs.Watch, logs *logFollower, dryRun bool,
+) (outcome runs.Outcome, early bool, err error) {
 	run := t.run
 	following, stop := context.WithCancel(ctx)
 	defer stop()
@@ -29,12 +32,13 @@ func (t *target) await(ctx context.Context, by runs.Runner, watch runs.Watch, lo
 			stop()
 		})
 	}
-	end, err = by.Follow(following, run, watch)
+	outcome, err = runner.Follow(following, run, watch)
 	stop()
-	if status.Wait(); early {
+	status.Wait()
+	if early {
 		return runs.Outcome{Succeeded: true, UID: run.UID}, true, nil
 	}
-	return end, false, err
+	return outcome, false, err
 }
 
 // awaitSuccess returns true once the run has succeeded, and false when ctx ends.
@@ -65,10 +69,15 @@ func (t *target) succeeded(ctx context.Context, run runs.Run) bool {
 	if err != nil {
 		return false
 	}
-	if standing, err := l.Look(ctx); err != nil || standing.Info.Held && standing.Info.Holder.Run.UID == run.UID {
+	standing, err := l.Look(ctx)
+	if err != nil {
 		return false
 	}
-	// With an older image, a retry may have replaced the record and released the lock meanwhile.
+	if standing.Info.Held && standing.Info.Holder.Run.UID == run.UID {
+		return false
+	}
+	// Read the status again. With an older Rollcall image, a retry may have overwritten the operation's entry and
+	// released the lock since the first read.
 	n, err = s.Store.Get(ctx)
 	return err == nil && runs.Succeeded(n, run.UID, operation) != nil
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/restorestate"
 )
 
-// place makes a flag of a backup.Place.
-func place(text string) (p backup.Place, err error) {
-	if err = p.UnmarshalText([]byte(text)); err != nil {
+// parsePlace parses the location of a backup from a flag or an argument.
+func parsePlace(text string) (place backup.Place, err error) {
+	if err = place.UnmarshalText([]byte(text)); err != nil {
 		err = fault.New(fault.Config, "%q %w", text, err)
 	}
-	return p, err
+	return place, err
 }
 
 func (o *options) backup() *cobra.Command {
@@ -33,15 +33,15 @@ func (o *options) backup() *cobra.Command {
   kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, err := place(to)
+			place, err := parsePlace(to)
 			if err != nil {
 				return err
 			}
-			d, _, err := o.find(cmd, "")
+			s, _, err := o.find(cmd, "")
 			if err != nil {
 				return err
 			}
-			res, err := backupstate.Step.With(backupstate.Config{To: p, Recipients: strings.Join(recipients, ",")}).In(cmd.Context(), d)
+			res, err := backupstate.Step.With(backupstate.Config{To: place, Recipients: strings.Join(recipients, ",")}).In(cmd.Context(), s)
 			if err == nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), res.Message)
 			}
@@ -49,7 +49,8 @@ func (o *options) backup() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "-", "destination: - for standard output, a file, or configmap/NAME")
-	cmd.Flags().StringArrayVar(&recipients, "recipient", nil, "age public key; includes the validators' keys, encrypted for this recipient (repeatable)")
+	cmd.Flags().StringArrayVar(&recipients, "recipient", nil,
+		"age public key; includes the validators' keys, encrypted for this recipient (repeatable)")
 	return cmd
 }
 
@@ -66,21 +67,22 @@ func (o *options) restore() *cobra.Command {
   kubectl rollcall restore demo.yaml --identity key.txt   # also restore missing keys`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := place(args[0])
+			place, err := parsePlace(args[0])
 			if err != nil {
 				return err
 			}
-			if p == "-" && !yes && !dryRun {
-				return fault.New(fault.Config, "cannot ask for confirmation when the backup is read from standard input").Hint("add --yes or --dry-run")
+			if place == "-" && !yes && !dryRun {
+				return fault.New(fault.Config, "cannot ask for confirmation when the backup is read from standard input").
+					Hint("add --yes or --dry-run")
 			}
-			d, err := o.connect(cmd, "")
+			s, err := o.connect(cmd, "")
 			if err != nil {
 				return err
 			}
-			d.Common.DryRun = dryRun
-			c := restorestate.Config{Common: d.Common, From: p, IdentityFile: identity, LockWait: wait}
+			s.Common.DryRun = dryRun
+			c := restorestate.Config{Common: s.Common, From: place, IdentityFile: identity, LockWait: wait}
 			var differences strings.Builder
-			res, err := restorestate.Restore(cmd.Context(), d, c, io.MultiWriter(&differences, output.progress(cmd)), func() (bool, error) {
+			res, err := restorestate.Restore(cmd.Context(), s, c, io.MultiWriter(&differences, output.progress(cmd)), func() (bool, error) {
 				if yes {
 					return true, nil
 				}

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// boardPort stays the same, so that a tab of yesterday goes on.
+// boardPort is the default port. It is fixed, so that an open browser tab reconnects when the command is restarted.
 const boardPort = 7655
 
 func (o *options) board() *cobra.Command {
@@ -34,20 +34,20 @@ The dashboard has no authentication: every user of this host can open it. It sho
 names of validators and users, and the reasons given for operations.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, n, err := o.read(cmd)
+			s, n, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			l, err := listenForBoard(cmd.Context(), port, cmd.Flags().Changed("port"), cmd.ErrOrStderr())
+			listener, err := listenForBoard(cmd.Context(), port, cmd.Flags().Changed("port"), cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			address := "http://" + l.Addr().String()
+			address := "http://" + listener.Addr().String()
 			fmt.Fprintf(cmd.OutOrStdout(), "The board of %s/%s is at %s until Ctrl-C\n", n.Namespace, n.Name, address)
 			if open {
-				browse(address)
+				openBrowser(address)
 			}
-			return boardOf(cmd, d, n).Serve(cmd.Context(), l)
+			return boardOf(cmd, s, n).Serve(cmd.Context(), listener)
 		},
 	}
 	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; without this flag, a free port is used if the default is in use")
@@ -55,31 +55,32 @@ names of validators and users, and the reasons given for operations.`,
 	return cmd
 }
 
-// boardOf is the board of a network, as a person's process sees it.
-func boardOf(cmd *cobra.Command, d *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
-	quiet := *d
-	quiet.LogTo(slog.New(slog.DiscardHandler)) // the board says itself what matters
+// boardOf returns a board that reads a network from outside the cluster, with the user's credentials.
+func boardOf(cmd *cobra.Command, s *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
+	quiet := *s
+	quiet.LogTo(slog.New(slog.DiscardHandler)) // the page shows the errors that matter
 	return board.New(board.Outside(&quiet), n, board.Options{Caller: callerOf(cmd)})
 }
 
-// listenForBoard takes the port or, if nobody asked for just that one, any that is free.
-func listenForBoard(ctx context.Context, port int, asked bool, log io.Writer) (net.Listener, error) {
-	on := func(port int) (net.Listener, error) {
+// listenForBoard listens on a loopback port. If that fails and the user has not set --port, it uses any free port.
+func listenForBoard(ctx context.Context, port int, explicit bool, log io.Writer) (net.Listener, error) {
+	listen := func(port int) (net.Listener, error) {
 		return new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	}
-	l, err := on(port)
-	if err != nil && !asked { // the error for a port in use differs between systems
+	listener, err := listen(port)
+	if err != nil && !explicit { // the error for a port in use differs between systems
 		fmt.Fprintf(log, "port %d is in use, possibly by another board; using a free port\n", port)
-		l, err = on(0)
+		listener, err = listen(0)
 	}
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot serve the board").Wrap(err).Hint("choose another --port, or omit the flag")
 	}
-	return l, nil
+	return listener, nil
 }
 
-// browse opens an address in the person's browser. Without one, the address was printed.
-func browse(address string) {
+// openBrowser opens an address in the user's browser. It ignores failures, because the address has already been
+// printed.
+func openBrowser(address string) {
 	command := []string{"xdg-open"}
 	switch runtime.GOOS {
 	case "darwin":
@@ -91,7 +92,7 @@ func browse(address string) {
 			return
 		}
 	}
-	c := exec.Command(command[0], append(command[1:], address)...) //nolint:noctx // the browser stays when the board ends
+	c := exec.Command(command[0], append(command[1:], address)...) //nolint:noctx // the browser must outlive this command
 	if c.Start() == nil {
 		go func() { _ = c.Wait() }()
 	}

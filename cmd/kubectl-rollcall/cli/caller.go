@@ -14,13 +14,19 @@ import (
 func callerOf(cmd *cobra.Command) remedy.Caller {
 	flags := cmd.Root().PersistentFlags()
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
-	to := remedy.Caller{Via: remedy.ViaPlugin, Kubeconfig: value("kubeconfig"), Context: value("context"), Namespace: value("namespace"), Network: value("network")}
+	caller := remedy.Caller{
+		Via:        remedy.ViaPlugin,
+		Kubeconfig: value("kubeconfig"),
+		Context:    value("context"),
+		Namespace:  value("namespace"),
+		Network:    value("network"),
+	}
 	add := func(name, value string) {
 		if value != "" {
-			to.Flags = append(to.Flags, "--"+name, value)
+			caller.Flags = append(caller.Flags, "--"+name, value)
 		}
 	}
-	to.Server = withoutUser(value("server"))
+	caller.Server = withoutUser(value("server"))
 	for _, name := range []string{"cluster", "user", "as"} {
 		add(name, value(name))
 	}
@@ -29,14 +35,15 @@ func callerOf(cmd *cobra.Command) remedy.Caller {
 			add("as-group", group)
 		}
 	}
-	return to
+	return caller
 }
 
-// applierOf is callerOf for a command that prints a manifest, which has its own namespace and network.
+// applierOf is callerOf without the namespace and the network. A command that prints a manifest uses it, because the
+// manifest specifies both.
 func applierOf(cmd *cobra.Command) remedy.Caller {
-	to := callerOf(cmd)
-	to.Namespace, to.Network = "", ""
-	return to
+	caller := callerOf(cmd)
+	caller.Namespace, caller.Network = "", ""
+	return caller
 }
 
 // withoutUser removes the credentials from a server's address, which may lack its scheme.

@@ -18,7 +18,7 @@ import (
 )
 
 func (o *options) checkProfile() *cobra.Command {
-	var own, node string
+	var profileFile, node string
 	cmd := &cobra.Command{
 		Use:   "check [CHAIN]",
 		Short: "Compare a profile, or the network's chain options, with a running node",
@@ -32,58 +32,60 @@ with these options would fail.`,
 		ValidArgsFunction: completeArgs(profileNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c := comparison{node: chain.Endpoint(node)}
-			if own != "" || len(args) > 0 {
-				p, err := chosen(append(args, "")[0], own)
+			if profileFile != "" || len(args) > 0 {
+				p, err := loadProfile(append(args, "")[0], profileFile)
 				if err != nil {
 					return err
 				}
-				c.describe(p)
+				c.useProfile(p)
 			}
 			if c.title == "" || node == "" {
-				if err := o.ofNetwork(cmd, &c); err != nil {
+				if err := o.fillFromNetwork(cmd, &c); err != nil {
 					return err
 				}
 			}
 			return c.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVar(&own, "profile", "", "profile file to use instead of CHAIN")
+	cmd.Flags().StringVar(&profileFile, "profile", "", "profile file to use instead of CHAIN")
 	cmd.Flags().StringVar(&node, "node", "", "RPC URL of a node; defaults to the network's own nodes")
 	return cmd
 }
 
-// comparison is what is compared with whom.
+// comparison compares the configured options of a chain with what a node reports.
 type comparison struct {
-	title   string // of the options
-	options map[string]string
-	known   cosmos.Described
-	node    chain.Endpoint
-	way     []comet.Option // to the node
+	title         string // the heading of the column with the configured values
+	options       map[string]string
+	described     cosmos.Described
+	node          chain.Endpoint
+	clientOptions []comet.Option // the client options that reach the node
 }
 
-// describe takes what a profile says.
-func (c *comparison) describe(p profile.Profile) {
+// useProfile sets the configured values from a profile.
+func (c *comparison) useProfile(p profile.Profile) {
 	c.title, c.options = "PROFILE", p.Options
-	c.known = cosmos.Described{Program: p.Binary, Keys: []string{p.KeyAlgorithm}}
+	c.described = cosmos.Described{Program: p.Binary, Keys: []string{p.KeyAlgorithm}}
 	if p.AlsoAccepts != "" {
-		c.known.Keys = append(c.known.Keys, p.AlsoAccepts)
+		c.described.Keys = append(c.described.Keys, p.AlsoAccepts)
 	}
-	c.known.Pause, _ = time.ParseDuration(p.TimeoutCommit) // one of a user's own may be none
+	c.described.Pause, _ = time.ParseDuration(p.TimeoutCommit) // a custom profile may omit it
 }
 
-// ofNetwork fills what is left out from the namespace's network.
-func (o *options) ofNetwork(cmd *cobra.Command, c *comparison) error {
-	d, n, err := o.read(cmd)
+// fillFromNetwork takes the options and the node from the ValidatorNetwork, unless the command line has specified
+// them.
+func (o *options) fillFromNetwork(cmd *cobra.Command, c *comparison) error {
+	s, n, err := o.read(cmd)
 	if err != nil {
 		return err
 	}
-	d.Way = census.NewPodProxy(d.Clients, n)
-	if err := d.Use(n); err != nil {
+	s.Way = census.NewPodProxy(s.Clients, n)
+	if err := s.Use(n); err != nil {
 		return err
 	}
-	a, ok := d.Adapter.(*cosmos.Adapter)
+	adapter, ok := s.Adapter.(*cosmos.Adapter)
 	if !ok {
-		return fault.New(fault.Config, "profile check supports only the cosmos adapter, but network %s uses %s", n.Name, n.Spec.Chain.Adapter)
+		return fault.New(fault.Config, "profile check supports only the cosmos adapter, but network %s uses %s",
+			n.Name, n.Spec.Chain.Adapter)
 	}
 	if c.title == "" {
 		c.title, c.options = "NETWORK", n.Spec.Chain.Options
@@ -91,27 +93,27 @@ func (o *options) ofNetwork(cmd *cobra.Command, c *comparison) error {
 	if c.node != "" {
 		return nil
 	}
-	c.way = []comet.Option{comet.Through(d.Way)}
-	return a.Ask(cmd.Context(), func(e chain.Endpoint, _ chain.Node) error {
+	c.clientOptions = []comet.Option{comet.Through(s.Way)}
+	return adapter.Ask(cmd.Context(), func(e chain.Endpoint, _ chain.Node) error {
 		c.node = e
 		return nil
 	})
 }
 
 func (c *comparison) run(ctx context.Context, out io.Writer) error {
-	is, err := comet.New(c.way...).Status(ctx, c.node)
+	status, err := comet.New(c.clientOptions...).Status(ctx, c.node)
 	if err != nil {
 		return err
 	}
-	a, err := cosmos.New(c.options, is.ChainID, []chain.Endpoint{c.node}, c.way...)
+	adapter, err := cosmos.New(c.options, status.ChainID, []chain.Endpoint{c.node}, c.clientOptions...)
 	if err != nil {
 		return err
 	}
-	facts, err := a.Compare(ctx, c.known)
+	facts, err := adapter.Compare(ctx, c.described)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s, a node of chain %s at height %d\n\n", c.node, is.ChainID, is.Height)
+	fmt.Fprintf(out, "%s, a node of chain %s at height %d\n\n", c.node, status.ChainID, status.Height)
 	t := newTable(out)
 	fmt.Fprintf(t, "FACT\t%s\tNODE\t\n", c.title)
 	for _, f := range facts {
@@ -125,8 +127,8 @@ func (c *comparison) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(out, "\nNodes do not report coinType or their start command. Each network sets its own block interval.")
-	if wrong := cosmos.Mismatches(facts); wrong != "" {
-		return fault.New(fault.Config, "the options do not match the node at %s", c.node).Because("%s", wrong)
+	if mismatches := cosmos.Mismatches(facts); mismatches != "" {
+		return fault.New(fault.Config, "the options do not match the node at %s", c.node).Because("%s", mismatches)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
-// options are what every command shares.
+// options has the global flags.
 type options struct {
 	flags   *genericclioptions.ConfigFlags
 	network string
@@ -57,7 +57,7 @@ func Command() *cobra.Command {
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
 	explainArgErrors(root)
-	addressErrors(root)
+	attachCallerToErrors(root)
 	return root
 }
 
@@ -82,20 +82,20 @@ func (o *options) addGlobalFlags(root *cobra.Command) {
 	completeFlag(root, "network", completeValue(o.networks))
 }
 
-// find connects, and reads the network from its clusters.
+// find connects to the cluster, and reads the ValidatorNetwork. reason is recorded if the command takes the lock.
 func (o *options) find(cmd *cobra.Command, reason string) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
-	d, err := o.connect(cmd, reason)
+	s, err := o.connect(cmd, reason)
 	if err == nil {
-		err = d.Find(cmd.Context())
+		err = s.Find(cmd.Context())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	n, err := d.Discover(cmd.Context())
-	return d, n, err
+	n, err := s.Discover(cmd.Context())
+	return s, n, err
 }
 
-// connect with the flags' cluster and namespace.
+// connect returns a session for the cluster and the namespace that the flags select.
 func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, error) {
 	loader := o.flags.ToRawKubeConfigLoader()
 	config, err := loader.ClientConfig()
@@ -111,17 +111,17 @@ func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, err
 	}
 	c := &step.Common{
 		Network: o.network, Namespace: ns, Reason: reason, RunUID: string(uuid.NewUUID()),
-		// As the steps have it; only a network with spec.clusters needs them.
+		// The steps read the same variables. Only a network with spec.clusters needs them.
 		Cluster: os.Getenv(step.Prefix + "_CLUSTER"), ClustersKubeconfig: os.Getenv(step.Prefix + "_CLUSTERS_KUBECONFIG"),
 	}
-	s, err := step.Connect(cmd.Name(), *c, config, ns, slog.New(&notices{out: cmd.ErrOrStderr(), caller: callerOf(cmd)}))
+	s, err := step.Connect(cmd.Name(), *c, config, ns, slog.New(&noticeHandler{out: cmd.ErrOrStderr(), caller: callerOf(cmd)}))
 	if err == nil && c.ClustersKubeconfig == "" {
 		s.Reach = o.contexts(s).Reach
 	}
 	return s, err
 }
 
-// read connects and reads the network, without taking the lock.
+// read is find for a command that has no reason to record. It does not take the lock.
 func (o *options) read(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	return o.find(cmd, "")
 }

@@ -58,14 +58,15 @@ is no longer valid. To revoke a token, delete the ServiceAccount first.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&a.Server, "server", "", "`URL` at which the pods of all members reach the API server; by default the stored one, or the context's")
+	flags.StringVar(&a.Server, "server", "",
+		"`URL` at which the pods of all members reach the API server; by default the stored one, or the context's")
 	flags.StringVar(&a.TLSServerName, "tls-server-name", "", "name in the API server's certificate, if it lacks the host of --server")
 	flags.StringSliceVar(&a.Skip, "skip", nil, "member that is down, and does not get the credentials (repeatable)")
 	completeFlag(cmd, "skip", completeValue(o.contextNames))
 	return cmd
 }
 
-// contexts returns the user's connections to other clusters than the session's.
+// contexts returns the user's kubeconfig contexts, through which the plugin reaches other member clusters.
 func (o *options) contexts(s *step.Session) members.Contexts {
 	raw, _ := o.flags.ToRawKubeConfigLoader().RawConfig() // the session has loaded it
 	return members.Contexts{
@@ -74,13 +75,14 @@ func (o *options) contexts(s *step.Session) members.Contexts {
 	}
 }
 
-// memberContexts is contexts, unless ROLLCALL_CLUSTERS_KUBECONFIG names a file with the members' contexts.
+// memberContexts is like contexts, but uses the kubeconfig in ROLLCALL_CLUSTERS_KUBECONFIG if that variable is set.
 func (o *options) memberContexts(s *step.Session) (members.Contexts, error) {
 	c := o.contexts(s)
 	if file := s.Common.ClustersKubeconfig; file != "" {
 		raw, err := (&clientcmd.ClientConfigLoadingRules{ExplicitPath: file}).Load()
 		if err != nil {
-			return c, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).Hint("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
+			return c, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).
+				Hint("correct or unset ROLLCALL_CLUSTERS_KUBECONFIG")
 		}
 		c.Kubeconfig = *raw
 	}

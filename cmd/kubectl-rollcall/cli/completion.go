@@ -50,7 +50,8 @@ func completeValue(list lister) cobra.CompletionFunc {
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) }), cobra.ShellCompDirectiveNoFileComp
+		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
+		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
@@ -94,7 +95,8 @@ func (o *options) networks(cmd *cobra.Command) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := s.Clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.Clients.Namespace).List(cmd.Context(), metav1.ListOptions{})
+	list, err := s.Clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.Clients.Namespace).
+		List(cmd.Context(), metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +107,7 @@ func (o *options) networks(cmd *cobra.Command) ([]string, error) {
 	return names, nil
 }
 
-// nodeNames lists the desired validators, and optionally the followers.
+// nodeNames lists the desired validators, and optionally the followers (sentries, RPC nodes and seeds).
 func (o *options) nodeNames(followers bool) lister {
 	return func(cmd *cobra.Command) ([]string, error) {
 		s, n, err := o.readOwnCopy(cmd)
@@ -116,7 +118,8 @@ func (o *options) nodeNames(followers bool) lister {
 		if err != nil {
 			order = roster.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
 		}
-		ordinals, _ := order.First(int(network.Target(n, network.Facts{Runs: n.Status.Validators}))) // too few names are still names
+		desired := network.Target(n, network.Facts{Runs: n.Status.Validators})
+		ordinals, _ := order.First(int(desired)) // if the spec has too few names, complete those that it has
 		if followers {
 			ordinals = slices.Concat(ordinals, order.Followers())
 		}
@@ -140,7 +143,8 @@ func (o *options) memberNames(cmd *cobra.Command) ([]string, error) {
 	return n.Spec.Clusters.Names, nil
 }
 
-// readOwnCopy is read without the user's other contexts, which may be slow or ask for a login.
+// readOwnCopy reads the ValidatorNetwork from the selected cluster only. The contexts of other member clusters may
+// be slow, or prompt for a login.
 func (o *options) readOwnCopy(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	s, err := o.connect(cmd, "")
 	if err == nil {

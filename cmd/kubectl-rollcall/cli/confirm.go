@@ -15,14 +15,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// addYesFlag adds --yes to a command that asks, unless the operation has that parameter itself.
+// addYesFlag adds --yes to a command that asks for confirmation, unless the operation already has that parameter.
 func addYesFlag(cmd *cobra.Command, op operation.Operation) {
 	if op.Command.Confirm != nil && cmd.Flags().Lookup(operation.ParamYes) == nil {
 		cmd.Flags().Bool(operation.ParamYes, false, "do not ask for confirmation")
 	}
 }
 
-// confirmNote explains in a command's help when it asks.
+// confirmNote returns the sentence of a command's help that explains when it asks for confirmation.
 func confirmNote(c *operation.Confirmation) string {
 	subject, flags := "On a terminal, the command", "--yes"
 	if c.Always {
@@ -34,11 +34,14 @@ func confirmNote(c *operation.Confirmation) string {
 	return subject + " asks for confirmation, unless " + flags + " is set."
 }
 
-// confirm asks the question that the table declares for an operation. It adds the answer to values
-// if the run requires it.
+// confirm asks for confirmation if the operation's entry in operation.All requires it. If the operation has the
+// parameter "yes", confirm sets it in values.
 func (t *target) confirm(cmd *cobra.Command, op operation.Operation, values operation.Values) error {
 	c := op.Command.Confirm
-	if c == nil || isDryRun(values) || values[c.Unless] == "true" || !c.Always && !interactive(cmd) {
+	if c == nil || isDryRun(values) || values[c.Unless] == "true" {
+		return nil
+	}
+	if !c.Always && !interactive(cmd) {
 		return nil
 	}
 	if yes, err := cmd.Flags().GetBool(operation.ParamYes); yes || err != nil {
@@ -58,8 +61,8 @@ func (t *target) confirm(cmd *cobra.Command, op operation.Operation, values oper
 	return nil
 }
 
-// confirm asks a question that the user answers with yes. An answer may end without a newline.
-// Standard input without any answer belongs to a script, which gets an error that names --yes.
+// confirm prints a question, and reports whether the user has typed yes. The answer may end without a newline. If
+// standard input is empty, as in a script, the error advises --yes.
 func confirm(cmd *cobra.Command, question string) (bool, error) {
 	out := cmd.ErrOrStderr()
 	fmt.Fprint(out, question, " Type yes to confirm: ")
@@ -82,7 +85,8 @@ func confirm(cmd *cobra.Command, question string) (bool, error) {
 		return false, fault.Wrap(err, "cannot read the confirmation")
 	case err != nil && answer == "":
 		fmt.Fprintln(out)
-		return false, fault.New(fault.Config, "no confirmation on standard input; nothing was changed").Hint("add --yes, or --dry-run to show only the changes")
+		return false, fault.New(fault.Config, "no confirmation on standard input; nothing was changed").
+			Hint("add --yes, or --dry-run to show only the changes")
 	}
 	return strings.EqualFold(answer, "yes"), nil
 }

@@ -41,11 +41,11 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			d, err := o.connect(cmd, "")
+			s, err := o.connect(cmd, "")
 			if err != nil {
 				return err
 			}
-			contexts, err := o.memberContexts(d)
+			contexts, err := o.memberContexts(s)
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 				defer archive.Close()
 			}
 			var result doctorResult
-			for _, check := range doctor.Run(ctx, d, contexts, o.network, account) {
+			for _, check := range doctor.Run(ctx, s, contexts, o.network, account) {
 				result.Checks = append(result.Checks, check.For(callerOf(cmd)))
 			}
 			if ctx.Err() != nil { // the remaining checks have failed for that reason alone
@@ -68,7 +68,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			}
 			if archive != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "collecting the report")
-				if err := archive.Write(ctx, d.Clients, otherMembers(d), result.Checks); err != nil {
+				if err := archive.Write(ctx, s.Clients, otherMembers(s), result.Checks); err != nil {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; review it before you share it\n", reportPath)
@@ -82,7 +82,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 	return cmd
 }
 
-// otherMembers returns the member clusters that a session has joined, without its own.
+// otherMembers returns the names of the network's member clusters, except the session's own cluster.
 func otherMembers(s *step.Session) []string {
 	all, _ := s.Clients.Members() // it fails if there are none
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
@@ -100,7 +100,8 @@ type doctorResult struct {
 func (r doctorResult) err() error {
 	var all, failed []string
 	for _, c := range r.Checks {
-		if all = appendNew(all, c.Name); c.Result == doctor.Failed {
+		all = appendNew(all, c.Name)
+		if c.Result == doctor.Failed {
 			failed = appendNew(failed, c.Name)
 		}
 	}

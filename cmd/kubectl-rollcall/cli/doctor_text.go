@@ -32,7 +32,7 @@ func (r doctorResult) writeText(w io.Writer) error {
 	row := func(check, result, text string) { fmt.Fprintf(&table, "%-*s  %s  %s\n", width, check, result, text) }
 	row("CHECK", padded("RESULT"), "MESSAGE")
 	for _, s := range severities {
-		names, findings := r.with(s.results)
+		names, findings := r.findingsWith(s.results)
 		for _, name := range names {
 			for _, g := range groupFindings(findings[name]) {
 				for _, message := range g.messages {
@@ -48,12 +48,13 @@ func (r doctorResult) writeText(w io.Writer) error {
 	return err
 }
 
-// with returns the names of the checks that have one of the results, and their findings by name.
-func (r doctorResult) with(results []doctor.Result) (names []string, findings map[string][]finding) {
+// findingsWith returns the names of the checks that have one of the results, and their findings by name.
+func (r doctorResult) findingsWith(results []doctor.Result) (names []string, findings map[string][]finding) {
 	findings = map[string][]finding{}
 	for _, c := range r.Checks {
 		if slices.Contains(results, c.Result) {
-			names, findings[c.Name] = appendNew(names, c.Name), append(findings[c.Name], finding{c.Message, c.Fix})
+			names = appendNew(names, c.Name)
+			findings[c.Name] = append(findings[c.Name], finding{c.Message, c.Fix})
 		}
 	}
 	return names, findings

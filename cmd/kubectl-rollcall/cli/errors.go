@@ -17,23 +17,23 @@ import (
 // return their errors and never print them.
 func PrintError(w io.Writer, err error) {
 	to := remedy.Caller{Via: remedy.ViaPlugin}
-	if e, ok := errors.AsType[*callersError](err); ok {
+	if e, ok := errors.AsType[*callerError](err); ok {
 		to = e.caller
 	}
 	fmt.Fprint(w, fault.Describe(err).Text(to))
 }
 
-// callersError is the error of a command, with the flags that its advice must repeat.
-type callersError struct {
+// callerError is a command's error, with the connection flags that the commands in its advice must repeat.
+type callerError struct {
 	error
 	caller remedy.Caller
 }
 
-func (e *callersError) Unwrap() error { return e.error }
+func (e *callerError) Unwrap() error { return e.error }
 
-// addressErrors adds the caller to the errors of cmd and of the commands below it. An operation with
-// structured output also prints its failure as its result.
-func addressErrors(cmd *cobra.Command) {
+// attachCallerToErrors wraps the errors of cmd and its subcommands in a callerError. With JSON or YAML output, a
+// printErr operation also prints its error in that format.
+func attachCallerToErrors(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			out := cmd.OutOrStdout() // an operation redirects it
@@ -41,14 +41,14 @@ func addressErrors(cmd *cobra.Command) {
 			if err == nil {
 				return nil
 			}
-			if failed := printFailure(cmd, out, err); failed != nil {
-				err = errors.Join(err, failed)
+			if printErr := printFailure(cmd, out, err); printErr != nil {
+				err = errors.Join(err, printErr)
 			}
-			return &callersError{err, callerOf(cmd)}
+			return &callerError{err, callerOf(cmd)}
 		}
 	}
 	for _, sub := range cmd.Commands() {
-		addressErrors(sub)
+		attachCallerToErrors(sub)
 	}
 }
 

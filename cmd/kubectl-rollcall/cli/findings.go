@@ -18,39 +18,43 @@ func groupFindings(findings []finding) (groups []findingGroup) {
 	for _, s := range mergeSimilar(findings) {
 		i := slices.IndexFunc(groups, func(g findingGroup) bool { return len(s.fixes) > 0 && slices.Equal(g.fixes, s.fixes) })
 		if i < 0 {
-			i, groups = len(groups), append(groups, findingGroup{fixes: s.fixes})
+			i = len(groups)
+			groups = append(groups, findingGroup{fixes: s.fixes})
 		}
 		groups[i].messages = append(groups[i].messages, s.text())
 	}
 	return groups
 }
 
-// similar is a message that also holds with other names in place of one name.
-type similar struct {
-	message, name string
-	others, fixes []string
+// mergedMessage represents messages that differ only in one name, such as that of a validator.
+type mergedMessage struct {
+	message string   // the first of the messages
+	name    string   // the word of message that varies
+	others  []string // the names in the other messages
+	fixes   []string
 }
 
-func (s *similar) text() string {
+func (s *mergedMessage) text() string {
 	if len(s.others) == 0 {
 		return s.message
 	}
 	return s.message + " (likewise " + strings.Join(s.others, ", ") + ")"
 }
 
-func mergeSimilar(findings []finding) (all []*similar) {
+func mergeSimilar(findings []finding) (all []*mergedMessage) {
 	for _, f := range findings {
-		i := slices.IndexFunc(all, func(s *similar) bool { return s.absorb(f.message) })
+		i := slices.IndexFunc(all, func(s *mergedMessage) bool { return s.absorb(f.message) })
 		if i < 0 {
-			i, all = len(all), append(all, &similar{message: f.message})
+			i = len(all)
+			all = append(all, &mergedMessage{message: f.message})
 		}
 		all[i].fixes = appendNew(all[i].fixes, f.fix)
 	}
 	return all
 }
 
-// absorb adds a message if the replacement of one name turns s.message into it.
-func (s *similar) absorb(message string) bool {
+// absorb merges a message into s if the two are equal or differ only in one name. It reports whether it did.
+func (s *mergedMessage) absorb(message string) bool {
 	words := func(text string) []string {
 		return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(` ,:;()"'`, r) })
 	}
@@ -60,7 +64,8 @@ func (s *similar) absorb(message string) bool {
 	}
 	for i, name := range own {
 		isNumber := name[0] >= '0' && name[0] <= '9'
-		if name != other[i] && !isNumber && (s.name == "" || s.name == name) && replaceName(s.message, name, other[i]) == message {
+		mayVary := !isNumber && (s.name == "" || s.name == name)
+		if name != other[i] && mayVary && replaceName(s.message, name, other[i]) == message {
 			s.name, s.others = name, appendNew(s.others, other[i])
 			return true
 		}

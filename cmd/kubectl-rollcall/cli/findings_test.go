@@ -41,7 +41,7 @@ func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
 	}
 	check := doctor.Consensus(n, c, []int{0, 1})
 	for view, text := range map[string]string{
-		"status":  statusText(t, picture{Network: n, census: c}),
+		"status":  statusText(t, statusView{Network: n, census: c}),
 		"doctor":  check.Message + check.Fix,
 		"board":   fmt.Sprint(board.Of(n, c, nil).Advice),
 		"Drifted": drift.Find(n, c, drift.Options{}).Summary(),
@@ -55,5 +55,5 @@ func TestStatusShowsAKeyMismatch(t *testing.T) {
 	n := recorded()
 	c := inZones(n, "a", "b")
 	c.Validators[1].Record.Status, c.Validators[1].SecretKey = chain.Bonded, "OTHER"
-	require.Regexp(t, "Key +validator-1: its Secret holds consensus key OTHER.*\\n +restore the staked key", statusText(t, picture{Network: n, census: c}))
+	require.Regexp(t, "Key +validator-1: its Secret holds consensus key OTHER.*\\n +restore the staked key", statusText(t, statusView{Network: n, census: c}))
 }

@@ -33,18 +33,19 @@ const drainTimeout = 5 * time.Second
 // startPoll is how often a pod or container that is about to start is checked.
 const startPoll = 200 * time.Millisecond
 
-// follower prints the logs of a run's pods in the background.
-type follower struct {
+// logFollower prints the logs of a run's pods in the background. A run is the Workflow or Job of an operation.
+type logFollower struct {
 	*steplog.Printer
-	cancel      context.CancelFunc
-	end         func() // closes ended
-	ended, done chan struct{}
+	cancel context.CancelFunc
+	end    func()        // closes ended
+	ended  chan struct{} // closed when the run has ended
+	done   chan struct{} // closed when all logs are printed
 }
 
 // follow starts to print the logs of the selected pods. The caller must call stop.
-func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector string, out, errOut io.Writer) *follower {
+func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector string, out, errOut io.Writer) *logFollower {
 	ctx, cancel := context.WithCancel(ctx)
-	f := &follower{
+	f := &logFollower{
 		Printer: steplog.NewPrinter(newProgress(out, errOut), to),
 		cancel:  cancel, ended: make(chan struct{}), done: make(chan struct{}),
 	}
@@ -56,9 +57,9 @@ func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector str
 	return f
 }
 
-// awaitRelease waits until the log of a run that has succeeded is printed up to its last step. The
-// log's stream ends only a second later.
-func (f *follower) awaitRelease() {
+// awaitRelease waits until the log of a successful run is printed up to its last step, which releases the lock. That
+// is about a second sooner than the end of the log stream.
+func (f *logFollower) awaitRelease() {
 	f.end()
 	timeout := time.After(drainTimeout)
 	for !f.AfterRelease() {
@@ -74,7 +75,7 @@ func (f *follower) awaitRelease() {
 
 // stop ends the output, and returns the results that were found in the logs. With drain it first
 // prints the rest of the logs.
-func (f *follower) stop(drain bool) steplog.Results {
+func (f *logFollower) stop(drain bool) steplog.Results {
 	defer f.cancel()
 	f.end()
 	if drain {
@@ -88,10 +89,10 @@ func (f *follower) stop(drain bool) steplog.Results {
 }
 
 // waiting prints why a pod of the run does not start.
-func (f *follower) waiting(reason string) { f.Notice("waiting: " + reason) }
+func (f *logFollower) waiting(reason string) { f.Notice("waiting: " + reason) }
 
 // followPods prints the logs of the selected pods, oldest pod first, until the run has ended.
-func (f *follower) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
+func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
 	config := rest.CopyConfig(s.Config)
 	config.Timeout = 0 // it would cut off a followed log
 	client, err := kubernetes.NewForConfig(config)
@@ -100,16 +101,17 @@ func (f *follower) followPods(ctx context.Context, s *step.Session, selector str
 	}
 	pods := client.CoreV1().Pods(s.Clients.Namespace)
 	printed, lastProblem := map[string]bool{}, ""
-	for last := false; ctx.Err() == nil; {
+	for runEnded := false; ctx.Err() == nil; {
 		select {
 		case <-ended: // a pod may have run since the previous poll
-			last = true
+			runEnded = true
 		default:
 		}
 		list, err := pods.List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if err != nil {
 			if ctx.Err() == nil {
-				f.Notice(fmt.Sprint("warning: cannot show the run's progress: ", kube.Explain(err, "list", "pods", s.Clients.Namespace, "")))
+				f.Notice(fmt.Sprint("warning: cannot show the run's progress: ",
+					kube.Explain(err, "list", "pods", s.Clients.Namespace, "")))
 			}
 			return
 		}
@@ -125,11 +127,11 @@ func (f *follower) followPods(ctx context.Context, s *step.Session, selector str
 			}
 		}
 		// A short run can succeed before the kubelet reports that its pod is running.
-		if last && (len(list.Items) == 0 || printed[list.Items[len(list.Items)-1].Name]) {
+		if runEnded && (len(list.Items) == 0 || printed[list.Items[len(list.Items)-1].Name]) {
 			return
 		}
 		pause, wake := time.Second, ended
-		if last {
+		if runEnded {
 			pause, wake = startPoll, nil
 		}
 		select {
@@ -144,12 +146,14 @@ func (f *follower) followPods(ctx context.Context, s *step.Session, selector str
 const argoNodeName = "workflows.argoproj.io/node-name"
 
 // followPod prints the logs of a pod's containers in their order, which is that of the steps.
-func (f *follower) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
+func (f *logFollower) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
 	if !strings.Contains(pod.Annotations[argoNodeName], ".onExit") {
 		f.BeginAttempt()
 	}
 	for _, c := range pod.Spec.Containers {
-		if c.Name == "wait" || c.Name == "supervisor" || slices.Contains(c.Command, spool.Command) { // Argo's sidecars, and a copy of the logs
+		isArgoSidecar := c.Name == "wait" || c.Name == "supervisor"
+		onlyCopiesLogs := slices.Contains(c.Command, spool.Command)
+		if isArgoSidecar || onlyCopiesLogs {
 			continue
 		}
 		log, err := openLog(ctx, pods, pod, c.Name)
@@ -169,7 +173,8 @@ func (f *follower) followPod(ctx context.Context, pods typedcorev1.PodInterface,
 	}
 }
 
-// printTrial prints where an image was tried, with a warning if that was the fallback node.
+// printTrial prints the Kubernetes node on which a trial pod has tested a new image. It warns if the scheduler did
+// not choose the preferred node, which then has not pulled the image in advance.
 func printTrial(p *steplog.Progress, image string, pod corev1.PodSpec) {
 	p.Println(steplog.Line(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
 	if pod.Affinity == nil || pod.Affinity.NodeAffinity == nil {

@@ -34,7 +34,7 @@ command changes nothing, and also works for a run that has ended and is not dele
 			s.Common.Operation = f.Operation
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", f.Run, f.Operation)
 			t := &target{session: s, network: n, run: f.Run}
-			return t.attend(cmd, f.Runner, runs.Watch{StartTimeout: startTimeout}, f.DryRun)
+			return t.followRun(cmd, f.Runner, runs.Watch{StartTimeout: startTimeout}, f.DryRun)
 		},
 	}
 }

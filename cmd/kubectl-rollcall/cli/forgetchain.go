@@ -82,7 +82,8 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 			return forgetResult{}, fault.New(fault.Refused, "%s was not confirmed; nothing was changed", forget.Operation)
 		}
 	}
-	return forgetResult{p.Changes, p.Warnings, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(p.Next)}, p.Apply(cmd.Context(), s, f.lockWait)
+	result := forgetResult{p.Changes, p.Warnings, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(p.Next)}
+	return result, p.Apply(cmd.Context(), s, f.lockWait)
 }
 
 // forgetResult is the output of forget-chain.

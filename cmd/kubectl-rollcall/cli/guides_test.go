@@ -22,7 +22,7 @@ func TestStatusOfAHaltedChain(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../internal/census/testdata/missing-pods.golden")
 	require.NoError(t, err)
-	p := picture{Network: recorded()}
+	p := statusView{Network: recorded()}
 	p.Network.Status.LastOperation, p.Network.Status.Conditions, p.Network.Status.Roster = nil, nil, nil
 	require.NoError(t, json.Unmarshal(text, &p.diagnosis))
 	golden.Require(t, "status-halted", statusText(t, p))
@@ -44,14 +44,14 @@ func TestStatusOfAJailedValidator(t *testing.T) {
 		n.Status.Roster = append(n.Status.Roster, v1alpha1.RosterEntry{Ordinal: int32(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondBonded, JoinedHeight: 1})
 	}
 	n.Status.Roster[2].LeftHeight = 40
-	golden.Require(t, "status-jailed", statusText(t, picture{Network: n, census: c}))
+	golden.Require(t, "status-jailed", statusText(t, statusView{Network: n, census: c}))
 }
 
 func TestStatusOfAZoneThatTheChainCannotLose(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	var out strings.Builder
-	require.NoError(t, picture{Network: n, census: inZones(n, "a", "b", "c", "d", "a")}.writeDomains(&out))
+	require.NoError(t, statusView{Network: n, census: inZones(n, "a", "b", "c", "d", "a")}.writeDomains(&out))
 	golden.Require(t, "status-zones", out.String())
 }
 

@@ -53,7 +53,7 @@ func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
 	return historyResult{Operations: orEmpty(operations), newest: lastPhase(n)}
 }
 
-// lastPhase is the phase of the last operation for a reader; empty if there is none.
+// lastPhase returns the phase of the last operation for display, or an empty string if there is no operation.
 func lastPhase(n *v1alpha1.ValidatorNetwork) string {
 	switch {
 	case n.Status.LastOperation == nil:

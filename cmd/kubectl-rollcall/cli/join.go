@@ -38,7 +38,8 @@ belong to the chain, and that the nodes agree.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if m.ChainID == "" {
-				return fault.New(fault.Config, "--join is required").Hint("add --join CHAIN-ID, or create a new chain with %s", remedy.NewDevnet())
+				return fault.New(fault.Config, "--join is required").
+					Hint("add --join CHAIN-ID, or create a new chain with %s", remedy.NewDevnet())
 			}
 			if m.Join.SnapshotSHA256, err = nodeapi.ParseDigest(m.Join.SnapshotSHA256); err != nil {
 				return fmt.Errorf("--snapshot-sha256: %w", err)
@@ -52,7 +53,7 @@ belong to the chain, and that the nodes agree.`,
 			if err := m.complete(); err != nil {
 				return err
 			}
-			if err := known(cmd.Context(), &m.Options); err != nil {
+			if err := verifyChain(cmd.Context(), &m.Options); err != nil {
 				return err
 			}
 			if err := m.write(cmd, o); err != nil {
@@ -66,18 +67,20 @@ belong to the chain, and that the nodes agree.`,
   %s   # stakes the validators when their nodes are synced
 `, plan.Count(m.Validators, "validator"), m.ChainID, remedy.Kubectl("apply -f FILE"), accounts, remedy.Scale(m.Validators).In(m.Name))))
 			if len(m.Operators.Addresses) > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n", to.Line(remedy.ShowOnlyTx().In(m.Name)))
+				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n",
+					to.Line(remedy.ShowOnlyTx().In(m.Name)))
 			}
 			return nil
 		},
 	}
-	m.flags(cmd, 1, 4)
+	m.addFlags(cmd, 1, 4)
 	addOperatorFlags(cmd, &m.Operators)
 	f := cmd.Flags()
 	f.StringVar(&m.ChainID, "join", "", "ID of the chain to join (required)")
 	f.StringVar(&m.Join.Genesis, "genesis", "", "URL of the chain's genesis.json, which may be compressed or in a tar archive (required)")
 	f.StringVar(&rpc, "rpc", "", "comma-separated RPC URLs of two nodes with different operators (required)")
-	f.StringVar(&m.Join.Snapshot, "snapshot", "", "URL of a tar archive of a node's data directory (plain, lz4, zstd or gzip), for chains without state sync")
+	f.StringVar(&m.Join.Snapshot, "snapshot", "",
+		"URL of a tar archive of a node's data directory (plain, lz4, zstd or gzip), for chains without state sync")
 	f.StringVar(&m.Join.SnapshotSHA256, "snapshot-sha256", "", "expected SHA-256 of that archive, in hex")
 	f.StringVar(&m.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
 	alias(f, "snapshot-sha256", "sha256")
@@ -85,41 +88,41 @@ belong to the chain, and that the nodes agree.`,
 	return cmd
 }
 
-// known makes sure that the chain is what the flags say, and notes what its genesis must be.
-// Nobody could use a file with an address that doesn't answer, so that is an error like others.
-func known(ctx context.Context, d *devnet.Options) error {
+// verifyChain checks the flags against the running chain, and stores the checksum of its genesis in opts. An
+// unreachable URL or node is a configuration error, because a manifest with that address would not work.
+func verifyChain(ctx context.Context, opts *devnet.Options) error {
 	err := func() error {
-		nodes := join.Nodes{ChainID: d.ChainID, Endpoints: d.Join.RPC, Client: comet.New()}
+		nodes := join.Nodes{ChainID: opts.ChainID, Endpoints: opts.Join.RPC, Client: comet.New()}
 		if _, err := nodes.Trust(ctx); err != nil {
 			return err
 		}
-		a, err := cosmos.New(d.Profile.Options, d.ChainID, d.Join.RPC)
+		adapter, err := cosmos.New(opts.Profile.Options, opts.ChainID, opts.Join.RPC)
 		if err != nil {
 			return err
 		}
-		// One that could be the first newcomer shows whether such accounts can be used there.
-		id, err := somebody(a)
+		// A throwaway validator shows whether the chain accepts the keys and addresses that Rollcall generates.
+		id, err := throwawayValidator(adapter)
 		if err != nil {
 			return err
 		}
-		if err := a.Check(ctx, []chain.Identity{id}); err != nil {
+		if err := adapter.Check(ctx, []chain.Identity{id}); err != nil {
 			return err
 		}
-		if err := checkOperators(ctx, a, d); err != nil {
+		if err := checkOperators(ctx, adapter, opts); err != nil {
 			return err
 		}
-		if d.Join.Stake != "" {
-			if _, err := a.Power(d.Join.Stake); err != nil {
+		if opts.Join.Stake != "" {
+			if _, err := adapter.Power(opts.Join.Stake); err != nil {
 				return err
 			}
 		}
-		if d.Join.Snapshot != "" {
-			if err := join.IsSnapshot(ctx, d.Join.Snapshot); err != nil {
+		if opts.Join.Snapshot != "" {
+			if err := join.IsSnapshot(ctx, opts.Join.Snapshot); err != nil {
 				return err
 			}
 		}
-		text, err := join.Genesis(ctx, d.Join.Genesis, d.ChainID) // last, since it may be large
-		d.Join.SHA256 = join.Digest(text)
+		text, err := join.Genesis(ctx, opts.Join.Genesis, opts.ChainID) // last, since it may be large
+		opts.Join.SHA256 = join.Digest(text)
 		return err
 	}()
 	if fault.Is(err, fault.Transient) || fault.Is(err, fault.Chain) {
@@ -128,15 +131,15 @@ func known(ctx context.Context, d *devnet.Options) error {
 	return err
 }
 
-// somebody is a validator whose keys nobody keeps.
-func somebody(a *cosmos.Adapter) (chain.Identity, error) {
-	made, err := genesis.NewKeys(rand.Reader)
+// throwawayValidator returns a validator with random keys, for checks that need an account.
+func throwawayValidator(adapter *cosmos.Adapter) (chain.Identity, error) {
+	generated, err := genesis.NewKeys(rand.Reader)
 	if err != nil {
 		return chain.Identity{}, err
 	}
-	k, err := keys.Load(made, "new keys", 0, keys.Entries{Consensus: genesis.ConsensusEntry, Operator: genesis.OperatorEntry})
+	k, err := keys.Load(generated, "new keys", 0, keys.Entries{Consensus: genesis.ConsensusEntry, Operator: genesis.OperatorEntry})
 	if err != nil {
 		return chain.Identity{}, err
 	}
-	return a.Identity(k)
+	return adapter.Identity(k)
 }

@@ -18,29 +18,37 @@ import (
 // addOperatorFlags adds the flags of new node that describe the validators on the chain.
 func addOperatorFlags(cmd *cobra.Command, o *devnet.Operators) {
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Addresses, "operator", nil, "comma-separated account address of each validator's operator; the cluster then gets no operator key, and transactions are signed offline")
+	f.StringSliceVar(&o.Addresses, "operator", nil,
+		"comma-separated account address of each validator's operator; the cluster then gets no operator key, and transactions are signed offline")
 	f.StringArrayVar(&o.Monikers, "moniker", nil, "public name of a validator; repeat the flag for each validator")
 	f.StringVar(&o.Rate, "commission-rate", "", "commission rate, from 0 to 1; defaults to the profile's rate, or 0.1")
 	f.StringVar(&o.MaxRate, "commission-max-rate", "", "maximum commission rate, which can never be changed; defaults to the profile's rate, or 0.2")
-	f.StringVar(&o.MaxChangeRate, "commission-max-change-rate", "", "maximum daily change of the rate, which can never be changed; defaults to the profile's rate, or 0.01")
+	f.StringVar(&o.MaxChangeRate, "commission-max-change-rate", "",
+		"maximum daily change of the rate, which can never be changed; defaults to the profile's rate, or 0.01")
 }
 
 // checkOperators compares the operator addresses, monikers and commission with the chain.
-func checkOperators(ctx context.Context, a *cosmos.Adapter, d *devnet.Options) error {
+func checkOperators(ctx context.Context, adapter *cosmos.Adapter, opts *devnet.Options) error {
 	seen := map[string]bool{}
-	for i, address := range d.Operators.Addresses {
-		id, err := a.Identity(keys.Validator{Consensus: make([]byte, ed25519.PublicKeySize), OperatorAddress: address})
+	for i, address := range opts.Operators.Addresses {
+		id, err := adapter.Identity(keys.Validator{Consensus: make([]byte, ed25519.PublicKeySize), OperatorAddress: address})
 		switch {
 		case err != nil:
 			return fmt.Errorf("--operator: %w", err)
 		case id.Operator == "" || seen[id.Operator]:
-			return fault.New(fault.Config, "--operator: address %d is empty or repeated", i+1).Hint("give each validator its own operator account")
+			return fault.New(fault.Config, "--operator: address %d is empty or repeated", i+1).
+				Hint("give each validator its own operator account")
 		}
-		seen[id.Operator], d.Operators.Addresses[i] = true, id.Account
+		seen[id.Operator] = true
+		opts.Operators.Addresses[i] = id.Account
 	}
-	for _, v := range d.Operators.Profiles(d.Validators) {
-		profile := chain.Profile{CommissionRate: v.CommissionRate, CommissionMaxRate: v.CommissionMaxRate, CommissionMaxChangeRate: v.CommissionMaxChangeRate}
-		err := a.CheckProfile(ctx, v.Moniker, profile)
+	for _, v := range opts.Operators.Profiles(opts.Validators) {
+		profile := chain.Profile{
+			CommissionRate:          v.CommissionRate,
+			CommissionMaxRate:       v.CommissionMaxRate,
+			CommissionMaxChangeRate: v.CommissionMaxChangeRate,
+		}
+		err := adapter.CheckProfile(ctx, v.Moniker, profile)
 		if fault.Is(err, fault.Config) {
 			return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
 				if hint != cosmos.CorrectProfile {

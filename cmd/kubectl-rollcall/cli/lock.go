@@ -30,11 +30,11 @@ func (o *options) lock() *cobra.Command {
   kubectl rollcall lock --wait 10m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, n, err := o.read(cmd)
+			s, n, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			l, err := d.Lock(n)
+			l, err := s.Lock(n)
 			if err != nil {
 				return err
 			}
@@ -68,8 +68,8 @@ func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, errOut io
 	return last.Info, err
 }
 
-// lockHeld returns the error for a lock that another run holds. It leaves the details to the
-// command lock.
+// lockHeld returns the error for a lock that another run holds. It has only a summary; "kubectl rollcall lock"
+// prints the details.
 func lockHeld(summary string, s lock.Standing) error {
 	cause := s.Line()
 	if reason := s.Info.Holder.Reason; reason != "" {
@@ -109,7 +109,8 @@ func (r lockResult) writeText(w io.Writer) error {
 		if p.EndedAt != nil {
 			ended = duration.HumanDuration(time.Since(p.EndedAt.Time)) + " ago"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Token, p.User, p.Operation, strings.TrimSpace(p.Run.Kind+" "+p.Run.Name), p.Ending, ended, p.By)
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Token, p.User, p.Operation,
+			strings.TrimSpace(p.Run.Kind+" "+p.Run.Name), p.Ending, ended, p.By)
 	}
 	return t.Flush()
 }
@@ -124,11 +125,11 @@ lock is still alive, its next change is refused.`,
 		Example: `  kubectl rollcall force-unlock demo-7 --reason "node lost, pod stuck in Terminating"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			d, _, err := o.find(cmd, reason)
+			s, _, err := o.find(cmd, reason)
 			if err != nil {
 				return err
 			}
-			res, err := forceunlock.Step.With(forceunlock.Config{LockID: args[0]}).In(cmd.Context(), d)
+			res, err := forceunlock.Step.With(forceunlock.Config{LockID: args[0]}).In(cmd.Context(), s)
 			if err != nil {
 				return err
 			}

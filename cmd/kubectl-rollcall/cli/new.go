@@ -23,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
-// create is the command that writes manifests of what there isn't yet.
+// create returns the command "new", which prints manifests.
 func (o *options) create() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
@@ -50,24 +50,24 @@ func (o *options) create() *cobra.Command {
 // imageRepository is the name of this build's image, without a tag. make dist sets it to IMAGE (-ldflags -X).
 var imageRepository = "ghcr.io/rollcall-dev/rollcall"
 
-// The parts of the file.
+// The values of --part.
 const (
 	partNetwork  = "network"
 	partRollcall = "rollcall"
 )
 
-// manifest is the file that `new` writes, with the flags that all kinds of it have.
+// manifest has the flags that "new devnet" and "new node" share.
 type manifest struct {
 	devnet.Options
-	chain, own, part string
-	withoutArgo      bool
+	chain, profileFile, part string
+	withoutArgo              bool
 }
 
-func (m *manifest) flags(cmd *cobra.Command, validators, accounts int) {
+func (m *manifest) addFlags(cmd *cobra.Command, validators, accounts int) {
 	f := cmd.Flags()
 	f.StringVar(&m.chain, "chain", "", "name of a built-in profile; see kubectl rollcall profile list")
 	completeFlag(cmd, "chain", completeValue(profileNames))
-	f.StringVar(&m.own, "profile", "", "profile file to use instead of --chain")
+	f.StringVar(&m.profileFile, "profile", "", "profile file to use instead of --chain")
 	f.StringVar(&m.Image, "image", "", "image that contains the chain's binary (required)")
 	f.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to the chain's name")
 	f.IntVar(&m.Validators, "validators", validators, "initial number of validators")
@@ -78,27 +78,28 @@ func (m *manifest) flags(cmd *cobra.Command, validators, accounts int) {
 	f.BoolVar(&m.WithoutReconcile, "without-reconcile", false, "omit the watcher and the reconcile CronJob; nothing then detects or repairs drift")
 	f.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; defaults to the published image of this version")
 	f.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; defaults to Rollcall's image with the suffix -node")
-	f.StringSliceVar(&m.PullSecrets, "image-pull-secret", nil, "`NAME` of a Secret in the network's namespace with which all pods pull their images; can be repeated")
+	f.StringSliceVar(&m.PullSecrets, "image-pull-secret", nil,
+		"`NAME` of a Secret in the network's namespace with which all pods pull their images; can be repeated")
 }
 
-// complete fills what the flags leave out, and refuses what can't work.
+// complete applies the defaults, and validates the flags.
 func (m *manifest) complete() (err error) {
-	if m.Profile, err = chosen(m.chain, m.own); err != nil {
+	if m.Profile, err = loadProfile(m.chain, m.profileFile); err != nil {
 		return err
 	}
-	if err := images(&m.Options); err != nil {
+	if err := defaultImages(&m.Options); err != nil {
 		return err
 	}
 	return m.Complete()
 }
 
-// write the file, and what the person should know of it.
+// write prints the manifest to standard output, and notes for the user to standard error.
 func (m *manifest) write(cmd *cobra.Command, o *options) error {
-	notes, err := o.ask(cmd.Context(), callerOf(cmd), m)
+	notes, err := o.checkCluster(cmd.Context(), callerOf(cmd), m)
 	if err != nil {
 		return err
 	}
-	if err := write(cmd.OutOrStdout(), &m.Options, m.part, !m.withoutArgo); err != nil {
+	if err := writeParts(cmd.OutOrStdout(), &m.Options, m.part, !m.withoutArgo); err != nil {
 		return err
 	}
 	for _, note := range append(m.Advice(), notes...) {
@@ -127,24 +128,27 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
 				return err
 			}
 			to := applierOf(cmd)
-			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  %s\n  %s\n", m.ChainID, plan.Count(m.Validators, "validator"),
+			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  %s\n  %s\n",
+				m.ChainID, plan.Count(m.Validators, "validator"),
 				to.Line(remedy.Kubectl("apply -f FILE")), to.Line(remedy.WatchStatus().In(m.Name)))
 			return nil
 		},
 	}
-	m.flags(cmd, 4, 16)
+	m.addFlags(cmd, 4, 16)
 	cmd.Flags().StringVar(&m.ChainID, "chain-id", "", "ID of the new chain; defaults to CHAIN-devnet-1")
 	cmd.Flags().BoolVar(&m.Each, "each", false, "create one StatefulSet for each validator instead of one for all")
 	cmd.Flags().DurationVar(&m.BlockTime, "block-time", time.Second, "time between blocks")
-	cmd.Flags().StringArrayVar(&m.Fund, "fund", nil, "fund an account in the genesis, as `ADDRESS=COINS` such as cosmos1...=1000000stake; can be repeated")
+	cmd.Flags().StringArrayVar(&m.Fund, "fund", nil,
+		"fund an account in the genesis, as `ADDRESS=COINS` such as cosmos1...=1000000stake; can be repeated")
 	return cmd
 }
 
-// chosen returns the profile that the flags name.
-func chosen(chain, file string) (profile.Profile, error) {
+// loadProfile returns the built-in profile of a chain, or the profile in a file.
+func loadProfile(chain, file string) (profile.Profile, error) {
 	switch {
 	case chain != "" && file != "":
-		return profile.Profile{}, fault.New(fault.Config, "a chain name and --profile cannot be used together").Hint("specify only one of them")
+		return profile.Profile{}, fault.New(fault.Config, "a chain name and --profile cannot be used together").
+			Hint("specify only one of them")
 	case file != "":
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -152,48 +156,49 @@ func chosen(chain, file string) (profile.Profile, error) {
 		}
 		return profile.Parse(text, file)
 	case chain == "":
-		return profile.Profile{}, fault.New(fault.Config, "--chain is required").Hint("choose a chain from %s, or add --profile FILE", remedy.ListProfiles())
+		return profile.Profile{}, fault.New(fault.Config, "--chain is required").
+			Hint("choose a chain from %s, or add --profile FILE", remedy.ListProfiles())
 	}
 	return profile.Find(chain)
 }
 
-// images fills in Rollcall's own.
-func images(d *devnet.Options) error {
-	if d.RollcallImage == "" {
+// defaultImages sets Rollcall's own images, unless the flags have set them.
+func defaultImages(opts *devnet.Options) error {
+	if opts.RollcallImage == "" {
 		if !version.HasImage(version.Version) {
 			return fault.New(fault.Config, "--rollcall-image is required").Because("version %s has no published image", version.Version).
 				Hint("build the images with make dist and use the plugin from dist/, or add --rollcall-image NAME:TAG")
 		}
-		d.RollcallImage = imageRepository + ":" + version.Version
+		opts.RollcallImage = imageRepository + ":" + version.Version
 	}
-	if d.NodeImage != "" {
+	if opts.NodeImage != "" {
 		return nil
 	}
-	if strings.Contains(d.RollcallImage, "@") {
+	if strings.Contains(opts.RollcallImage, "@") {
 		return fault.New(fault.Config, "--node-image is required").Because("its name cannot be derived from the digest in --rollcall-image")
 	}
-	name, tag := d.RollcallImage, ""
+	name, tag := opts.RollcallImage, ""
 	if i := strings.LastIndex(name, ":"); i > strings.LastIndex(name, "/") {
 		name, tag = name[:i], name[i:]
 	}
-	d.NodeImage = name + "-node" + tag
+	opts.NodeImage = name + "-node" + tag
 	return nil
 }
 
-func write(out io.Writer, d *devnet.Options, part string, argo bool) error {
+func writeParts(out io.Writer, opts *devnet.Options, part string, argo bool) error {
 	var all []string
 	if part != partNetwork && part != partRollcall && part != "" {
 		return fault.New(fault.Config, "invalid --part %q: must be %s or %s", part, partNetwork, partRollcall)
 	}
 	if part != partRollcall {
-		text, err := d.Network()
+		text, err := opts.Network()
 		if err != nil {
 			return err
 		}
 		all = append(all, string(text))
 	}
 	if part != partNetwork {
-		text, err := d.Rollcall(argo)
+		text, err := opts.Rollcall(argo)
 		if err != nil {
 			return err
 		}
@@ -203,36 +208,38 @@ func write(out io.Writer, d *devnet.Options, part string, argo bool) error {
 	return err
 }
 
-// askLimit bounds all questions to the cluster: the file can be written without one.
-const askLimit = 2 * time.Second
+// clusterCheckTimeout limits all requests to the cluster. It is short, because the manifest does not depend on them.
+const clusterCheckTimeout = 2 * time.Second
 
-// ask looks whether the cluster, if one answers, is ready for the file. A namespace with
-// another network is refused; what else is missing is told.
-func (o *options) ask(ctx context.Context, to remedy.Caller, m *manifest) (notes []string, err error) {
-	d, argo := &m.Options, !m.withoutArgo
+// checkCluster checks whether the cluster, if it is reachable, is ready for the manifest. It fails if the namespace
+// has another network, and returns notes on missing prerequisites.
+func (o *options) checkCluster(ctx context.Context, to remedy.Caller, m *manifest) (notes []string, err error) {
+	opts, argo := &m.Options, !m.withoutArgo
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
 	if err != nil {
-		return nil, nil // no cluster: nothing to look at
+		return nil, nil // the check is optional, and there is no usable kubeconfig
 	}
-	clients, err := kube.New(config, d.Name)
+	clients, err := kube.New(config, opts.Name)
 	if err != nil || kube.Login(config, kube.LoginTimeout) != nil {
-		return nil, nil // the same
+		return nil, nil // the check is optional, and the login has failed
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(askLimit, config.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, max(clusterCheckTimeout, config.Timeout))
 	defer cancel()
-	there, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(d.Name).List(ctx, metav1.ListOptions{Limit: 10})
+	existing, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(opts.Name).List(ctx, metav1.ListOptions{Limit: 10})
 	switch {
 	case apierrors.IsNotFound(err):
 		notes = append(notes, "Rollcall's CRDs are not installed. Run: "+to.Line(remedy.UpdateCRDs()))
 	case err != nil:
-		return nil, nil // it doesn't answer, or may not be asked
+		return nil, nil // the cluster is unreachable, or the user lacks permission
 	default:
-		for _, n := range there.Items {
+		for _, n := range existing.Items {
 			id, _, _ := unstructured.NestedString(n.Object, "spec", "chain", "chainID")
-			if n.GetName() != d.Name || id != d.ChainID {
-				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", d.Name, n.GetName(), id).Hint("choose another --name")
+			if n.GetName() != opts.Name || id != opts.ChainID {
+				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", opts.Name, n.GetName(), id).
+					Hint("choose another --name")
 			}
-			notes = append(notes, fmt.Sprintf("Namespace %s already has this network. Applying the manifest updates it and generates no new keys.", d.Name))
+			notes = append(notes,
+				fmt.Sprintf("Namespace %s already has this network. Applying the manifest updates it and generates no new keys.", opts.Name))
 			note, err := m.checkFirstReconcile(ctx, clients, &n)
 			if err != nil {
 				return nil, err
@@ -244,7 +251,7 @@ func (o *options) ask(ctx context.Context, to remedy.Caller, m *manifest) (notes
 	}
 	groups, err := clients.Kube.Discovery().ServerGroups()
 	if err != nil || !argo {
-		return notes, nil // it has answered before: not worth a failure
+		return notes, nil // the check for Argo is optional
 	}
 	for _, g := range groups.Groups {
 		if g.Name == "argoproj.io" {

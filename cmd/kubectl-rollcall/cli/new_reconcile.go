@@ -18,14 +18,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// checkFirstReconcile refuses a manifest that adds reconcile to an existing network whose counts disagree. Such a
-// count has had no effect so far, and the first repair would move stake. The note covers what only the chain shows.
+// checkFirstReconcile checks a manifest that adds drift repair to an existing network. It refuses if the desired,
+// running and staked validator counts disagree: the mismatch has had no effect so far, but the first repair would
+// stake or unstake validators. Otherwise it returns a note on drift that only the chain can show.
 func (m *manifest) checkFirstReconcile(ctx context.Context, c *kube.Clients, existing *unstructured.Unstructured) (remedy.Advice, error) {
 	n := &v1alpha1.ValidatorNetwork{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(existing.Object, n); err != nil {
 		return remedy.None, fault.Wrap(err, "cannot decode network %s", existing.GetName())
 	}
-	if m.WithoutReconcile || m.part == partNetwork || n.Spec.Drift.Policy == v1alpha1.DriftReport || !lacksReconcile(ctx, c) {
+	enablesRepair := !m.WithoutReconcile && m.part != partNetwork && n.Spec.Drift.Policy != v1alpha1.DriftReport
+	if !enablesRepair || !lacksReconcile(ctx, c) {
 		return remedy.None, nil
 	}
 	staked := stakedCount(n)
@@ -36,7 +38,8 @@ func (m *manifest) checkFirstReconcile(ctx context.Context, c *kube.Clients, exi
 	refusal := fault.New(fault.Refused, "the manifest adds drift repair to network %s, and its first repair would move stake", m.Name)
 	const keep = "add --without-reconcile, or first confirm the count: %s"
 	confirm := remedy.Scale(staked).In(m.Name)
-	switch desired, listed := network.Target(n, network.Facts{Runs: running}), int32(m.Validators); {
+	desired, listed := network.Target(n, network.Facts{Runs: running}), int32(m.Validators)
+	switch {
 	case desired != staked:
 		return remedy.None, refusal.Because("the desired count is %d, but %d validators are staked", desired, staked).Hint(keep, confirm)
 	case running != staked && running >= n.Spec.Safety.MinValidators: // below the minimum, a repair only starts the pods again
@@ -49,7 +52,8 @@ func (m *manifest) checkFirstReconcile(ctx context.Context, c *kube.Clients, exi
 		remedy.Status().In(m.Name)), nil
 }
 
-// stakedCount returns the last accepted count, unless the status shows that its run has not reached it.
+// stakedCount returns the last count that an operation has accepted. If the status shows that the operation did not
+// reach that count, it returns the number of bonded validators.
 func stakedCount(n *v1alpha1.ValidatorNetwork) int32 {
 	accepted := cmp.Or(n.Status.Wanted, n.Spec.Validators)
 	if s := n.Status; s.Bonded > 0 && (s.Bonded > accepted || s.Bonded+s.Jailed < accepted) {

@@ -13,24 +13,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// notices prints the log of the plugin's own session in the form of its other messages.
-type notices struct {
+// noticeHandler is a slog.Handler that prints log records as plain lines, like the plugin's other messages.
+type noticeHandler struct {
 	mu     sync.Mutex
 	out    io.Writer
 	caller remedy.Caller
 }
 
 // Enabled implements slog.Handler.
-func (*notices) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
+func (*noticeHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo
+}
 
 // WithAttrs implements slog.Handler. It drops the step and the network, which the user has just typed.
-func (n *notices) WithAttrs([]slog.Attr) slog.Handler { return n }
+func (n *noticeHandler) WithAttrs([]slog.Attr) slog.Handler { return n }
 
 // WithGroup implements slog.Handler.
-func (n *notices) WithGroup(string) slog.Handler { return n }
+func (n *noticeHandler) WithGroup(string) slog.Handler { return n }
 
 // Handle implements slog.Handler.
-func (n *notices) Handle(_ context.Context, r slog.Record) error {
+func (n *noticeHandler) Handle(_ context.Context, r slog.Record) error {
 	line, cause := r.Message, ""
 	var details []string
 	for a := range r.Attrs {

@@ -11,7 +11,7 @@ import (
 
 func TestThePluginsOwnLogReadsLikeItsOtherMessages(t *testing.T) {
 	var out strings.Builder
-	log := slog.New(&notices{out: &out}).With("step", "status")
+	log := slog.New(&noticeHandler{out: &out}).With("step", "status")
 	log.Debug("hidden")
 	log.Info("took over the lock", "id", "demo-7")
 	log.Warn("member cluster is not responding", "cluster", "c", "error", errors.New("no route\nno response"))

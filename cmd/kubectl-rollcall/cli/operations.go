@@ -14,7 +14,8 @@ import (
 const followHelp = `The command submits an Argo Workflow, or a Job if the cluster has no Argo, and follows it.
 After Ctrl-C or with --wait=false the run continues; kubectl rollcall follow returns to it.`
 
-// operationCommands returns the commands of the table of operations.
+// operationCommands returns the commands for operation.All. Several operations can share a command, as scale-up and
+// scale-down do.
 func (o *options) operationCommands() (commands []*cobra.Command) {
 	for _, op := range operation.All {
 		if sharing := operation.ByCommand(op.Command.Name); sharing[0].Name == op.Name {
@@ -24,8 +25,8 @@ func (o *options) operationCommands() (commands []*cobra.Command) {
 	return commands
 }
 
-// operationCommand returns the command that submits one of the operations. The last one has the
-// parameters of all.
+// operationCommand returns the command that a group of operations shares. Its flags come from the last operation,
+// which has the parameters of all the others.
 func (o *options) operationCommand(operations []operation.Operation) *cobra.Command {
 	op := operations[len(operations)-1]
 	cmd := &cobra.Command{
@@ -37,9 +38,9 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 	}
 	flags := addRunFlags(cmd, op)
 	addYesFlag(cmd, op)
-	addOtherSpellings(cmd, op)
+	addAliases(cmd, op)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		args, err := placeImage(cmd, op, args)
+		args, err := normalizeImageArg(cmd, op, args)
 		if err != nil {
 			return err
 		}
@@ -54,7 +55,7 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 }
 
 // operate checks the values, and then submits the operation or prints its plan.
-func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runner, values operation.Values) error {
+func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runnerFlags, values operation.Values) error {
 	if t.parameter != "" {
 		values[t.parameter] = t.value
 	}

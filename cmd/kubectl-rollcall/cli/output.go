@@ -30,7 +30,8 @@ const (
 type output struct {
 	format  string
 	allowed []string
-	// run is nil unless the command submits a run. It is empty until that has happened.
+	// run is the Workflow or Job that the command has submitted. It is nil for a command that never submits one, and
+	// points to the zero value before the submission.
 	run *runs.Run
 }
 
@@ -101,7 +102,7 @@ func (o *output) encode(w io.Writer, value any) error {
 // newTable returns a writer that aligns tab-separated columns. The caller flushes it.
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 2, 4, 2, ' ', 0) }
 
-// column returns a further cell of a table's row, or nothing if the column is not shown.
+// column returns an optional table cell with its leading tab, or an empty string if the column is not shown.
 func column(shown bool, text string) string {
 	if !shown {
 		return ""

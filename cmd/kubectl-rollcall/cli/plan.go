@@ -26,7 +26,7 @@ import (
 )
 
 func (o *options) plan() *cobra.Command {
-	var flags runner
+	var flags runnerFlags
 	cmd := &cobra.Command{
 		Use:   "plan N",
 		Short: "Show what scaling to N validators would do, without changing anything",
@@ -37,7 +37,7 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	flags.flag(cmd)
+	flags.addTo(cmd)
 	output := addRunOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		t, err := o.countTarget(cmd, args[0])
@@ -54,8 +54,8 @@ type planResult struct{ plan.Plan }
 
 func (r planResult) writeText(w io.Writer) error { return r.Write(w) }
 
-// plan prints the plan. If this process cannot compute it, a dry run with the given values does.
-func (t *target) plan(cmd *cobra.Command, flags runner, values operation.Values) error {
+// plan prints the operation's plan. If this process cannot compute the plan, it submits a dry run to the cluster.
+func (t *target) plan(cmd *cobra.Command, flags runnerFlags, values operation.Values) error {
 	if why := t.whyNotLocal(cmd.Context()); why != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "planning with a dry run in the cluster: %s\n", why)
 		values[operation.ParamDryRun] = "true"
@@ -68,7 +68,8 @@ func (t *target) plan(cmd *cobra.Command, flags runner, values operation.Values)
 func (t *target) planLocally(ctx context.Context, to remedy.Caller, out io.Writer) error {
 	s := t.session
 	s.Common.DryRun, s.Common.AllowPause = true, t.planned.AllowPause
-	s.Way, s.Out, s.Caller = census.NewPodProxy(s.Clients, t.network), out, to
+	s.Way = census.NewPodProxy(s.Clients, t.network)
+	s.Out, s.Caller = out, to
 	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
 	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
 		res, err := next.In(ctx, s)
@@ -99,8 +100,9 @@ func (t *target) whyNotLocal(ctx context.Context) string {
 	return ""
 }
 
-// missingPermission returns what the user may not do for a plan. With mayBeDown, a cluster that does not
-// respond is left to the plan, which decides whether the operation needs it.
+// missingPermission describes a permission that the user lacks for planning, or returns an empty string. With
+// mayBeDown, an unreachable cluster is not reported here, because the plan decides whether the operation needs that
+// cluster.
 func missingPermission(ctx context.Context, c *kube.Clients, mayBeDown bool) string {
 	ns := c.Namespace
 	for _, r := range []authorizationv1.ResourceAttributes{
@@ -109,7 +111,8 @@ func missingPermission(ctx context.Context, c *kube.Clients, mayBeDown bool) str
 		r.Namespace = ns
 		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &r}}
 		got, err := c.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
-		if mayBeDown && err != nil && !fault.Is(err, fault.Config) && !apierrors.IsUnauthorized(err) {
+		unreachable := err != nil && !fault.Is(err, fault.Config) && !apierrors.IsUnauthorized(err)
+		if mayBeDown && unreachable {
 			return ""
 		}
 		if err != nil || !got.Status.Allowed {

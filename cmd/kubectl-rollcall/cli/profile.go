@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// profile is the command for chains that are known.
+// profile returns the command for chain profiles, which hold the settings of known chains.
 func (o *options) profile() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "profile",

@@ -56,8 +56,8 @@ needs the same objects, and --apply covers all of them.`,
 	return cmd
 }
 
-// applyGrant applies a network's Role in each cluster. It continues after a failure, because the
-// replacements of a lost member's validators need their permissions in the other members.
+// applyGrant applies a network's Role in each cluster. It continues after a failure: if a member cluster is lost,
+// the other clusters need the Role to replace its validators.
 func applyGrant(ctx context.Context, out io.Writer, c *kube.Clients, grant rbac.Grant, clusters []string) error {
 	var errs []error
 	for _, cluster := range clusters {
@@ -71,11 +71,13 @@ func applyGrant(ctx context.Context, out io.Writer, c *kube.Clients, grant rbac.
 		}
 	}
 	if len(errs) > 0 {
-		return fault.New(fault.CodeOf(errs[0]), "the Role was applied in only %d of %d member clusters", len(clusters)-len(errs), len(clusters)).
+		return fault.New(fault.CodeOf(errs[0]), "the Role was applied in only %d of %d member clusters",
+			len(clusters)-len(errs), len(clusters)).
 			Because("%w", errors.Join(errs...)).Hint("run the command again when the other members accept it; a lost member needs no Role")
 	}
 	for _, r := range grant.Role.Rules {
-		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(r.Verbs, ", "), strings.Join(r.Resources, ", "), cmp.Or(strings.Join(r.ResourceNames, ", "), "any"))
+		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(r.Verbs, ", "),
+			strings.Join(r.Resources, ", "), cmp.Or(strings.Join(r.ResourceNames, ", "), "any"))
 	}
 	return nil
 }

@@ -57,14 +57,14 @@ that they sign. The command can be repeated.
 	return cmd
 }
 
-// reinstatement is a scale-up that adds particular validators.
+// reinstatement is a scale-up that adds retired validators to the network again.
 type reinstatement struct {
 	target
 	names []string
 }
 
-// decide computes the edit of the spec, and makes its count the target of the scale-up.
-func (r *reinstatement) decide(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.Request, error) {
+// computeEdit computes the edit of the spec, and makes its count the target of the scale-up.
+func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.Request, error) {
 	order, err := workload.New(r.session.Clients, n).Order(ctx)
 	if err != nil {
 		return network.Request{}, err
@@ -73,27 +73,30 @@ func (r *reinstatement) decide(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	if err != nil {
 		return network.Request{}, err
 	}
-	r.network, r.session.Common.Wanted, r.value = n, step.Validators(request.Wanted), strconv.Itoa(int(request.Wanted))
+	r.network = n
+	r.session.Common.Wanted = step.Validators(request.Wanted)
+	r.value = strconv.Itoa(int(request.Wanted))
 	r.what = fmt.Sprintf("reinstate %s: %s to %d", strings.Join(r.names, ", "), operation.ScaleUp, request.Wanted)
 	return request, nil
 }
 
-// preview shows the plan that the edit would lead to, and returns its refusal. A dry run in the
-// cluster could not see the edit, so the plan needs the user's own access to the nodes.
+// preview prints the plan that would follow from the edit, and returns an error if that plan is refused. A dry run
+// in the cluster would not see the unsaved edit, so the plan needs the user's own access to the nodes.
 func (r *reinstatement) preview(cmd *cobra.Command, needsPlan bool) error {
 	ctx := cmd.Context()
 	n, err := r.session.Store.Get(ctx)
 	if err != nil {
 		return err
 	}
-	request, err := r.decide(ctx, n)
+	request, err := r.computeEdit(ctx, n)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.what, strings.Join(request.Retired, ", "))
 	if missing := r.whyNotLocal(ctx); missing != "" {
 		if needsPlan {
-			return fault.New(fault.Config, "cannot compute the plan").Because("%s", missing).Hint("omit --output to see only the change of the spec")
+			return fault.New(fault.Config, "cannot compute the plan").Because("%s", missing).
+				Hint("omit --output to see only the change of the spec")
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", missing)
 		return nil
@@ -118,7 +121,7 @@ func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	if err := r.preview(cmd, false); err != nil {
 		return err
 	}
-	err = r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.decide(ctx, n) })
+	err = r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.computeEdit(ctx, n) })
 	if err != nil {
 		return err
 	}
@@ -143,7 +146,8 @@ func (r *reinstatement) awaitFreeLock(ctx context.Context, limit time.Duration) 
 		})
 	}
 	if standing.Busy() && (err == nil || fault.Is(err, fault.TimedOut)) {
-		return fault.New(fault.LockBusy, "cannot reinstate %s while another run is in progress: %s", strings.Join(r.names, ", "), standing.Line()).
+		return fault.New(fault.LockBusy, "cannot reinstate %s while another run is in progress: %s",
+			strings.Join(r.names, ", "), standing.Line()).
 			Hint("nothing was changed; run the command again later, or raise --lock-wait")
 	}
 	return err

@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// runner has the flags that select what runs an operation: an Argo controller, or a Job.
-type runner struct {
+// runnerFlags select how an operation runs: as an Argo Workflow or as a Job.
+type runnerFlags struct {
 	instance string
 	job      bool
 	wait     bool // a dry run is always followed
@@ -22,13 +22,14 @@ type runner struct {
 
 const instanceFlag = "instanceid" // the name in Argo's CLI
 
-func (r *runner) flag(cmd *cobra.Command) {
+func (r *runnerFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.job, "without-argo", false, "run the operation as a Job, even if Argo is installed")
-	cmd.Flags().StringVar(&r.instance, instanceFlag, os.Getenv("ARGO_INSTANCEID"), "instance ID of the Argo controller for the namespace; detected if omitted")
+	cmd.Flags().StringVar(&r.instance, instanceFlag, os.Getenv("ARGO_INSTANCEID"),
+		"instance ID of the Argo controller for the namespace; detected if omitted")
 }
 
-// id is nil if the instance ID is to be detected.
-func (r *runner) id(cmd *cobra.Command) *string {
+// instanceID returns the Argo controller's instance ID, or nil if it must be detected.
+func (r *runnerFlags) instanceID(cmd *cobra.Command) *string {
 	if r.instance == "" && !cmd.Flags().Changed(instanceFlag) {
 		return nil
 	}
@@ -37,7 +38,7 @@ func (r *runner) id(cmd *cobra.Command) *string {
 
 // runFlags are the flags of a command that submits an operation.
 type runFlags struct {
-	runner    runner
+	runner    runnerFlags
 	operation operation.Operation
 	set       *pflag.FlagSet
 	output    *output
@@ -46,7 +47,7 @@ type runFlags struct {
 // addRunFlags adds the flags of an operation's parameters.
 func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
 	f := &runFlags{operation: op, set: cmd.Flags(), output: addRunOutputFlag(cmd)}
-	f.runner.flag(cmd)
+	f.runner.addTo(cmd)
 	f.set.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
 	f.set.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
 	for _, p := range op.Parameters() {
@@ -69,7 +70,7 @@ func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
 	return f
 }
 
-// addFlag panics if the table has a default of the wrong kind.
+// addFlag adds the flag of an operation's parameter. It panics if the parameter's default has the wrong type.
 func addFlag(set *pflag.FlagSet, p operation.Parameter) {
 	name, usage := p.Flag(), flagUsage(p.Description)
 	switch p.Kind {
@@ -122,7 +123,8 @@ func requested(cmd *cobra.Command, op operation.Operation, values operation.Valu
 	given := func(flag string) bool { return cmd.Flags().Changed(strings.TrimPrefix(flag, "--")) }
 	for _, p := range op.Parameters() {
 		value, sent := values[p.Name]
-		if sent && value != p.Default && (p.Name == operation.ParamDryRun || slices.ContainsFunc(op.Flags(p), given)) {
+		differs := sent && value != p.Default
+		if differs && (p.Name == operation.ParamDryRun || slices.ContainsFunc(op.Flags(p), given)) {
 			names = append(names, p.Name)
 		}
 	}

@@ -23,18 +23,20 @@ type runResult struct {
 // --output selects.
 func (f *runFlags) report(cmd *cobra.Command, t *target, act func() error) error {
 	err := f.output.report(cmd, t, isDryRun(f.values()), act)
-	// A run adds the consent flags itself, but a plan that is made in this process does not know all of them.
+	// Advice to repeat the command must keep the flags that the user has typed, such as --allow-pause. A run in the
+	// cluster adds them to its advice, but a plan that is made in this process does not have all of them.
 	typed := remedy.Run(f.operation.Name, f.values()).With(t.parameter, t.value)
 	return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice { return hint.Continuing(typed) })
 }
 
-// report calls act. For JSON and YAML, the text of act goes to standard error, and its success
-// prints the plan of a dry run, or else the run.
+// report calls act. With JSON or YAML output, the text that act prints goes to standard error. After a success,
+// report then prints the plan of a dry run, or else the submitted Workflow or Job.
 func (o *output) report(cmd *cobra.Command, t *target, dryRun bool, act func() error) error {
 	out := cmd.OutOrStdout()
 	cmd.SetOut(o.progress(cmd))
 	err := act()
-	switch o.run = &t.run; {
+	o.run = &t.run
+	switch {
 	case err != nil || !o.structured():
 		return err
 	case !dryRun:

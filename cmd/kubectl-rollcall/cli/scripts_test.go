@@ -169,8 +169,8 @@ func TestStatusAsADocumentHasLiveValues(t *testing.T) {
 	c := inZones(n, "a", "b")
 	c.Height, c.Validators[1].Member, c.Validators[1].Record.Status = 77, nil, chain.Jailed
 	var out bytes.Buffer
-	require.NoError(t, (&output{format: formatJSON}).print(&out, picture{Network: n, census: c}.withLiveValues()))
-	var got picture
+	require.NoError(t, (&output{format: formatJSON}).print(&out, statusView{Network: n, census: c}.withLiveValues()))
+	var got statusView
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 	require.EqualValues(t, 42, got.Network.Status.Height, "the stored object is unchanged")
 	require.EqualValues(t, 77, got.Live.Height)
@@ -179,15 +179,15 @@ func TestStatusAsADocumentHasLiveValues(t *testing.T) {
 	require.Equal(t, liveValidator{Name: "validator-1", Address: "1", State: v1alpha1.BondJailed, Standing: "Missing", Health: jailed.Health}, jailed)
 	require.Equal(t, census.ReasonJailed, jailed.Health.Reason)
 
-	got = decoded[picture](t, "status", cluster(t, withNetwork(t, recorded())))
+	got = decoded[statusView](t, "status", cluster(t, withNetwork(t, recorded())))
 	require.Nil(t, got.Live)
 	require.NotEmpty(t, got.NotLive)
 }
 
 func TestALongReasonKeepsItsAdvice(t *testing.T) {
 	t.Parallel()
-	unread := fault.New(fault.Config, "%w", errors.New(strings.Repeat("no answer; ", 40))).Hint("check spec.chain.rpc")
-	require.Contains(t, statusText(t, picture{Network: recorded(), unread: unread}), "check spec.chain.rpc")
+	censusErr := fault.New(fault.Config, "%w", errors.New(strings.Repeat("no answer; ", 40))).Hint("check spec.chain.rpc")
+	require.Contains(t, statusText(t, statusView{Network: recorded(), censusErr: censusErr}), "check spec.chain.rpc")
 }
 
 func TestWithoutWaitingAWorkflowMustStillFindItsController(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkSources checks where a run takes its image or its chain data from, before any object stores them.
-// It returns a snapshot's URL if that may have credentials, and can be passed in a Secret.
+// checkSources validates the image and the snapshot URL of an operation, before any object stores them. It returns a
+// secretURL if the snapshot URL may contain credentials and can be passed in a Secret.
 func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
 	if err := step.CheckImage(t.planned.Image); t.planned.Image != "" && err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 
 // submitPrivate submits a run that has only a reference to its snapshot's URL. The URL stays in the
 // Secret unless the run is known to have succeeded, because reconcile may have to finish the resync.
-func (t *target) submitPrivate(cmd *cobra.Command, flags runner, values operation.Values, u *secretURL) error {
+func (t *target) submitPrivate(cmd *cobra.Command, flags runnerFlags, values operation.Values, u *secretURL) error {
 	if err := u.store(cmd.Context()); err != nil {
 		return err
 	}

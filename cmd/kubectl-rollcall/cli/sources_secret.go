@@ -23,14 +23,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// secretURL is a snapshot's URL as an entry of nodepod.SnapshotSecret.
+// secretURL is a snapshot URL that is stored in Secret nodepod.SnapshotSecret, because it may contain credentials.
 type secretURL struct {
 	clients        *kube.Clients
 	entry, address string
 }
 
-// secretURL chooses the entry for the target's URL, and writes nothing. A fault.Config means that the
-// user cannot store the entry, or that the validator could not read it.
+// secretURL chooses the Secret's data key for the URL, and writes nothing. A fault.Config error means that the user
+// cannot store the URL, or that the validator could not read it.
 func (t *target) secretURL(ctx context.Context, address string) (*secretURL, error) {
 	c, order := t.session.Clients, t.session.Order
 	ordinal, known := order.Ordinal(t.value)
@@ -72,9 +72,12 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 	return u, u.store(ctx, metav1.DryRunAll)
 }
 
-// acceptsReference returns a fault.Config if the run needs the URL itself.
+// acceptsReference returns a fault.Config error if the operation needs the literal URL, and not a reference to the
+// Secret.
 func (t *target) acceptsReference(ctx context.Context, ordinal int, address string) error {
-	if pending := network.Transition(t.network, ordinal); pending != nil && pending.Resync != nil && pending.Stalled == "" && pending.Resync.Snapshot == address {
+	pending := network.Transition(t.network, ordinal)
+	resyncing := pending != nil && pending.Resync != nil && pending.Stalled == ""
+	if resyncing && pending.Resync.Snapshot == address {
 		return fault.New(fault.Config, "the command continues a resync that was started with this URL")
 	}
 	c := t.session.Clients
@@ -82,7 +85,7 @@ func (t *target) acceptsReference(ctx context.Context, ordinal int, address stri
 	if err != nil {
 		return kube.Explain(err, "get", "cronjobs.batch", c.Namespace, operation.Resync)
 	}
-	// An image's name need not show its version, but the pods of 0.3.0 lack this label.
+	// Detect Rollcall 0.3.0 by the absence of this label, because an image's name may not contain its version.
 	if template.Spec.JobTemplate.Spec.Template.Labels["app.kubernetes.io/name"] != "rollcall" {
 		return fault.New(fault.Config, "the Rollcall in namespace %s is too old to take a URL from a Secret", c.Namespace)
 	}
@@ -93,7 +96,8 @@ func (t *target) acceptsReference(ctx context.Context, ordinal int, address stri
 func (u *secretURL) store(ctx context.Context, dryRun ...string) error {
 	secret := &corev1.Secret{Data: map[string][]byte{u.entry: []byte(u.address)}}
 	secret.Name, secret.Labels = nodepod.SnapshotSecret, map[string]string{"app.kubernetes.io/part-of": "rollcall"}
-	_, err := u.clients.Kube.CoreV1().Secrets(u.clients.Namespace).Create(ctx, secret, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	_, err := u.clients.Kube.CoreV1().Secrets(u.clients.Namespace).
+		Create(ctx, secret, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
 	if apierrors.IsAlreadyExists(err) {
 		return u.patch(ctx, []byte(u.address), dryRun)
 	}

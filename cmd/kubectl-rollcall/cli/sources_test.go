@@ -108,7 +108,7 @@ func TestStatusOmitsTheCredentialsOfASnapshot(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	n.Status.Roster[1].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionResync, Resync: &v1alpha1.ResyncRequest{Snapshot: privateArchive}}
-	got := decoded[picture](t, "status", cluster(t, withNetwork(t, n)))
+	got := decoded[statusView](t, "status", cluster(t, withNetwork(t, n)))
 	require.Equal(t, "https://example.com/...", got.Network.Status.Roster[1].Transition.Resync.Snapshot)
 }
 

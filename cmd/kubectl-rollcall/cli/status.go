@@ -23,12 +23,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// picture is what status shows.
-type picture struct {
+// statusView is the output of status.
+type statusView struct {
 	Network *v1alpha1.ValidatorNetwork `json:"network"`
-	// Verdict is the first line of the text.
+	// Verdict summarizes the network's health. It is the first line of the text output.
 	Verdict *verdictSummary `json:"verdict,omitempty"`
-	// Lock is nil when it can't be read.
+	// Lock is nil if the lock cannot be read.
 	Lock *lock.Info `json:"lock,omitempty"`
 	// Live is nil if the nodes could not be queried. NotLive then has the reason.
 	Live    *liveStatus `json:"live,omitempty"`
@@ -39,13 +39,13 @@ type picture struct {
 	Failures []podFailure `json:"failures,omitempty"`
 	// StaleSettings are the ConfigMaps that have changed since nodes started with them.
 	StaleSettings []restartcheck.StaleSetting `json:"staleSettings,omitempty"`
-	// Remedies are those of the network's status and of the diagnosis, for this caller.
+	// Remedies are the commands that the conditions and the diagnosis advise, with the caller's connection flags.
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
-	// census has the live facts; nil when none could be taken, for the reason in unread.
-	census *census.Census
-	unread error
-	// withoutCensus is what the board could read in its place.
+	// census is a live snapshot of all validators. If it could not be taken, it is nil and censusErr has the reason.
+	census    *census.Census
+	censusErr error
+	// withoutCensus is the fallback for a failed census: the dashboard's view, which is based on recent blocks.
 	withoutCensus board.Picture
 	// diagnosis is the source of Diagnosis.
 	diagnosis *census.Diagnosis
@@ -72,38 +72,39 @@ and the diagnosis advise.`,
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, first, err := o.read(cmd)
+			s, first, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			var now *board.Board // it remembers the blocks between two pictures
-			explainer := &workload.Explainer{Clients: d.Clients}
+			var fallback *board.Board // reused with --watch, because it caches blocks
+			explainer := &workload.Explainer{Clients: s.Clients}
 			show := func(ctx context.Context) (err error) {
 				n := first
-				if first = nil; n == nil {
-					if n, err = d.Discover(ctx); err != nil {
+				first = nil
+				if n == nil {
+					if n, err = s.Discover(ctx); err != nil {
 						return err
 					}
 				}
-				p := picture{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
-				if l, err := d.LockView(n); err == nil {
+				p := statusView{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
+				if l, err := s.LockView(n); err == nil {
 					if info, err := l.Inspect(ctx); err == nil {
 						p.Lock = &info
 					}
 				}
-				p.census, p.unread = live.Census(ctx, d, n)
-				p.diagnosis = cmp.Or(live.Diagnose(ctx, d, n, p.census, p.unread), live.DiagnoseCutOff(ctx, d, n, p.census))
+				p.census, p.censusErr = live.Census(ctx, s, n)
+				p.diagnosis = cmp.Or(live.Diagnose(ctx, s, n, p.census, p.censusErr), live.DiagnoseCutOff(ctx, s, n, p.census))
 				p.Failures = p.readFailures(ctx, explainer)
 				if p.census != nil {
-					p.StaleSettings = d.Checks(p.census.Units).StaleSettings(ctx)
+					p.StaleSettings = s.Checks(p.census.Units).StaleSettings(ctx)
 				}
 				if p.census == nil { // the board needs fewer permissions than a census, and only one node
-					if now == nil {
-						now = boardOf(cmd, d, n)
+					if fallback == nil {
+						fallback = boardOf(cmd, s, n)
 					}
-					ctx, cancel := context.WithTimeout(ctx, headlineLimit)
+					ctx, cancel := context.WithTimeout(ctx, fallbackTimeout)
 					defer cancel()
-					p.withoutCensus = now.Look(ctx)
+					p.withoutCensus = fallback.Look(ctx)
 				}
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p.withLiveValues())
@@ -122,10 +123,10 @@ and the diagnosis advise.`,
 	return cmd
 }
 
-// headlineLimit is how long the nodes may take to respond. The stored status is shown without them.
-const headlineLimit = 3 * time.Second
+// fallbackTimeout is how long the fallback waits for the nodes. After that, only the stored status is shown.
+const fallbackTimeout = 3 * time.Second
 
-// writeHeadline begins with what the board's page begins with.
+// writeHeadline prints the same headline as the dashboard.
 func writeHeadline(w io.Writer, p board.Picture) {
 	colour := cmp.Or(map[board.Severity]string{board.Fine: green, board.Bad: red}[p.Severity], yellow)
 	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, p.Headline), p.Detail)
@@ -133,7 +134,7 @@ func writeHeadline(w io.Writer, p board.Picture) {
 
 const watchEvery = 2 * time.Second
 
-// repeat shows something again and again; on a terminal in the same place.
+// repeat calls show every watchEvery until ctx ends. On a terminal, it clears the screen first.
 func repeat(ctx context.Context, w io.Writer, show func(context.Context) error) error {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
@@ -158,21 +159,22 @@ func repeat(ctx context.Context, w io.Writer, show func(context.Context) error) 
 	}
 }
 
-// mood shows a condition: its word in the colour of its status.
-func (p picture) mood(w io.Writer, c *metav1.Condition, yes, no string) string {
-	colour := no
+// conditionText formats a condition. Its status is coloured with trueColour if it is True, and otherwise with
+// otherColour.
+func (p statusView) conditionText(w io.Writer, c *metav1.Condition, trueColour, otherColour string) string {
+	colour := otherColour
 	if c.Status == metav1.ConditionTrue {
-		colour = yes
+		colour = trueColour
 	}
-	return paint(w, colour, string(c.Status)) + ": " + p.stored(c.Message)
+	return paint(w, colour, string(c.Status)) + ": " + p.storedMessage(c.Message)
 }
 
-// stored renders a message of the network's status.
-func (p picture) stored(message string) string {
+// storedMessage renders a message from the ValidatorNetwork's status, with the caller's flags in its commands.
+func (p statusView) storedMessage(message string) string {
 	return p.caller.Render(network.Advice(p.Network, message))
 }
 
-func (p picture) lock() string {
+func (p statusView) lock() string {
 	switch {
 	case p.Lock == nil:
 		return "never acquired, or not readable"
@@ -180,17 +182,18 @@ func (p picture) lock() string {
 		return fmt.Sprintf("free (last token %d)", p.Lock.Token)
 	}
 	h := p.Lock.Holder
-	return fmt.Sprintf("%s, held by %s for %s in step %s (%s)", p.Lock.ID, h.User, h.Operation, h.Step, strings.TrimSpace(h.Run.Kind+" "+h.Run.Name))
+	return fmt.Sprintf("%s, held by %s for %s in step %s (%s)", p.Lock.ID, h.User,
+		h.Operation, h.Step, strings.TrimSpace(h.Run.Kind+" "+h.Run.Name))
 }
 
-func ago(op *v1alpha1.Operation) string {
+func finishedAgo(op *v1alpha1.Operation) string {
 	if op.FinishedAt == nil {
 		return ""
 	}
 	return ", " + duration.HumanDuration(time.Since(op.FinishedAt.Time)) + " ago"
 }
 
-func dash(height int64) string {
+func heightOrDash(height int64) string {
 	if height == 0 {
 		return "-"
 	}

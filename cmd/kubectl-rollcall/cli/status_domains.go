@@ -12,18 +12,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// fewDomains is how many domains of each kind status lists without -o wide.
-const fewDomains = 8
+// maxDomainsShown is the number of failure domains of each kind that status lists without -o wide.
+const maxDomainsShown = 8
 
 var outcomeColours = map[domains.Outcome]string{domains.Continues: green, domains.Halts: yellow, domains.Unknown: yellow}
 
-// spreads is empty without a census. A kind of which no domain is known appears only with -o wide,
-// or if spec.safety.survive names it.
-func (p picture) spreads() []domains.Spread {
+// spreads returns the distribution of voting power for each kind of failure domain: Kubernetes node, zone and
+// cluster. It returns nil without live data. A kind without any known domain appears only with -o wide, or if
+// spec.safety.survive names it.
+func (p statusView) spreads() []domains.Spread {
 	if p.census == nil {
 		return nil
 	}
-	// The census has the signatures of the last commits, which predate such a state.
+	// If the current signers are unknown, or the chain has just halted, the signatures of the last commits are outdated.
 	if v := p.verdict(); !v.Observed || v.State == verdict.Halted && !p.census.Halted() {
 		return nil
 	}
@@ -32,8 +33,8 @@ func (p picture) spreads() []domains.Spread {
 	})
 }
 
-// domainRows states which single loss would halt the chain.
-func (p picture) domainRows(w io.Writer, row func(label, text string)) {
+// domainRows prints for each kind of failure domain whether the loss of one domain would halt the chain.
+func (p statusView) domainRows(w io.Writer, row func(label, text string)) {
 	for _, s := range p.spreads() {
 		text, colour := s.Verdict(), outcomeColours[s.IfLost]
 		if s.Kind == p.Network.Spec.Safety.Survive && s.IfLost != domains.Continues {
@@ -44,7 +45,7 @@ func (p picture) domainRows(w io.Writer, row func(label, text string)) {
 }
 
 // writeDomains lists the voting power by failure domain.
-func (p picture) writeDomains(w io.Writer) error {
+func (p statusView) writeDomains(w io.Writer) error {
 	spreads := p.spreads()
 	if len(spreads) == 0 {
 		return nil
@@ -58,10 +59,11 @@ func (p picture) writeDomains(w io.Writer) error {
 			if !p.wide {
 				names = fault.Names(d.Validators)
 			}
-			fmt.Fprintf(t, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", s.Kind, cmp.Or(d.Name, "(unknown)"), d.Power, 100*float64(d.Power)/float64(s.Total), d.Live, cmp.Or(d.IfLost, "-"), names)
+			fmt.Fprintf(t, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", s.Kind, cmp.Or(d.Name, "(unknown)"),
+				d.Power, 100*float64(d.Power)/float64(s.Total), d.Live, cmp.Or(d.IfLost, "-"), names)
 		}
 		if !p.wide {
-			s = s.Largest(fewDomains)
+			s = s.Largest(maxDomainsShown)
 		}
 		for _, d := range s.Domains {
 			line(d)

@@ -37,7 +37,7 @@ func TestStatusListsTheLargestDomains(t *testing.T) {
 	n := recorded()
 	c := inZones(n, "a", "a", "a", "a", "a", "b", "b", "b", "c", "")
 	var brief, wide strings.Builder
-	require.NoError(t, picture{Network: n, census: c}.writeDomains(&brief))
+	require.NoError(t, statusView{Network: n, census: c}.writeDomains(&brief))
 	require.Contains(t, brief.String(), `
 node n7         100    10.0%  100      continues  validator-7
 node (2 more)                                     listed with -o wide
@@ -46,7 +46,7 @@ zone b          300    30.0%  300      unknown    validator-5, validator-6 and v
 zone c          100    10.0%  100      continues  validator-8
 zone (unknown)  100    10.0%  100      -          validator-9
 `)
-	require.NoError(t, picture{Network: n, census: c, wide: true}.writeDomains(&wide))
+	require.NoError(t, statusView{Network: n, census: c, wide: true}.writeDomains(&wide))
 	require.Contains(t, wide.String(), "node n9")
 	require.Contains(t, wide.String(), "validator-3, validator-4")
 }
@@ -64,7 +64,7 @@ func TestStatusOmitsZonesInAClusterWithoutThem(t *testing.T) {
 		n := recorded()
 		n.Spec.Safety.Survive = c.survive
 		var text strings.Builder
-		require.NoError(t, picture{Network: n, census: inZones(n, "", "", "", ""), wide: c.wide}.writeDomains(&text))
+		require.NoError(t, statusView{Network: n, census: inZones(n, "", "", "", ""), wide: c.wide}.writeDomains(&text))
 		require.Contains(t, text.String(), "node n3", name)
 		require.Equal(t, c.shown, strings.Contains(text.String(), "zone (unknown)"), name)
 	}

@@ -25,7 +25,7 @@ type podFailure struct {
 }
 
 // readFailures explains the first few pods whose nodes do not work.
-func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failures []podFailure) {
+func (p statusView) readFailures(ctx context.Context, explainer *workload.Explainer) (failures []podFailure) {
 	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
 	defer cancel()
 	var suspects []*corev1.Pod
@@ -34,7 +34,7 @@ func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failu
 		suspects, units = live.Suspects(p.census), p.census.Units
 	} else {
 		var err error
-		if units, err = workload.NewPartial(x.Clients, p.Network).List(ctx); err != nil {
+		if units, err = workload.NewPartial(explainer.Clients, p.Network).List(ctx); err != nil {
 			return nil // notLive has the error
 		}
 		for _, o := range slices.Sorted(maps.Keys(units.Each)) {
@@ -43,33 +43,36 @@ func (p picture) readFailures(ctx context.Context, x *workload.Explainer) (failu
 			}
 		}
 	}
-	found := x.Explain(ctx, suspects, time.Now())
+	found := explainer.Explain(ctx, suspects, time.Now())
 	for _, pod := range suspects {
 		if f, ok := found[pod.Name]; ok {
 			failures = append(failures, podFailure{f.Pod, f.Kind, f.Text})
 		}
 	}
-	refused := workload.Refusals(ctx, x.Clients, units, units.AskedNodes())
+	refused := workload.Refusals(ctx, explainer.Clients, units, units.AskedNodes())
 	for _, o := range slices.Sorted(maps.Keys(refused)) {
 		failures = append(failures, podFailure{refused[o].Pod, refused[o].Kind, refused[o].Text})
 	}
 	return failures
 }
 
-// jailing returns the clause on the jailing or the jail deadline of a validator in transition, if any.
-func jailing(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
-	e, deadline := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
+// jailClause returns the text on the jailing or the jail deadline of a node that has a transition (an unfinished
+// change, such as a restart). The text is empty if neither applies.
+func jailClause(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
+	entry, deadline := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
 	switch {
-	case e == nil && deadline > n.Status.Height: // a follower
-		return remedy.New("; %s is jailed at height %d unless it signs", strings.Join(network.Transition(n, ordinal).Dependents, " or "), deadline)
-	case e == nil:
-	case e.State == v1alpha1.BondTombstoned:
+	case entry == nil && deadline > n.Status.Height: // a node without a stake, such as a sentry, on which validators depend
+		return remedy.New("; %s is jailed at height %d unless it signs",
+			strings.Join(network.Transition(n, ordinal).Dependents, " or "), deadline)
+	case entry == nil:
+	case entry.State == v1alpha1.BondTombstoned:
 		return remedy.Text("; the validator is tombstoned")
-	case e.State == v1alpha1.BondJailed:
-		return remedy.New("; the validator is jailed; when its node is synced, run: %s", remedy.Unjail(roster.OrderOf(n).Name(int(e.Ordinal))))
+	case entry.State == v1alpha1.BondJailed:
+		return remedy.New("; the validator is jailed; when its node is synced, run: %s",
+			remedy.Unjail(roster.OrderOf(n).Name(int(entry.Ordinal))))
 	case deadline > n.Status.Height:
 		return remedy.New("; jailed at height %d unless it signs", deadline)
-	case deadline > 0 && !e.Signing:
+	case deadline > 0 && !entry.Signing:
 		return remedy.New("; its jail deadline at height %d has passed", deadline)
 	}
 	return remedy.None

@@ -20,8 +20,8 @@ type liveFollower struct {
 	Health    census.Verdict `json:"health"`
 }
 
-// liveFollowers is empty without a census.
-func (p picture) liveFollowers() (all []liveFollower) {
+// liveFollowers returns the current state of the followers, or nil if the nodes could not be queried.
+func (p statusView) liveFollowers() (all []liveFollower) {
 	c := p.census
 	if c == nil {
 		return nil
@@ -29,9 +29,14 @@ func (p picture) liveFollowers() (all []liveFollower) {
 	for _, v := range c.Followers() {
 		f := liveFollower{Name: c.Units.Order.Name(v.Ordinal), Cluster: c.Units.Order.Cluster(v.Ordinal), Health: c.Health(v)}
 		if f.Health.State != census.Down && p.diagnosis != nil && slices.Contains(p.diagnosis.FailedFollowers, f.Name) {
-			f.Health = census.Verdict{State: census.Down, Reason: census.ReasonStuck, Message: "the node has the last block, but cannot continue"}
+			f.Health = census.Verdict{
+				State:   census.Down,
+				Reason:  census.ReasonStuck,
+				Message: "the node has the last block, but cannot continue",
+			}
 		}
-		if f.Following = f.Health.State != census.Down; v.Node != nil {
+		f.Following = f.Health.State != census.Down
+		if v.Node != nil {
 			f.Height, f.Peers = v.Node.Height, &v.Node.Peers
 		}
 		all = append(all, f)
@@ -39,8 +44,8 @@ func (p picture) liveFollowers() (all []liveFollower) {
 	return all
 }
 
-// followerRows lists the followers that need attention.
-func (p picture) followerRows(w io.Writer, row func(label, text string)) {
+// followerRows prints the followers that need attention.
+func (p statusView) followerRows(w io.Writer, row func(label, text string)) {
 	for i, f := range p.liveFollowers() {
 		if f.Health.State != census.Healthy {
 			v := p.census.Followers()[i]
@@ -50,7 +55,7 @@ func (p picture) followerRows(w io.Writer, row func(label, text string)) {
 	}
 }
 
-func (p picture) writeFollowers(w io.Writer) error {
+func (p statusView) writeFollowers(w io.Writer) error {
 	order := roster.OrderOf(p.Network)
 	if len(order.Followers()) == 0 {
 		return nil
@@ -75,7 +80,7 @@ func (p picture) writeFollowers(w io.Writer) error {
 		if f.Peers != nil {
 			peers = fmt.Sprint(*f.Peers)
 		}
-		row(f.Name, f.Cluster, answer[f.Following]+"\t"+dash(f.Height)+"\t"+peers)
+		row(f.Name, f.Cluster, answer[f.Following]+"\t"+heightOrDash(f.Height)+"\t"+peers)
 	}
 	return t.Flush()
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // withFollowers has two synced sentries, and an RPC node that is behind.
-func withFollowers() picture {
+func withFollowers() statusView {
 	n := recorded()
 	for _, name := range []string{"sentry-0", "sentry-1", "rpc"} {
 		n.Spec.Workload.Followers = append(n.Spec.Workload.Followers, v1alpha1.FollowerSpec{Name: name, StatefulSet: name})
@@ -28,7 +28,7 @@ func withFollowers() picture {
 	for i, node := range []chain.Node{{Height: 42, Peers: 4}, {Height: 42, Peers: 4}, {Height: 17, Peers: 2}} {
 		c.Further = append(c.Further, census.Validator{Ordinal: roster.FollowersOf(n)[i], Pod: ready, Node: &node})
 	}
-	return picture{Network: n, census: c}
+	return statusView{Network: n, census: c}
 }
 
 func TestStatusShowsFollowers(t *testing.T) {
@@ -53,9 +53,9 @@ func TestStatusShowsTheTransitionsOfFollowers(t *testing.T) {
 		{Name: "sentry-0", Following: true, Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: 40, JailHeight: 90, Dependents: []string{"validator-0"}}},
 		{Name: "rpc", Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionResync, Resync: &v1alpha1.ResyncRequest{Snapshot: "https://example.com/a.tar?token=s3cret"}}},
 	}
-	stored := picture{Network: p.Network, unread: errors.New("no node responds")}
+	stored := statusView{Network: p.Network, censusErr: errors.New("no node responds")}
 	require.Regexp(t, `FOLLOWED\nsentry-0 +yes\nsentry-1 +-\nrpc +no`, statusText(t, stored))
-	for _, p := range []picture{p, stored} {
+	for _, p := range []statusView{p, stored} {
 		document, err := json.Marshal(p.withLiveValues())
 		require.NoError(t, err)
 		text := statusText(t, p)

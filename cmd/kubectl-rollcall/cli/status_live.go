@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// verdictSummary is the verdict on the network.
+// verdictSummary is the evaluation of the network's health, in JSON and YAML output.
 type verdictSummary struct {
 	State           verdict.State `json:"state"`
 	Reason          census.Reason `json:"reason"`
@@ -40,7 +40,7 @@ type liveValidator struct {
 	Signing  bool               `json:"signing"`
 	Standing verdict.Standing   `json:"standing"`
 	Health   census.Verdict     `json:"health"`
-	Nodes    []liveNode         `json:"nodes,omitempty"` // if several share its remote signer
+	Nodes    []liveNode         `json:"nodes,omitempty"` // set if several nodes share the validator's remote signer
 }
 
 type liveNode struct {
@@ -65,9 +65,9 @@ type haltCause struct {
 	Next    string       `json:"next"`
 }
 
-// withLiveValues fills the fields that JSON and YAML have in place of the census. Such output
-// is often shared, so it omits the credentials of a snapshot's URL.
-func (p picture) withLiveValues() picture {
+// withLiveValues copies the live data into the exported fields, for JSON and YAML output. Such output is often
+// shared, so it omits the credentials of a snapshot's URL.
+func (p statusView) withLiveValues() statusView {
 	p.Network = p.Network.DeepCopy()
 	for _, e := range p.Network.Status.Roster {
 		omitCredentials(e.Transition)
@@ -86,22 +86,29 @@ func (p picture) withLiveValues() picture {
 		p.Remedies = append(p.Remedies, p.caller.Remedies(string(d.Cause), d.Next())...)
 	}
 	headline := p.headline()
-	c, judged := p.census, headline.Verdict
+	c, evaluation := p.census, headline.Verdict
 	p.Verdict = &verdictSummary{
-		State: judged.State, Reason: judged.Reason, Message: headline.Headline + ". " + headline.Detail,
-		Expected: judged.Expected(), Signing: judged.Count(verdict.Signing), FaultsTolerated: judged.Faults,
+		State: evaluation.State, Reason: evaluation.Reason, Message: headline.Headline + ". " + headline.Detail,
+		Expected: evaluation.Expected(), Signing: evaluation.Count(verdict.Signing), FaultsTolerated: evaluation.Faults,
 	}
 	if c == nil {
 		p.NotLive = p.whyNotLive()
 		return p
 	}
-	p.Live = &liveStatus{Height: c.Height, Halted: judged.State == verdict.Halted, Health: judged.Chain.Verdict, Validators: []liveValidator{}, Followers: p.liveFollowers()}
-	order := roster.OrderOf(p.shown())
+	p.Live = &liveStatus{
+		Height:     c.Height,
+		Halted:     evaluation.State == verdict.Halted,
+		Health:     evaluation.Chain.Verdict,
+		Validators: []liveValidator{},
+		Followers:  p.liveFollowers(),
+	}
+	order := roster.OrderOf(p.liveNetwork())
 	for _, v := range c.Validators {
-		own := judged.Get(v.Ordinal)
+		evaluated := evaluation.Get(v.Ordinal)
 		p.Live.Validators = append(p.Live.Validators, liveValidator{
 			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
-			Power: v.Power(), Signing: own.Signs(), Standing: own.Standing, Health: own.Finding.Verdict, Nodes: liveNodes(c, v),
+			Power: v.Power(), Signing: evaluated.Signs(), Standing: evaluated.Standing,
+			Health: evaluated.Finding.Verdict, Nodes: liveNodes(c, v),
 			Cluster: order.Cluster(v.Ordinal), Unknown: c.Unknown(v),
 		})
 	}
@@ -114,4 +121,4 @@ func omitCredentials(t *v1alpha1.Transition) {
 	}
 }
 
-func (p picture) whyNotLive() string { return p.caller.Render(step.Advice(p.unread)) }
+func (p statusView) whyNotLive() string { return p.caller.Render(step.Advice(p.censusErr)) }

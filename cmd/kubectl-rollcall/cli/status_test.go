@@ -47,7 +47,7 @@ func recorded() *v1alpha1.ValidatorNetwork {
 func TestStatusForPeople(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	free := picture{Network: recorded(), Lock: &lock.Info{Token: 2}}
+	free := statusView{Network: recorded(), Lock: &lock.Info{Token: 2}}
 	require.NoError(t, free.writeText(&out))
 	text := out.String()
 	for _, want := range []string{
@@ -68,21 +68,21 @@ func TestStatusForPeople(t *testing.T) {
 	require.NotContains(t, text, "\x1b", "colours are for terminals")
 
 	out.Reset()
-	require.NoError(t, picture{Network: recorded(), wide: true}.writeText(&out))
+	require.NoError(t, statusView{Network: recorded(), wide: true}.writeText(&out))
 	require.Contains(t, out.String(), "AA       opaa      t0\n")
 	require.Contains(t, out.String(), "never acquired, or not readable")
 }
 
 func TestStatusForPrograms(t *testing.T) {
 	t.Parallel()
-	want := picture{Network: recorded(), Lock: &lock.Info{Token: 2}}
+	want := statusView{Network: recorded(), Lock: &lock.Info{Token: 2}}
 	for format, parse := range map[string]func([]byte, any) error{
 		"json": json.Unmarshal,
 		"yaml": func(b []byte, into any) error { return yaml.UnmarshalStrict(b, into) },
 	} {
 		var out bytes.Buffer
 		require.NoError(t, (&output{format: format}).print(&out, want))
-		var got picture
+		var got statusView
 		require.NoError(t, parse(out.Bytes(), &got), format)
 		require.Equal(t, want.Network.Status.Roster, got.Network.Status.Roster, format)
 		require.Equal(t, want.Lock.Token, got.Lock.Token, format)
@@ -106,7 +106,7 @@ func TestStoredAdviceGetsTheCallersFlags(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	network.Fail(n, "", "plan", v1alpha1.ReasonRefused, remedy.New("run: %s", remedy.Roll()), time.Now())
-	p := picture{Network: n, caller: remedy.Caller{Context: "test", Namespace: "chain"}}
+	p := statusView{Network: n, caller: remedy.Caller{Context: "test", Namespace: "chain"}}
 	const line = "kubectl rollcall roll --context test -n chain"
 	require.Regexp(t, "Stalled.*True: run: "+line, statusText(t, p))
 	require.Equal(t, []remedy.Remedy{{Reason: v1alpha1.ReasonRefused, Line: line, Command: remedy.Roll()}}, p.withLiveValues().Remedies)

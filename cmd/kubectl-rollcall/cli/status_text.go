@@ -26,8 +26,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// shown is the network as a reconciliation would record it now; without a census, as it is stored.
-func (p picture) shown() *v1alpha1.ValidatorNetwork {
+// liveNetwork returns the ValidatorNetwork with its status updated from the census, the live snapshot of all
+// validators. Without a census, it returns the stored object.
+func (p statusView) liveNetwork() *v1alpha1.ValidatorNetwork {
 	if p.census == nil {
 		return p.Network
 	}
@@ -36,8 +37,9 @@ func (p picture) shown() *v1alpha1.ValidatorNetwork {
 	return n
 }
 
-// headline returns the board's picture of the census, whose verdict all parts of the output present.
-func (p picture) headline() board.Picture {
+// headline returns the dashboard's view of the network. All parts of the output use its verdict on the network's
+// health, so that they cannot contradict each other.
+func (p statusView) headline() board.Picture {
 	if p.census == nil {
 		return p.withoutCensus.Incomplete()
 	}
@@ -48,14 +50,14 @@ func (p picture) headline() board.Picture {
 	return board.Of(p.Network, p.census, standing)
 }
 
-func (p picture) verdict() verdict.Verdict { return p.headline().Verdict }
+func (p statusView) verdict() verdict.Verdict { return p.headline().Verdict }
 
-// signersUnknown reports whether there is a census, but one that does not show who signs now.
-func (p picture) signersUnknown() bool { return p.census != nil && !p.verdict().Observed }
+// signersUnknown reports whether a census was taken, but does not show which validators are signing now.
+func (p statusView) signersUnknown() bool { return p.census != nil && !p.verdict().Observed }
 
 // writeText prints the status for a terminal. Every value that is not live is marked as recorded.
-func (p picture) writeText(w io.Writer) error {
-	n := p.shown()
+func (p statusView) writeText(w io.Writer) error {
+	n := p.liveNetwork()
 	at := fmt.Sprintf("at height %d", n.Status.Height)
 	if p.census == nil {
 		at = p.recordAge()
@@ -63,7 +65,7 @@ func (p picture) writeText(w io.Writer) error {
 	fmt.Fprintf(w, "Network %s/%s on chain %s, %s\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, at)
 	t := newTable(w)
 	row := func(label, text string) { fmt.Fprintf(t, "  %s\t%s\n", label, text) }
-	if p.unread != nil {
+	if p.censusErr != nil {
 		row("Not live", paint(w, yellow, p.whyNotLive()))
 	}
 	p.validatorRows(w, n, row)
@@ -80,9 +82,10 @@ func (p picture) writeText(w io.Writer) error {
 	p.pendingRows(w, n, row)
 	row("Lock", p.lock())
 	if op := n.Status.LastOperation; op != nil {
-		row("Last operation", fmt.Sprintf("%s by %s (%s): %s in step %s%s", plan.Title(op), op.User, plan.DescribeRun(op), lastPhase(n), op.Step, ago(op)))
+		row("Last operation", fmt.Sprintf("%s by %s (%s): %s in step %s%s", plan.Title(op),
+			op.User, plan.DescribeRun(op), lastPhase(n), op.Step, finishedAgo(op)))
 		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
-			row("", paint(w, red, p.stored(op.Message)))
+			row("", paint(w, red, p.storedMessage(op.Message)))
 		}
 	}
 	if err := t.Flush(); err != nil {
@@ -97,9 +100,9 @@ func (p picture) writeText(w io.Writer) error {
 	return p.writeDomains(w)
 }
 
-// recordAge states how old the stored facts are. They were read no later than the last write of
-// the status, whose time the API server keeps.
-func (p picture) recordAge() string {
+// recordAge describes the age of the stored status. The time of its last write, from managedFields, gives a lower
+// bound.
+func (p statusView) recordAge() string {
 	if p.Network.Status.Height == 0 {
 		return "with no recorded status yet"
 	}
@@ -116,7 +119,7 @@ func (p picture) recordAge() string {
 	return text + ", at least " + duration.HumanDuration(time.Since(written)) + " ago"
 }
 
-func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+func (p statusView) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	s, f := n.Status, network.Facts{Runs: n.Status.Validators}
 	if p.Lock != nil {
 		f.Token = p.Lock.Token
@@ -152,10 +155,10 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		if v.Signs() {
 			label = "Warning"
 		}
-		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // unknownRows has named it
+		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // unknownRows has reported it
 			continue
 		}
-		if v.Finding.Reason == census.ReasonKeyMismatch { // it has a row below, also beside another finding
+		if v.Finding.Reason == census.ReasonKeyMismatch { // the loop over KeyFindings prints it
 			continue
 		}
 		row(label, paint(w, yellow, v.Name+": "+v.Finding.Message))
@@ -167,8 +170,9 @@ func (p picture) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	}
 }
 
-// fixRow prints the remedy of a finding. A node in transition has the remedy of that transition instead.
-func (p picture) fixRow(ordinal int, f census.Finding, row func(label, text string)) {
+// fixRow prints the advice for a node's problem. A node with a transition (an unfinished change, such as a restart)
+// gets the advice of that transition instead, unless its Kubernetes node is lost or its pod is overdue.
+func (p statusView) fixRow(ordinal int, f census.Finding, row func(label, text string)) {
 	lost := f.Reason == census.ReasonNodeLost || f.Reason == census.ReasonPodOverdue
 	if !f.Next().Empty() && (lost || network.Transition(p.Network, ordinal) == nil) {
 		row("", p.caller.Render(f.Next()))
@@ -201,11 +205,11 @@ func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(labe
 	}
 }
 
-func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+func (p statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil {
-		text := p.mood(w, c, green, yellow)
+		text := p.conditionText(w, c, green, yellow)
 		if p.census == nil {
-			text = p.mood(w, c, yellow, yellow) + " (recorded)"
+			text = p.conditionText(w, c, yellow, yellow) + " (recorded)"
 		}
 		row("Ready", text)
 		stored := meta.FindStatusCondition(p.Network.Status.Conditions, v1alpha1.ConditionReady)
@@ -218,7 +222,7 @@ func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 	} {
 		c := meta.FindStatusCondition(n.Status.Conditions, kind.name)
 		if c != nil && c.Reason == v1alpha1.ReasonCosmovisor {
-			row("Upgrade", p.stored(c.Message))
+			row("Upgrade", p.storedMessage(c.Message))
 		}
 		if c == nil || c.Status != metav1.ConditionTrue {
 			continue
@@ -227,21 +231,21 @@ func (p picture) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row fu
 		if !c.LastTransitionTime.IsZero() {
 			age = " (recorded; true for " + duration.HumanDuration(time.Since(c.LastTransitionTime.Time)) + ")"
 		}
-		row(kind.name, p.mood(w, c, kind.colour, green)+age)
+		row(kind.name, p.conditionText(w, c, kind.colour, green)+age)
 	}
 }
 
 // pendingRows lists accepted work that is not finished: transitions, and the entries of spec.upgrades.
-func (p picture) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+func (p statusView) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
 	for _, o := range network.InTransition(n) {
 		t := network.Transition(n, o)
 		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(o), t.Height)
 		if t.ToCluster != "" {
 			text += fmt.Sprintf(", from cluster %s to %s", t.FromCluster, t.ToCluster)
 		}
-		row("Transition", text+p.caller.Render(jailing(n, o)))
+		row("Transition", text+p.caller.Render(jailClause(n, o)))
 		if t.Stalled != "" {
-			row("", paint(w, red, "stalled: "+p.stored(t.Stalled)))
+			row("", paint(w, red, "stalled: "+p.storedMessage(t.Stalled)))
 		}
 	}
 	for _, u := range n.Spec.Upgrades {
@@ -258,7 +262,7 @@ func (p picture) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func
 	}
 }
 
-func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
+func (p statusView) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 	if len(n.Status.Roster) == 0 {
 		return nil
 	}
@@ -282,7 +286,8 @@ func (p picture) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 			signing = "?"
 		}
 		name := order.Name(int(r.Ordinal)) + column(order.Spread(), order.Cluster(int(r.Ordinal)))
-		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, r.State, signing, r.Power, dash(r.JoinedHeight), dash(r.LeftHeight), r.Address)
+		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, r.State, signing, r.Power,
+			heightOrDash(r.JoinedHeight), heightOrDash(r.LeftHeight), r.Address)
 		if p.wide {
 			row += "\t" + r.Operator + "\t" + r.Tx
 		}

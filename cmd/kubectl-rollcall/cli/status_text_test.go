@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-func statusText(t *testing.T, p picture) string {
+func statusText(t *testing.T, p statusView) string {
 	t.Helper()
 	var out bytes.Buffer
 	require.NoError(t, p.writeText(&out))
@@ -31,7 +31,7 @@ func TestRecordedValuesCarryTheirAge(t *testing.T) {
 	written := metav1.NewTime(time.Now().Add(-30*24*time.Hour - time.Minute))
 	n.ManagedFields = []metav1.ManagedFieldsEntry{{Time: new(metav1.Now())}, {Subresource: "status", Time: &written}}
 	n.Status.Conditions[1].LastTransitionTime = written
-	text := statusText(t, picture{Network: n, unread: errors.New("no node responds")})
+	text := statusText(t, statusView{Network: n, censusErr: errors.New("no node responds")})
 	require.Contains(t, text, "as recorded at height 42, at least 30d ago")
 	require.Regexp(t, `Not live +no node responds`, text)
 	require.Contains(t, text, "Silent: validator-1 (recorded; true for 30d)")
@@ -42,7 +42,7 @@ func TestAnEmptyStatusIsNotShownAsAnEmptyNetwork(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	n.Status = v1alpha1.ValidatorNetworkStatus{}
-	text := statusText(t, picture{Network: n})
+	text := statusText(t, statusView{Network: n})
 	require.Contains(t, text, "no recorded status yet")
 	require.NotContains(t, text, "height 0")
 	require.NotContains(t, text, "0 run")
@@ -55,7 +55,7 @@ func TestStatusShowsUnfinishedWork(t *testing.T) {
 	n.Status.Roster[1].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRotate, Height: 40, JailHeight: 90, Stalled: "restore the Secret"}
 	n.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2", Image: "chain:v2"}, {Name: "v3", Image: "chain:v3"}, {Name: "v4"}}
 	n.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v3", Height: 30}, {Name: "v2", Height: 20, Applied: true}}
-	text := statusText(t, picture{Network: n})
+	text := statusText(t, statusView{Network: n})
 	for _, want := range []string{
 		"rotate of validator-1 since height 40; jailed at height 90 unless it signs", "stalled: restore the Secret",
 		"v2 with chain:v2: applied at height 20", "v3 with chain:v3: in progress at height 30", "v4 with the pod template: not started",
@@ -86,7 +86,7 @@ func TestStatusDoesNotPredictAPastJailing(t *testing.T) {
 		n := recorded()
 		e := &n.Status.Roster[1]
 		e.State, e.Signing, e.Transition = state, false, &v1alpha1.Transition{Kind: v1alpha1.TransitionRollback, Height: 10, JailHeight: 30}
-		text := statusText(t, picture{Network: n})
+		text := statusText(t, statusView{Network: n})
 		require.Contains(t, text, want)
 		require.NotContains(t, text, "unless it signs")
 	}
@@ -105,7 +105,7 @@ func TestStatusListsTheNodesOfASharedSigner(t *testing.T) {
 	standby.Ordinal, standby.Pod, standby.Node = c.Units.Order.Further()[0], nil, nil
 	c.Further = append(c.Further, standby)
 
-	text := statusText(t, picture{Network: n, census: c})
+	text := statusText(t, statusView{Network: n, census: c})
 	require.Regexp(t, `Shared signer +validator-0 has 2 nodes\s+validator-0: ready and synced\s+standby: .*no pod`, text)
 	require.NotRegexp(t, `Shared signer +validator-1`, text)
 }

@@ -72,7 +72,7 @@ func (want truth) state() string {
 }
 
 // pageOf is the board of a process that reads the blocks and the pods itself, and has taken no census.
-func pageOf(s fake.Scene, p picture) board.Picture {
+func pageOf(s fake.Scene, p statusView) board.Picture {
 	c := p.census
 	return board.Say(&board.Facts{
 		Now: c.Taken, Since: c.Taken, Network: p.Network, NetworkAt: c.Taken, Pods: c.Units.Pods(), Lock: &lock.Standing{Info: lock.Info{Held: s.ScalingUp}},
@@ -93,7 +93,7 @@ func TestAllViewsPresentTheSameVerdict(t *testing.T) {
 	for seed := range uint64(400) {
 		scene := fake.Random(seed)
 		n, c := scene.Build(time.Now())
-		p, want := picture{Network: n, census: c}, truthOf(scene)
+		p, want := statusView{Network: n, census: c}, truthOf(scene)
 		var out strings.Builder
 		writeHeadline(&out, p.headline())
 		first := out.String()
@@ -158,7 +158,7 @@ func requirePageAgrees(t *testing.T, want truth, page board.Picture, about strin
 	}
 }
 
-func requireJSONAgrees(t *testing.T, want truth, p picture, firstLine, about string) {
+func requireJSONAgrees(t *testing.T, want truth, p statusView, firstLine, about string) {
 	t.Helper()
 	text, err := json.Marshal(p.withLiveValues())
 	require.NoError(t, err)
@@ -197,7 +197,7 @@ func TestAFindingForASigningValidatorIsInEveryView(t *testing.T) {
 	scene := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Late}}
 	n, c := scene.Build(time.Now())
 	c.Slashing = chain.Downtime{Allowed: 6, Window: 120}
-	p := picture{Network: n, census: c}
+	p := statusView{Network: n, census: c}
 	page, text := p.headline(), statusText(t, p)
 	require.Equal(t, "All 4 validators are signing, but 1 needs attention", page.Headline)
 	require.Equal(t, board.Thin, page.Severity)
@@ -211,7 +211,7 @@ func TestAnOverdueBlockIsUnknownInEveryView(t *testing.T) {
 	t.Parallel()
 	n, c := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Unready, fake.Unready}}.Build(time.Now())
 	c.BlockTime = c.Taken.Add(-15 * time.Second)
-	p := picture{Network: n, census: c}
+	p := statusView{Network: n, census: c}
 	text := statusText(t, p)
 	require.Equal(t, "Signing status unknown", p.headline().Headline)
 	require.Regexp(t, `Validators .* 4 in consensus, \? signing`, text)
@@ -224,7 +224,7 @@ func TestSignaturesWithoutACensusAreNoAllClear(t *testing.T) {
 	t.Parallel()
 	scene := fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Signs, fake.Signs}}
 	n, c := scene.Build(time.Now())
-	p := picture{Network: n, unread: errors.New("chain nodes disagree"), withoutCensus: pageOf(scene, picture{Network: n, census: c})}
+	p := statusView{Network: n, censusErr: errors.New("chain nodes disagree"), withoutCensus: pageOf(scene, statusView{Network: n, census: c})}
 	require.Equal(t, board.Unsure, p.headline().Severity)
 	require.EqualValues(t, "Unknown", p.withLiveValues().Verdict.State)
 	require.Regexp(t, `Ready +True: .* \(recorded\)`, statusText(t, p))

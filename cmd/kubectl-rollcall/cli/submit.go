@@ -15,9 +15,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
-// submit submits the operation. Unless the user does not wait, it follows the run and returns its error.
-func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Values) error {
-	by, run, err := t.start(cmd.Context(), flags.job, t.request(cmd, flags, values))
+// submit submits the operation as a run, which is an Argo Workflow or a Job. Unless --wait=false is set, it follows
+// the run and returns its error.
+func (t *target) submit(cmd *cobra.Command, flags runnerFlags, values operation.Values) error {
+	runner, run, err := t.start(cmd.Context(), flags.job, t.request(cmd, flags, values))
 	if err != nil {
 		return err
 	}
@@ -25,10 +26,11 @@ func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Value
 	fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", run, t.what)
 	watch := runs.Watch{StartTimeout: startTimeout, Withdraw: true}
 	if flags.wait || isDryRun(values) {
-		return t.attend(cmd, by, watch, isDryRun(values))
+		return t.followRun(cmd, runner, watch, isDryRun(values))
 	}
-	// Without a controller, the Workflow would start whenever one appears.
-	if workflows, ok := by.(*runs.Workflows); ok {
+	// Wait for a controller even with --wait=false. Otherwise the Workflow could start much later, when a controller
+	// appears.
+	if workflows, ok := runner.(*runs.Workflows); ok {
 		watch.Waiting = func(reason string) { fmt.Fprintln(cmd.ErrOrStderr(), "waiting:", reason) }
 		if err := workflows.AwaitStart(cmd.Context(), run, watch); err != nil {
 			return err
@@ -38,12 +40,12 @@ func (t *target) submit(cmd *cobra.Command, flags runner, values operation.Value
 	return nil
 }
 
-// attend prints the progress of the target's run until it ends, and returns its error.
-func (t *target) attend(cmd *cobra.Command, by runs.Runner, watch runs.Watch, dryRun bool) error {
+// followRun prints the progress of the target's run until it ends, and returns its error.
+func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.Watch, dryRun bool) error {
 	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
 	logs := follow(ctx, t.session, callerOf(cmd), run.Pods(), out, cmd.ErrOrStderr())
 	watch.Waiting = logs.waiting
-	end, early, err := t.await(ctx, by, watch, logs, dryRun)
+	outcome, early, err := t.await(ctx, runner, watch, logs, dryRun)
 	if early {
 		logs.awaitRelease()
 	}
@@ -59,20 +61,20 @@ func (t *target) attend(cmd *cobra.Command, by runs.Runner, watch runs.Watch, dr
 		if err != nil {
 			return fault.Wrap(err, "cannot read the result of %s", run)
 		}
-		end = end.Recorded(n, string(t.session.Common.Operation))
+		outcome = outcome.Recorded(n, string(t.session.Common.Operation))
 	}
-	if !end.Succeeded && end.Busy() { // the step's message lists every field of the lock in one line
+	if !outcome.Succeeded && outcome.Busy() { // replace the step's message, which lists every field of the lock in one line
 		if err := currentHolder(ctx, t.session, t.network, run.String()+" could not acquire the lock; nothing was changed"); err != nil {
 			return err
 		}
 	}
-	if end.Succeeded {
+	if outcome.Succeeded {
 		fmt.Fprintln(out, paint(out, green, "done"))
 	}
-	return end.Err(run)
+	return outcome.Err(run)
 }
 
-func (t *target) request(cmd *cobra.Command, flags runner, values operation.Values) runs.Request {
+func (t *target) request(cmd *cobra.Command, flags runnerFlags, values operation.Values) runs.Request {
 	op := operation.Of(t.session.Common.Operation)
 	parameters := map[string]string{}
 	// Each value becomes a container's variable, in which Kubernetes expands $(NAME) and $$.
@@ -88,7 +90,7 @@ func (t *target) request(cmd *cobra.Command, flags runner, values operation.Valu
 	}
 	return runs.Request{
 		Name: string(op.Name) + "-" + rand.String(5), Template: string(op.Name), Network: t.network.Name,
-		Parameters: parameters, Required: requested(cmd, op, values), Instance: flags.id(cmd),
+		Parameters: parameters, Required: requested(cmd, op, values), Instance: flags.instanceID(cmd),
 	}
 }
 

@@ -25,7 +25,7 @@ type target struct {
 	// parameter is the name of the parameter that the command's argument sets.
 	parameter, value string
 	planned          plan.Config     // the configuration of a plan that is made in this process
-	what             string          // such as "scale-up to 5"
+	what             string          // a description for messages, such as "scale-up to 5"
 	run              runs.Run        // once it is submitted
 	results          steplog.Results // of the run, or of the plan that was made in this process
 }
@@ -42,7 +42,8 @@ func (o *options) targetOf(cmd *cobra.Command, op operation.Operation, args []st
 	if err != nil {
 		return nil, err
 	}
-	if t.parameter, t.value = op.Command.Argument, strings.Join(args, ","); t.value != "" {
+	t.parameter, t.value = op.Command.Argument, strings.Join(args, ",")
+	if t.value != "" {
 		t.what += " to " + t.value
 	}
 	return t, nil
@@ -93,5 +94,6 @@ func (o *options) namedTarget(cmd *cobra.Command, op step.Operation, names []str
 		return nil, err
 	}
 	all := strings.Join(s.Common.Names, ",")
-	return &target{session: s, network: n, parameter: operation.ParamNames, value: all, what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
+	return &target{session: s, network: n, parameter: operation.ParamNames, value: all,
+		what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
 }

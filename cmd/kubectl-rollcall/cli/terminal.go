@@ -28,7 +28,8 @@ func terminalWidth(w io.Writer) int {
 func interactive(cmd *cobra.Command) bool {
 	in, _ := cmd.InOrStdin().(*os.File)
 	out, _ := cmd.ErrOrStderr().(*os.File)
-	return in != nil && out != nil && term.IsTerminal(int(in.Fd())) && term.IsTerminal(int(out.Fd()))
+	isTerminal := func(f *os.File) bool { return f != nil && term.IsTerminal(int(f.Fd())) }
+	return isTerminal(in) && isTerminal(out)
 }
 
 // ANSI colour codes.

@@ -78,9 +78,11 @@ func showPrepared(out, errOut io.Writer, to remedy.Caller, n *v1alpha1.Validator
 	switch {
 	case len(names) == 0:
 		return fault.New(fault.Config, "no transaction waits for a signature").
-			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d", fault.SignatureRequired)
+			Hint("set spec.keys.offline, and run the operation; it prepares the transaction and exits with code %d",
+				fault.SignatureRequired)
 	case len(names) > 1:
-		return fault.New(fault.Config, "%d transactions wait for a signature", len(names)).Hint("name one validator: %s", strings.Join(names, ", "))
+		return fault.New(fault.Config, "%d transactions wait for a signature", len(names)).
+			Hint("name one validator: %s", strings.Join(names, ", "))
 	}
 	name := strings.ToLower(strings.TrimSpace(names[0]))
 	ordinal, known := roster.OrderOf(n).Ordinal(name)

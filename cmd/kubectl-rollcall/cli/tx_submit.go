@@ -32,7 +32,7 @@ command reads standard input.
   kubectl rollcall tx submit signed.json`,
 		Args: cobra.ExactArgs(1),
 	}
-	flags := addRunFlags(cmd, operation.Of(operation.Unjail)) // it has only the shared flags
+	flags := addRunFlags(cmd, operation.Of(operation.Unjail)) // unjail has only the flags that all operations share
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file, err := readSignedFile(cmd.InOrStdin(), args[0])
 		if err != nil {
@@ -42,11 +42,11 @@ command reads standard input.
 		if err != nil {
 			return err
 		}
-		e, err := matchPrepared(n, file)
+		entry, err := matchPrepared(n, file)
 		if err != nil {
 			return err
 		}
-		p, name := e.Prepared, roster.OrderOf(n).Name(int(e.Ordinal))
+		p, name := entry.Prepared, roster.OrderOf(n).Name(int(entry.Ordinal))
 		op := operation.Of(p.Operation)
 		s.Common.Operation = op.Name
 		t := &target{session: s, network: n, parameter: op.Command.Argument, value: network.SenderValues(p)[op.Command.Argument]}
@@ -54,7 +54,7 @@ command reads standard input.
 		values := flags.values()
 		values[operation.ParamSignedTx] = step.SignedTx{Validator: name, JSON: string(file.JSON())}.String()
 		if _, removes := op.Parameter(operation.ParamAbandonDelegations); removes {
-			// The run that prepared the transaction has passed the protection of delegations.
+			// The run that prepared the transaction has already passed the check for third-party delegations.
 			values[operation.ParamAbandonDelegations] = strconv.FormatBool(true)
 		}
 		return flags.report(cmd, t, func() error { return t.submit(cmd, flags.runner, values) })
@@ -78,23 +78,25 @@ func readSignedFile(stdin io.Reader, path string) (*cosmos.SignedFile, error) {
 	return cosmos.ReadSigned(content)
 }
 
-// matchPrepared returns the roster entry whose prepared transaction the file holds. The run checks
-// the same again under the lock; checking here saves the user a run.
+// matchPrepared returns the status entry of the validator whose prepared transaction the file holds. The operation
+// repeats this check under the lock; checking here only fails sooner.
 func matchPrepared(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1alpha1.RosterEntry, error) {
 	if err := file.RefuseOtherChain(n.Spec.Chain.ChainID); err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.Operator != "" && e.Operator == file.Operator() })
+	i := slices.IndexFunc(n.Status.Roster, func(entry v1alpha1.RosterEntry) bool {
+		return entry.Operator != "" && entry.Operator == file.Operator()
+	})
 	if i < 0 {
 		return nil, fault.New(fault.Refused, "the transaction was altered, or was not prepared by network %s/%s", n.Namespace, n.Name).
 			Because("none of its validators has the operator address %.100q", file.Operator()).
 			Hint("select the network with --context, -n or --network, and sign the transaction that %s prints", remedy.ShowOnlyTx())
 	}
-	e := &n.Status.Roster[i]
-	if e.Prepared != nil {
-		if err := file.Match(network.Unsigned(e.Prepared)); err != nil {
+	entry := &n.Status.Roster[i]
+	if entry.Prepared != nil {
+		if err := file.Match(network.Unsigned(entry.Prepared)); err != nil {
 			return nil, err
 		}
 	}
-	return e, network.RefuseSubmission(n, int(e.Ordinal))
+	return entry, network.RefuseSubmission(n, int(entry.Ordinal))
 }

@@ -51,7 +51,9 @@ func (r verifyResult) writeText(w io.Writer) error { return r.Write(w) }
 const verifyTimeout = 3 * time.Hour
 
 // verify runs the Job and prints its log. The report is nil if the log does not contain one.
-func verify(ctx context.Context, s *step.Session, to remedy.Caller, network string, out, errOut io.Writer) (*verifyconsensus.Report, error) {
+func verify(
+	ctx context.Context, s *step.Session, to remedy.Caller, network string, out, errOut io.Writer,
+) (*verifyconsensus.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	jobs := runs.Jobs{Kube: s.Clients.Kube, Namespace: s.Clients.Namespace}

@@ -1,8 +1,8 @@
-// Package candidate prepares validators that have no keys yet, so that a scale-up can stake them. It works with
-// the user's own permissions.
+// Package candidate implements add-candidate. It generates and funds the keys of new validators, called candidates,
+// so that a scale-up can stake them. It uses the user's own permissions.
 //
-// Every change follows from the present state of the cluster and the chain, so an interrupted command continues
-// when it is repeated. The keys are stored before their account is paid, and a Secret is only ever created.
+// Every change is derived from the current state of the cluster and the chain, so repeating an interrupted command
+// resumes it. The keys are stored before their account is funded, and an existing Secret is never changed.
 package candidate
 
 import (
@@ -35,13 +35,14 @@ type Request struct {
 	Amount string
 }
 
-// Plan is what the candidates still lack.
+// Plan lists the changes that are needed before the candidates can be staked.
 type Plan struct {
 	// Changes describe what Apply does.
 	Changes []string
-	// Fee of the payment; empty if there is none.
+	// Fee is the estimated fee of the funding transaction; empty if there is none.
 	Fee string
-	// Roll is true if the running pods must then get the pod template, which has no other pending change.
+	// Roll is true if the running pods must be restarted with the edited pod template. It is false if the template has
+	// other pending changes, which the user must review first.
 	Roll bool
 	// Remaining is what the user must do before a scale-up.
 	Remaining []remedy.Advice
@@ -49,17 +50,20 @@ type Plan struct {
 	ManifestNote string
 	// Count is the number of validators that includes every candidate.
 	Count int
-	// Members are the named validators that have joined before. Only their edits are restored.
+	// Members are the requested validators that are already staked or unbonding. The plan only restores their edits of
+	// the Kubernetes objects.
 	Members roster.Ordinals
-	// Token is that of the lock under which Apply has made the changes.
+	// Token is the fencing token of the lock that Apply held.
 	Token int64
-	// Validators have new keys in each plan, until Apply has stored them. Never show an address before that.
+	// Validators are the candidates with their keys. Each plan generates different keys until Apply has stored them, so
+	// never show an address before that.
 	Validators []genesis.Validator
 
-	s       *step.Session
+	session *step.Session
 	request Request
 	adapter *cosmos.Adapter
-	// network, order and units include the candidates, whereas the session has the stored network.
+	// network, order (the validators' names by index) and units (their workloads and pods) include the planned edits.
+	// The session has the stored network.
 	network *v1alpha1.ValidatorNetwork
 	order   roster.Order
 	units   *workload.Units
@@ -67,24 +71,28 @@ type Plan struct {
 	effects []func(context.Context) error
 	// generated is true for a network from "new devnet" or "new node".
 	generated bool
-	// minHeight is the oldest state of the chain that shows every earlier payment.
+	// minHeight is the lowest block height whose state includes every earlier funding transaction.
 	minHeight int64
 }
 
 // Make plans the request for the session's network, and changes nothing.
 func Make(ctx context.Context, s *step.Session, r Request) (*Plan, error) {
-	return makeAbove(ctx, s, r, 0)
+	return makeAtMinHeight(ctx, s, r, 0)
 }
 
-func makeAbove(ctx context.Context, s *step.Session, r Request, minHeight int64) (*Plan, error) {
+// makeAtMinHeight is Make with balances that are read at minHeight or later.
+func makeAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight int64) (*Plan, error) {
 	adapter, ok := s.Adapter.(*cosmos.Adapter)
 	if !ok || adapters.Stakeless(s.Network.Spec.Chain) {
 		return nil, fault.New(fault.Refused, "Rollcall generates keys only for the cosmos adapter, on a chain with x/staking").
 			Hint("generate the keys with the chain's own tools, and store them in the validator's Secret")
 	}
-	p := &Plan{s: s, request: r, adapter: adapter, network: s.Network.DeepCopy(), minHeight: minHeight}
+	p := &Plan{session: s, request: r, adapter: adapter, network: s.Network.DeepCopy(), minHeight: minHeight}
 	// The effects run in this order. The edits come after the payment, so that no run finds an unfunded candidate.
-	for _, part := range []func(context.Context) error{p.planNames, p.planKeys, p.refuseFullSet, p.planPayment, p.planRole, p.planPods, p.planSpec} {
+	parts := []func(context.Context) error{
+		p.planNames, p.planKeys, p.refuseFullSet, p.planPayment, p.planRole, p.planPods, p.planSpec,
+	}
+	for _, part := range parts {
 		if err := part(ctx); err != nil {
 			return nil, err
 		}
@@ -92,9 +100,10 @@ func makeAbove(ctx context.Context, s *step.Session, r Request, minHeight int64)
 	return p, nil
 }
 
-// add plans an effect that makes the described changes.
+// add appends an effect, which is a function that Apply calls, and the descriptions of its changes.
 func (p *Plan) add(effect func(context.Context) error, changes ...string) {
-	p.effects, p.Changes = append(p.effects, effect), append(p.Changes, changes...)
+	p.effects = append(p.effects, effect)
+	p.Changes = append(p.Changes, changes...)
 }
 
 // NeedsScaleUp reports whether a named validator is not among the desired validators, or has never joined.
@@ -102,24 +111,25 @@ func (p *Plan) NeedsScaleUp() bool {
 	return len(p.Members) < len(p.Validators) || p.Count > int(network.Target(p.network, network.Facts{}))
 }
 
-// leave adds a task for the user.
-func (p *Plan) leave(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
+// leaveToUser adds a task that the user must do manually.
+func (p *Plan) leaveToUser(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
 
-// Apply plans again under the lock, and carries out that plan unless it exceeds p, which the user has confirmed.
+// Apply takes the lock, plans again, and applies the new plan. It fails if the new plan has a change that is not in
+// p, the plan that the user has confirmed.
 func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan, err error) {
-	err = p.s.WithLock(ctx, lockWait, func(ctx context.Context) error {
-		minHeight, err := p.s.AwaitTransactions(ctx, v1alpha1.TxFund)
+	err = p.session.WithLock(ctx, lockWait, func(ctx context.Context) error {
+		minHeight, err := p.session.AwaitTransactions(ctx, v1alpha1.TxFund)
 		if err != nil {
 			return err
 		}
-		if applied, err = makeAbove(ctx, p.s, p.request, minHeight); err != nil {
+		if applied, err = makeAtMinHeight(ctx, p.session, p.request, minHeight); err != nil {
 			return err
 		}
 		unconfirmed := func(change string) bool { return !slices.Contains(p.Changes, change) }
 		if slices.ContainsFunc(applied.Changes, unconfirmed) || applied.Roll && !p.Roll {
 			return fault.New(fault.Transient, "the network has changed since the plan; nothing was changed").Hint("%s", remedy.CommandAgain)
 		}
-		applied.Token = p.s.Held.Token()
+		applied.Token = p.session.Held.Token()
 		for _, effect := range applied.effects {
 			if err := effect(ctx); err != nil {
 				return err

@@ -24,6 +24,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 )
 
+// planKeys loads or generates the keys of each candidate. An ordinal is a validator's index in the network's join
+// order.
 func (p *Plan) planKeys(ctx context.Context) error {
 	for _, ordinal := range p.ordinals() {
 		v, err := p.planKeysOf(ctx, ordinal)
@@ -51,26 +53,32 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 	if err != nil {
 		return v, err
 	}
-	name, secret, content := p.order.Name(ordinal), p.order.Secret(ordinal), stored
+	name, secret := p.order.Name(ordinal), p.order.Secret(ordinal)
+	content := stored // the data of the validator's own Secret
 	if stored == nil {
-		content = map[string][]byte{p.order.ConsensusEntry(ordinal): generated[genesis.ConsensusEntry], genesis.NodeEntry: generated[genesis.NodeEntry]}
+		content = map[string][]byte{
+			p.order.ConsensusEntry(ordinal): generated[genesis.ConsensusEntry],
+			genesis.NodeEntry:               generated[genesis.NodeEntry],
+		}
 	}
-	entry, all := census.OperatorEntry(p.network, ordinal), maps.Clone(content)
-	// A member has its operator already, even if that key has been taken out of the cluster.
-	if entry != "" && content[entry] == nil && !p.Members.Has(ordinal) {
-		if all[entry], err = p.planOperatorSecret(ctx, ordinal, entry, generated[genesis.OperatorEntry]); err != nil {
+	operatorEntry := census.OperatorEntry(p.network, ordinal)
+	allKeys := maps.Clone(content) // it also gets an operator key from a separate Secret
+	// A staked validator already has an operator account, even if its key has been removed from the cluster.
+	if operatorEntry != "" && content[operatorEntry] == nil && !p.Members.Has(ordinal) {
+		if allKeys[operatorEntry], err = p.planOperatorSecret(ctx, ordinal, operatorEntry, generated[genesis.OperatorEntry]); err != nil {
 			return v, err
 		}
-		if all[entry] == nil && stored == nil {
-			content[entry], all[entry] = generated[genesis.OperatorEntry], generated[genesis.OperatorEntry]
+		if allKeys[operatorEntry] == nil && stored == nil {
+			content[operatorEntry], allKeys[operatorEntry] = generated[genesis.OperatorEntry], generated[genesis.OperatorEntry]
 		}
 	}
-	k, err := census.LoadKeys(p.network, all, "Secret "+p.network.Namespace+"/"+secret, ordinal)
+	k, err := census.LoadKeys(p.network, allKeys, "Secret "+p.network.Namespace+"/"+secret, ordinal)
 	if err != nil {
 		return v, err
 	}
-	if v, err = genesis.Describe(p.adapter, name, k, content[genesis.NodeEntry]); err == nil && stored == nil {
-		p.create(ordinal, makegenesis.Secret(secret, p.network.Name, v.Node, content))
+	v, err = genesis.Describe(p.adapter, name, k, content[genesis.NodeEntry])
+	if err == nil && stored == nil {
+		p.planSecret(ordinal, makegenesis.Secret(secret, p.network.Name, v.Node, content))
 	}
 	return v, err
 }
@@ -80,15 +88,17 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]byte, _ error) {
 	name, title := p.order.Name(ordinal), p.order.Title(ordinal)
 	secret, found, err := p.readSecret(ctx, ordinal, p.order.Secret(ordinal))
-	e := network.Entry(p.network, ordinal)
-	switch ownSecret := name + "-keys"; {
+	recorded := network.Entry(p.network, ordinal)
+	ownSecret := name + "-keys"
+	switch {
 	case err != nil:
 		return nil, err
-	case e != nil && chain.Status(e.State) == chain.Moved:
-		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", title).Hint("choose another name")
+	case recorded != nil && chain.Status(recorded.State) == chain.Moved:
+		return nil, fault.New(fault.Config, "%s already exists, and its key has moved to another network", title).
+			Hint("choose another name")
 	case found && secret.Annotations[roster.CandidateAnnotation] == name:
 		return secret.Data, nil
-	case e != nil && chain.Status(e.State).Staked():
+	case recorded != nil && chain.Status(recorded.State).Staked():
 		return nil, fault.New(fault.Config, "%s already exists, and is staked", title).
 			Hint("choose another name; if that validator does not work, find the cause with: %s", remedy.Doctor())
 	case found && p.holdsKey(secret, ordinal):
@@ -99,7 +109,8 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	case !found:
 		return nil, nil
 	case secret.Name == ownSecret || p.network.Spec.Workload.Template != "": // the CRD allows no nodes beside a template
-		return nil, fault.New(fault.Config, "Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, title).
+		return nil, fault.New(fault.Config,
+			"Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, title).
 			Hint("add the entry %s yourself, or delete the Secret if nothing uses it", p.order.ConsensusEntry(ordinal))
 	default: // the other validators share that Secret
 		p.useSecret(name, ownSecret)
@@ -107,18 +118,20 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 	}
 }
 
-// hasStake reports whether the roster shows a validator as staked, or as unbonding.
+// hasStake reports whether the ValidatorNetwork's status lists a validator as staked or unbonding.
 func (p *Plan) hasStake(ordinal int) bool {
-	e := network.Entry(p.network, ordinal)
-	return e != nil && (chain.Status(e.State).Staked() || chain.Status(e.State) == chain.Unstaking)
+	recorded := network.Entry(p.network, ordinal)
+	return recorded != nil && (chain.Status(recorded.State).Staked() || chain.Status(recorded.State) == chain.Unstaking)
 }
 
 func (p *Plan) holdsKey(secret *corev1.Secret, ordinal int) bool {
-	return secret.Data[p.order.ConsensusEntry(ordinal)] != nil || secret.Data[p.order.Expand(p.network.Spec.Keys.PublicEntry, ordinal)] != nil
+	publicEntry := p.order.Expand(p.network.Spec.Keys.PublicEntry, ordinal)
+	return secret.Data[p.order.ConsensusEntry(ordinal)] != nil || secret.Data[publicEntry] != nil
 }
 
-// planOperatorSecret returns the key that the separate operator Secret has or gets; nil if the network has no such Secret.
-func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, entry string, generated keys.Secret) (keys.Secret, error) {
+// planOperatorSecret returns the operator key from the separate Secret for operator keys, and plans to create that
+// Secret if it is missing. It returns nil if the network uses no separate Secret.
+func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, operatorEntry string, generated keys.Secret) (keys.Secret, error) {
 	name := census.OperatorSecretName(p.network, ordinal)
 	if name == "" || name == p.order.Secret(ordinal) {
 		return nil, nil
@@ -126,18 +139,20 @@ func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, entry string
 	switch secret, found, err := p.readSecret(ctx, ordinal, name); {
 	case err != nil:
 		return nil, err
-	case found && secret.Data[entry] == nil: // in the node's Secret, a pod could read the key
-		return nil, fault.New(fault.Config, "Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.order.Title(ordinal)).
-			Hint("%s, and %s", remedy.SupplyOperatorKey.As("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", entry), remedy.CommandAgain)
+	case found && secret.Data[operatorEntry] == nil: // the node's Secret is no alternative, because a pod could read the key there
+		return nil, fault.New(fault.Config,
+			"Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.order.Title(ordinal)).
+			Hint("%s, and %s", remedy.SupplyOperatorKey.As("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", operatorEntry),
+				remedy.CommandAgain)
 	case found:
-		return secret.Data[entry], nil
+		return secret.Data[operatorEntry], nil
 	}
-	p.create(ordinal, makegenesis.OperatorSecret(name, p.network.Name, entry, generated))
+	p.planSecret(ordinal, makegenesis.OperatorSecret(name, p.network.Name, operatorEntry, generated))
 	return generated, nil
 }
 
 func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *corev1.Secret, found bool, _ error) {
-	c := p.s.Clients.In(p.order.Cluster(ordinal))
+	c := p.session.Clients.In(p.order.Cluster(ordinal))
 	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, false, nil
@@ -145,24 +160,29 @@ func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *cor
 	return secret, err == nil, kube.Explain(err, "get", "secrets", c.Namespace, name)
 }
 
-func (p *Plan) create(ordinal int, secret *corev1.Secret) {
+func (p *Plan) planSecret(ordinal int, secret *corev1.Secret) {
 	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, roster.CandidateAnnotation, p.order.Name(ordinal))
 	cluster := p.order.Cluster(ordinal)
 	p.add(func(ctx context.Context) error {
-		c := p.s.Clients.In(cluster)
+		c := p.session.Clients.In(cluster)
 		_, err := c.Kube.CoreV1().Secrets(c.Namespace).Create(ctx, secret, metav1.CreateOptions{})
 		if apierrors.IsAlreadyExists(err) {
-			return fault.New(fault.Transient, "Secret %s was created meanwhile, and stays unchanged", secret.Name).Hint("%s", remedy.CommandAgain)
+			return fault.New(fault.Transient, "Secret %s was created meanwhile, and stays unchanged", secret.Name).
+				Hint("%s", remedy.CommandAgain)
 		}
 		return kube.Explain(err, "create", "secrets", c.Namespace, secret.Name)
 	}, fmt.Sprintf("create Secret %s%s with %s", secret.Name, kube.InCluster(cluster), fault.Names(slices.Sorted(maps.Keys(secret.Data)))))
 }
 
-// refuseUsedOperator asks the chain, because the roster may be empty or outdated.
+// refuseUsedOperator refuses a candidate whose operator account already has a validator. It queries the chain,
+// because the ValidatorNetwork's status may be empty or outdated.
 func (p *Plan) refuseUsedOperator(ctx context.Context, v genesis.Validator) error {
 	r, err := p.adapter.Record(ctx, chain.Identity{Operator: v.Operator, Address: v.ConsensusAddress})
-	shared := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool { return v.Operator != "" && other.Operator == v.Operator })
-	switch title := p.order.Title(v.Ordinal); {
+	shared := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool {
+		return v.Operator != "" && other.Operator == v.Operator
+	})
+	title := p.order.Title(v.Ordinal)
+	switch {
 	case err != nil:
 		return err
 	case r.Foreign || shared:
@@ -174,7 +194,8 @@ func (p *Plan) refuseUsedOperator(ctx context.Context, v genesis.Validator) erro
 	return nil
 }
 
-// refuseGap refuses a candidate that no count reaches, because a validator without keys joins before it.
+// refuseGap refuses the request if a validator without keys precedes a candidate in the join order. A scale-up could
+// never reach that candidate.
 func (p *Plan) refuseGap(ctx context.Context) error {
 	for _, ordinal := range p.validatorsAtCount().Without(p.ordinals()) {
 		if network.Entry(p.network, ordinal) != nil || p.order.PublicKey(ordinal) != nil {

@@ -21,84 +21,87 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// planPayment plans one transaction that funds the operator accounts of the candidates that lack funds.
 func (p *Plan) planPayment(ctx context.Context) (err error) {
-	if len(p.Members) == len(p.Validators) { // the chain may be halted for lack of their keys
+	if len(p.Members) == len(p.Validators) { // all are staked; send no query, because the chain may be halted until their keys are restored
 		return nil
 	}
-	f := cosmos.Funding{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
-	if f.From, err = p.funder(ctx); err != nil {
+	funding := cosmos.Funding{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
+	if funding.From, err = p.funder(ctx); err != nil {
 		return err
 	}
 	for _, v := range p.Validators {
 		if p.Members.Has(v.Ordinal) { // its balance is low because it has staked the payment
 			continue
 		}
-		if v.Account == "" { // the network signs offline
-			p.leave(remedy.New("create and fund an operator account, and add {name: %s, operator: ADDRESS} to spec.stake.validators", v.Name))
+		if v.Account == "" { // with spec.keys.offline, the cluster has no operator key
+			p.leaveToUser(remedy.New("create and fund an operator account, and add {name: %s, operator: ADDRESS} to spec.stake.validators", v.Name))
 			continue
 		}
-		f.To = append(f.To, v.Keys)
+		funding.To = append(funding.To, v.Keys)
 	}
-	quote, err := p.adapter.Quote(ctx, f)
+	quote, err := p.adapter.Quote(ctx, funding)
 	if err != nil {
 		return err
 	}
 	// A change of the gas price must not change the amount that the user has confirmed.
-	f.Amount, p.request.Amount, p.Fee = quote.Amount, quote.Amount, quote.Fee
-	f.To = slices.DeleteFunc(f.To, func(k keys.Validator) bool { return !slices.Contains(quote.Unfunded, k.Ordinal) })
+	funding.Amount, p.request.Amount = quote.Amount, quote.Amount
+	p.Fee = quote.Fee
+	funding.To = slices.DeleteFunc(funding.To, func(k keys.Validator) bool { return !slices.Contains(quote.Unfunded, k.Ordinal) })
 	var payments []string
 	for _, name := range p.order.Names(quote.Unfunded) {
 		if p.request.From == "" {
-			p.leave(remedy.New("send %s to the operator account of %s, or repeat this command with --from", quote.Amount, name))
+			p.leaveToUser(remedy.New("send %s to the operator account of %s, or repeat this command with --from", quote.Amount, name))
 		} else {
 			payments = append(payments, fmt.Sprintf("send %s to the operator of %s, from account %s", quote.Amount, name, quote.Funder))
 		}
 	}
 	if len(payments) > 0 {
-		p.add(func(ctx context.Context) error { return p.pay(ctx, f, p.order.Names(quote.Unfunded)) }, payments...)
+		p.add(func(ctx context.Context) error { return p.pay(ctx, funding, p.order.Names(quote.Unfunded)) }, payments...)
 	}
 	return nil
 }
 
-func (p *Plan) pay(ctx context.Context, f cosmos.Funding, names []string) error {
-	return p.s.Transact(ctx, v1alpha1.TxFund, func(origin chain.Origin) error {
-		f.Origin = origin
-		f.Origin.Sending = func(hash string) { p.s.Log.Info("sending transaction " + hash) }
-		r, err := p.adapter.Fund(ctx, f)
+func (p *Plan) pay(ctx context.Context, funding cosmos.Funding, names []string) error {
+	return p.session.Transact(ctx, v1alpha1.TxFund, func(origin chain.Origin) error {
+		funding.Origin = origin
+		funding.Origin.Sending = func(hash string) { p.session.Log.Info("sending transaction " + hash) }
+		r, err := p.adapter.Fund(ctx, funding)
 		if r.Sent {
-			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.Names(names), f.Amount, r.Hash, r.Height)
-			p.s.Event(ctx, network.Normal, v1alpha1.EventFunded, note)
+			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.Names(names), funding.Amount, r.Hash, r.Height)
+			p.session.Event(ctx, network.Normal, v1alpha1.EventFunded, note)
 		}
 		return err
 	})
 }
 
-// funder returns the key that Request.From names; none if that is empty.
+// funder returns the key of the paying account that Request.From names, or the zero value if From is empty.
 func (p *Plan) funder(ctx context.Context) (k keys.Validator, _ error) {
 	from := strings.TrimSpace(p.request.From)
 	kind, reference, _ := strings.Cut(from, "/")
-	ordinal, isValidator := p.s.Order.Ordinal(from)
+	ordinal, known := p.session.Order.Ordinal(from)
+	isOtherValidator := known && !roster.IsFurther(ordinal) && !p.ordinals().Has(ordinal)
 	switch {
 	case p.request.From == "":
 		return k, nil
 	case strings.EqualFold(kind, "secret") && reference != "":
 		name, entry, _ := strings.Cut(reference, "/")
 		return p.funderInSecret(ctx, name, entry)
-	case !isValidator || roster.IsFurther(ordinal) || p.ordinals().Has(ordinal) || p.network.Spec.Keys.Offline:
+	case !isOtherValidator || p.network.Spec.Keys.Offline:
 		// The value is not quoted, because it could be a mnemonic.
 		return k, fault.New(fault.Config, "--from is neither a validator with an operator key in the cluster, nor secret/NAME").
 			Hint("specify another validator, or store the account's key with: %s",
 				remedy.Kubectl("create secret generic funder --from-file=%s=FILE", genesis.OperatorEntry).In(p.network.Namespace))
 	}
-	loaded, err := p.s.Keys(ctx, []int{ordinal})
+	loaded, err := p.session.Keys(ctx, []int{ordinal})
 	if err != nil {
 		return k, fault.ReplaceHints(err, "specify another account with --from")
 	}
-	return p.s.WithOperatorKey(ctx, loaded[ordinal])
+	return p.session.WithOperatorKey(ctx, loaded[ordinal])
 }
 
 func (p *Plan) funderInSecret(ctx context.Context, name, entry string) (k keys.Validator, _ error) {
-	c := p.s.Clients
+	c := p.session.Clients
 	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return k, kube.Explain(err, "get", "secrets", c.Namespace, name)
@@ -106,7 +109,8 @@ func (p *Plan) funderInSecret(ctx context.Context, name, entry string) (k keys.V
 	if entries := slices.Sorted(maps.Keys(secret.Data)); entry == "" && len(entries) == 1 {
 		entry = entries[0]
 	} else if entry == "" {
-		return k, fault.New(fault.Config, "Secret %s has %d entries", name, len(entries)).Hint("select the key with --from secret/%s/ENTRY", name)
+		return k, fault.New(fault.Config, "Secret %s has %d entries", name, len(entries)).
+			Hint("select the key with --from secret/%s/ENTRY", name)
 	}
 	k.Source = "Secret " + c.Namespace + "/" + name
 	k.Operator, err = keys.LoadOperator(secret.Data, k.Source, entry)

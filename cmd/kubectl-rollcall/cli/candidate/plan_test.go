@@ -36,7 +36,7 @@ func twoValidators() *v1alpha1.ValidatorNetwork {
 func planOn(n *v1alpha1.ValidatorNetwork, objects ...runtime.Object) *Plan {
 	s := &step.Session{}
 	s.Network, s.Clients = n, &kube.Clients{Namespace: n.Namespace, Kube: fake.NewClientset(objects...)}
-	p := &Plan{s: s, request: Request{Names: []string{"v-2", "v-3"}}, network: n.DeepCopy(), order: roster.OrderOf(n), Count: 4}
+	p := &Plan{session: s, request: Request{Names: []string{"v-2", "v-3"}}, network: n.DeepCopy(), order: roster.OrderOf(n), Count: 4}
 	p.network.Spec.Safety.MaxValidators = 4
 	return p
 }
@@ -82,7 +82,7 @@ func TestTheChangesOfARoleAndItsBindingAreKept(t *testing.T) {
 			require.NoError(t, effect(t.Context()))
 		}
 
-		api := p.s.Clients.Kube.RbacV1()
+		api := p.session.Clients.Kube.RbacV1()
 		binding, err := api.RoleBindings("net").Get(t.Context(), stored.Binding.Name, metav1.GetOptions{})
 		require.NoError(t, err)
 		require.Equal(t, stored.Binding.Subjects, binding.Subjects)

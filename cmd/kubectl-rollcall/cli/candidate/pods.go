@@ -21,7 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file gives the candidates' future pods their keys, and makes them known to the other nodes.
+// This file mounts the candidates' keys in their future pods, and adds the candidates to the other nodes' peers.
 
 // The ConfigMaps of a manifest from "new devnet" or "new node".
 const (
@@ -38,17 +38,17 @@ func (p *Plan) planPods(ctx context.Context) error {
 	}
 	for _, v := range p.Validators {
 		if o := v.Ordinal; p.units.Foreign() && !p.units.Each[o].Asked {
-			p.leave(remedy.New("install %s with the keys in Secret %s, and its RPC at %s; describe any other layout in spec.workload.nodes",
+			p.leaveToUser(remedy.New("install %s with the keys in Secret %s, and its RPC at %s; describe any other layout in spec.workload.nodes",
 				p.order.Workload(o), p.order.Secret(o), census.Endpoint(p.network, o)))
 		}
 	}
 	return nil
 }
 
-// planPeers lets the restarted nodes of a generated manifest dial the candidates. The list of peers beside the
-// genesis is immutable.
+// planPeers adds the candidates as peers to the settings ConfigMap of a generated manifest. Nodes dial them after
+// their next restart. The original list of peers cannot be extended, because the genesis ConfigMap is immutable.
 func (p *Plan) planPeers(ctx context.Context) error {
-	running, c := p.units.Asked(), p.s.Clients
+	running, c := p.units.Asked(), p.session.Clients
 	if len(running) == 0 || p.order.Uneditable(running[0]) || p.order.Spread() { // pod names resolve only within their cluster
 		return nil
 	}
@@ -57,7 +57,8 @@ func (p *Plan) planPeers(ctx context.Context) error {
 		return err
 	}
 	mounted := workload.ReferencedNames(&set.Spec.Template.Spec, workload.KindConfigMap)
-	if p.generated = slices.Contains(mounted, genesisConfigMap) && slices.Contains(mounted, settingsConfigMap); !p.generated {
+	p.generated = slices.Contains(mounted, genesisConfigMap) && slices.Contains(mounted, settingsConfigMap)
+	if !p.generated {
 		return nil
 	}
 	configMaps := c.Kube.CoreV1().ConfigMaps(c.Namespace)
@@ -74,7 +75,8 @@ func (p *Plan) planPeers(ctx context.Context) error {
 		p.add(func(ctx context.Context) error {
 			patch, err := json.Marshal(map[string]map[string]string{"data": {entry: peer}})
 			if err == nil {
-				_, err = configMaps.Patch(ctx, settingsConfigMap, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+				_, err = configMaps.Patch(ctx, settingsConfigMap, types.MergePatchType,
+					patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
 			}
 			return kube.Explain(err, "patch", "configmaps", c.Namespace, settingsConfigMap)
 		}, fmt.Sprintf("add %s to the peers in ConfigMap %s", v.Name, settingsConfigMap))
@@ -94,15 +96,16 @@ func (p *Plan) planSharedTemplate(ctx context.Context) error {
 	mount := fmt.Sprintf("mount %s in the pod template of StatefulSet %s", fault.Names(missing), set.Name)
 	switch {
 	case tool != "":
-		p.leave(remedy.New("in the source from which %s applies it, %s, like the other validators' keys; then run: %s", tool, mount, remedy.Roll()))
+		p.leaveToUser(remedy.New("in the source from which %s applies it, %s, like the other validators' keys; then run: %s",
+			tool, mount, remedy.Roll()))
 		return nil
 	case volume == nil:
-		p.leave(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mount, remedy.Roll()))
+		p.leaveToUser(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mount, remedy.Roll()))
 		return nil
 	}
 	p.noteManifest()
 	p.add(func(ctx context.Context) error {
-		_, err := p.s.Workload.Apply(ctx, []workload.SetPlan{{Node: p.order.Start(), Volume: volume}}, p.s.Change())
+		_, err := p.session.Workload.Apply(ctx, []workload.SetPlan{{Node: p.order.Start(), Volume: volume}}, p.session.Change())
 		return err
 	}, mount)
 	return p.planRoll(ctx, template)
@@ -125,10 +128,10 @@ func (p *Plan) mountAll(pod *corev1.PodSpec) (volume *corev1.Volume) {
 		if slices.Contains(workload.SecretsOf(*pod), p.order.Secret(v.Ordinal)) {
 			continue
 		}
-		// An apply may also have removed the mounts of the validators before this one.
+		// Copy the mounts of the nearest earlier validator that has them. An apply of the manifest may have removed some.
 		volume = nil
 		for model := v.Ordinal - 1; volume == nil && model >= p.order.Start(); model-- {
-			volume = project(pod, p.slotOf(model), p.slotOf(v.Ordinal))
+			volume = project(pod, p.keyMountOf(model), p.keyMountOf(v.Ordinal))
 		}
 		if volume == nil {
 			return nil
@@ -137,14 +140,20 @@ func (p *Plan) mountAll(pod *corev1.PodSpec) (volume *corev1.Volume) {
 	return volume
 }
 
-func (p *Plan) slotOf(ordinal int) slot {
-	return slot{pod: p.order.Pod(ordinal), secret: p.order.Secret(ordinal), entries: []string{p.order.ConsensusEntry(ordinal), genesis.NodeEntry}}
+func (p *Plan) keyMountOf(ordinal int) keyMount {
+	return keyMount{
+		pod:     p.order.Pod(ordinal),
+		secret:  p.order.Secret(ordinal),
+		entries: []string{p.order.ConsensusEntry(ordinal), genesis.NodeEntry},
+	}
 }
 
-// planRoll plans the restart of the running pods. A StatefulSet gives a new pod their revision, and an upgrade
-// keeps that revision too, so the template alone does not give a candidate its key.
+// planRoll plans a rolling restart of the running pods. Rollouts are paused, so a StatefulSet creates a new pod from
+// the revision of its running pods, and an upgrade keeps that revision too. Editing the template alone therefore
+// does not give a candidate its key.
 func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) error {
-	needed, otherChanges, seen := false, false, map[string]bool{}
+	var needed, otherChanges bool
+	seen := map[string]bool{} // by revision
 	for ordinal, unit := range p.units.Each {
 		if unit.Pod == nil || seen[unit.Revision] {
 			continue
@@ -154,7 +163,7 @@ func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) e
 			otherChanges = otherChanges || unit.Old
 			continue
 		}
-		running, err := workload.RevisionTemplate(ctx, p.s.ClientsOf(ordinal), unit.Revision)
+		running, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), unit.Revision)
 		if err != nil {
 			return err
 		}
@@ -162,8 +171,9 @@ func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) e
 		p.mountAll(&running.Spec)
 		otherChanges = otherChanges || unit.Old && !equality.Semantic.DeepEqual(&running, template)
 	}
-	if p.Roll = needed && !otherChanges; needed && otherChanges {
-		p.leave(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.Roll()))
+	p.Roll = needed && !otherChanges
+	if needed && otherChanges {
+		p.leaveToUser(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.Roll()))
 	}
 	return nil
 }

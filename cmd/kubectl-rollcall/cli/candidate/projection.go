@@ -7,31 +7,33 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// slot is one validator's part of a projected volume that has the keys of all validators.
-type slot struct {
+// keyMount is one validator's part of a projected volume that has the keys of all validators.
+type keyMount struct {
 	pod, secret string
-	// entries are those of a generated Secret, with the consensus key first.
+	// entries are the data keys of a generated Secret. The first is that of the consensus key.
 	entries []string
 }
 
-// project gives a validator the files that a projected volume has for another, with its own pod name in their paths.
-// It returns that volume, or nil if no volume has this form.
-func project(pod *corev1.PodSpec, model, to slot) *corev1.Volume {
+// project adds the target validator's files to a projected volume. It copies the sources of the model validator, and
+// replaces the pod name in their paths. It returns the volume, or nil if no volume has this form.
+func project(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 	for i := range pod.Volumes {
 		volume := pod.Volumes[i].Projected
 		if volume == nil {
 			continue
 		}
-		at := slices.IndexFunc(volume.Sources, func(s corev1.VolumeProjection) bool { return s.Secret != nil && s.Secret.Name == model.secret })
+		at := slices.IndexFunc(volume.Sources, func(s corev1.VolumeProjection) bool {
+			return s.Secret != nil && s.Secret.Name == model.secret
+		})
 		if at < 0 {
 			continue
 		}
-		secret := projectSecret(volume.Sources[at].Secret, model, to)
+		secret := projectSecret(volume.Sources[at].Secret, model, target)
 		if secret == nil {
 			return nil
 		}
 		for _, source := range volume.Sources {
-			projectFields(source.DownwardAPI, model, to)
+			projectFields(source.DownwardAPI, model, target)
 		}
 		volume.Sources = append(volume.Sources, corev1.VolumeProjection{Secret: secret})
 		return &pod.Volumes[i]
@@ -39,17 +41,19 @@ func project(pod *corev1.PodSpec, model, to slot) *corev1.Volume {
 	return nil
 }
 
-// projectSecret returns nil if the copy would replace another validator's file, lack the consensus key, or require
-// an entry that the Secret does not have. The last would keep every pod from starting.
-func projectSecret(source *corev1.SecretProjection, model, to slot) *corev1.SecretProjection {
+// projectSecret copies the model's Secret projection for the target. It returns nil if the copy would overwrite
+// another validator's file or lack the consensus key. It also returns nil if the copy would require an entry that
+// the Secret lacks, because no pod could start then.
+func projectSecret(source *corev1.SecretProjection, model, target keyMount) *corev1.SecretProjection {
 	secret, hasKey := source.DeepCopy(), false
-	secret.Name = to.secret
+	secret.Name = target.secret
 	optional := secret.Optional != nil && *secret.Optional
 	for i, item := range secret.Items {
-		if !strings.Contains(item.Path, model.pod) || !optional && !slices.Contains(to.entries, item.Key) {
+		if !strings.Contains(item.Path, model.pod) || !optional && !slices.Contains(target.entries, item.Key) {
 			return nil
 		}
-		secret.Items[i].Path, hasKey = strings.Replace(item.Path, model.pod, to.pod, 1), hasKey || item.Key == to.entries[0]
+		secret.Items[i].Path = strings.Replace(item.Path, model.pod, target.pod, 1)
+		hasKey = hasKey || item.Key == target.entries[0]
 	}
 	if !hasKey {
 		return nil
@@ -57,13 +61,14 @@ func projectSecret(source *corev1.SecretProjection, model, to slot) *corev1.Secr
 	return secret
 }
 
-func projectFields(source *corev1.DownwardAPIProjection, model, to slot) {
+// projectFields copies the model's downward API files for the target.
+func projectFields(source *corev1.DownwardAPIProjection, model, target keyMount) {
 	if source == nil {
 		return
 	}
 	for _, item := range source.Items {
 		if file, own := strings.CutPrefix(item.Path, model.pod+"/"); own {
-			item.Path = to.pod + "/" + file
+			item.Path = target.pod + "/" + file
 			source.Items = append(source.Items, item)
 		}
 	}

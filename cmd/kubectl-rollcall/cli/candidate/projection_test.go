@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/bootstrap/profile"
 )
 
-func slotNamed(pod string) slot {
-	return slot{pod: pod, secret: pod + "-keys", entries: []string{genesis.ConsensusEntry, genesis.NodeEntry}}
+func slotNamed(pod string) keyMount {
+	return keyMount{pod: pod, secret: pod + "-keys", entries: []string{genesis.ConsensusEntry, genesis.NodeEntry}}
 }
 
 func devnetPod(t *testing.T, accounts int) *corev1.PodSpec {

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// planRole gives the runs access to the candidates' Secrets and pods.
+// planRole gives Rollcall's Workflows and Jobs access to the candidates' Secrets and pods.
 func (p *Plan) planRole(ctx context.Context) error {
 	for _, cluster := range rbac.Clusters(p.network) {
 		if err := p.planRoleIn(ctx, cluster); err != nil {
@@ -29,17 +29,19 @@ func (p *Plan) planRole(ctx context.Context) error {
 	return nil
 }
 
-// planRoleIn keeps what an administrator has changed: it only adds rules to a customized Role, and only creates a RoleBinding.
+// planRoleIn plans the Role in one cluster. It preserves an administrator's changes: it only adds rules to a
+// customized Role, and never updates an existing RoleBinding.
 func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
-	c, grant := p.s.Clients.In(cluster), rbac.ForNetwork(p.network, p.order)
+	c, grant := p.session.Clients.In(cluster), rbac.ForNetwork(p.network, p.order)
 	title := "Role " + grant.Role.Name + kube.InCluster(cluster)
-	change, source := "update "+title, remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
+	change := "update " + title
+	sourceEdit := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
 	byAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC())
 
 	role, err := c.Kube.RbacV1().Roles(c.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		p.leave(byAdministrator)
+		p.leaveToUser(byAdministrator)
 		return nil
 	case apierrors.IsNotFound(err):
 		role = &rbacv1.Role{}
@@ -54,11 +56,12 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 		}
 		grant.Role.Rules = slices.Concat(role.Rules, added)
 		change = fmt.Sprintf("add to the customized %s: %s", title, describeRules(added))
-		source = remedy.New("add these permissions: %s", describeRules(added))
+		sourceEdit = remedy.New("add these permissions: %s", describeRules(added))
 		byAdministrator = remedy.New("ask an administrator of the namespace to %s", change)
 	}
 	if tool := managerOf(role); tool != "" {
-		p.leave(remedy.New("once the ValidatorNetwork is edited, in the source from which %s applies %s, %s", tool, title, source))
+		p.leaveToUser(remedy.New("once the ValidatorNetwork is edited, in the source from which %s applies %s, %s",
+			tool, title, sourceEdit))
 		return nil
 	}
 	switch _, err := c.Kube.RbacV1().RoleBindings(c.Namespace).Get(ctx, grant.Binding.Name, metav1.GetOptions{}); {
@@ -69,7 +72,7 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 	}
 	switch err := grant.Apply(ctx, c, true); {
 	case fault.Is(err, fault.Config):
-		p.leave(byAdministrator)
+		p.leaveToUser(byAdministrator)
 	case err != nil:
 		return err
 	default:
@@ -80,7 +83,7 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 
 // generatedRules reports whether Rollcall has generated a Role's rules, for the stored network or for fewer validators.
 func (p *Plan) generatedRules(rules []rbacv1.PolicyRule, next rbac.Grant) bool {
-	stored := rbac.ForNetwork(p.s.Network, roster.OrderOf(p.s.Network).StartingAt(p.order.Start()))
+	stored := rbac.ForNetwork(p.session.Network, roster.OrderOf(p.session.Network).StartingAt(p.order.Start()))
 	hasFewerNames := func(rule, wider rbacv1.PolicyRule) bool {
 		if count := len(rule.ResourceNames); count > 0 && count < len(wider.ResourceNames) {
 			wider.ResourceNames = wider.ResourceNames[:count]
@@ -90,7 +93,8 @@ func (p *Plan) generatedRules(rules []rbacv1.PolicyRule, next rbac.Grant) bool {
 	return equality.Semantic.DeepEqual(rules, stored.Role.Rules) || slices.EqualFunc(rules, next.Role.Rules, hasFewerNames)
 }
 
-// newcomers returns the candidates, and the validators that join before them.
+// newcomers returns the candidates, and the validators that precede them in the join order but are not in the status
+// yet.
 func (p *Plan) newcomers() roster.Ordinals {
 	enrolled := func(o int) bool { return network.Entry(p.network, o) != nil }
 	return p.ordinals().And(slices.DeleteFunc(p.validatorsAtCount(), enrolled))

@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file makes room for the candidates in the ValidatorNetwork.
+// This file adds the candidates to the ValidatorNetwork's spec.
 
 // maxValidators is the CRD's limit.
 const maxValidators = 1000
@@ -32,12 +32,14 @@ func (p *Plan) editSpec(text string, apply func(*v1alpha1.ValidatorNetworkSpec))
 	p.order = roster.OrderOf(p.network).StartingAt(p.order.Start())
 }
 
-// planNames lists the names, and raises the limit of the count.
+// planNames adds the candidates' names to the spec, computes the validator count that includes them, and raises
+// spec.safety.maxValidators if needed.
 func (p *Plan) planNames(ctx context.Context) (err error) {
-	if p.order, err = p.s.Workload.Order(ctx); err != nil {
+	if p.order, err = p.session.Workload.Order(ctx); err != nil {
 		return err
 	}
-	// A new name would take the ordinal of such a validator.
+	// A validator that is in the status but not in spec.workload.names would lose its ordinal (its index in the join
+	// order) to a new name.
 	if unlisted := len(p.order.Listed()); p.order.NameCount() > unlisted {
 		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.Title(unlisted)).
 			Hint("%s, and %s", remedy.Field("add its name to", "spec.workload.names"), remedy.CommandAgain)
@@ -47,18 +49,20 @@ func (p *Plan) planNames(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// A count below the desired one would be advice to scale down.
-	for p.Count = int(network.Target(p.network, network.Facts{})); len(p.ordinals().Without(p.validatorsAtCount())) > 0; p.Count++ {
+	// Start at the desired count, because a lower count would advise the user to scale down.
+	p.Count = int(network.Target(p.network, network.Facts{}))
+	for len(p.ordinals().Without(p.validatorsAtCount())) > 0 {
 		if p.Count >= maxValidators {
 			return fault.New(fault.Config, "a network has at most %d validators", maxValidators)
 		}
+		p.Count++
 	}
 	if count := int32(p.Count); count > p.network.Spec.Safety.MaxValidators {
 		p.editSpec(fmt.Sprint("raise spec.safety.maxValidators to ", count), func(spec *v1alpha1.ValidatorNetworkSpec) {
 			spec.Safety.MaxValidators = max(spec.Safety.MaxValidators, count)
 		})
 	}
-	p.units, err = workload.New(p.s.Clients, p.network).List(ctx)
+	p.units, err = workload.New(p.session.Clients, p.network).List(ctx)
 	return err
 }
 
@@ -68,14 +72,16 @@ func (p *Plan) admitName(name string) error {
 	case known && roster.IsFurther(ordinal):
 		return fault.New(fault.Config, "%s already exists", p.order.Title(ordinal)).Hint("choose another name")
 	case slices.Contains(roster.Retired(p.network), name):
-		return fault.New(fault.Config, "%s already exists, and is retired", name).Hint("choose another name, or run: %s", remedy.Reinstate(name))
+		return fault.New(fault.Config, "%s already exists, and is retired", name).
+			Hint("choose another name, or run: %s", remedy.Reinstate(name))
 	case known && ordinal >= p.order.Start():
 		return nil
 	case !p.order.Named():
 		return fault.New(fault.Config, "invalid name %.70q: the validators are the pods of StatefulSet %s", name, p.order.Pattern()).
 			Hint("use the name of a future pod, such as %s", p.order.Name(p.order.Start()+int(p.network.Spec.Safety.MaxValidators)))
 	case len(validation.IsDNS1123Label(name)) > 0:
-		return fault.New(fault.Config, `invalid name %.70q: must consist of lowercase letters, digits and "-", with at most 63 characters`, name)
+		return fault.New(fault.Config,
+			`invalid name %.70q: must consist of lowercase letters, digits and "-", with at most 63 characters`, name)
 	}
 	p.editSpec("add "+name+" to spec.workload.names", func(spec *v1alpha1.ValidatorNetworkSpec) {
 		if !slices.Contains(spec.Workload.Names, name) {
@@ -85,7 +91,7 @@ func (p *Plan) admitName(name string) error {
 	return nil
 }
 
-// ordinals returns those of the candidates.
+// ordinals returns the candidates' ordinals.
 func (p *Plan) ordinals() (all roster.Ordinals) {
 	for _, name := range p.request.Names {
 		ordinal, _ := p.order.Ordinal(name) // admitName has checked it
@@ -94,12 +100,13 @@ func (p *Plan) ordinals() (all roster.Ordinals) {
 	return all
 }
 
+// validatorsAtCount returns the validators that the network has after a scale-up to p.Count.
 func (p *Plan) validatorsAtCount() roster.Ordinals {
 	all, _ := p.order.First(p.Count) // with too few names, it returns all of them
 	return all
 }
 
-// useSecret gives a validator another Secret than spec.keys.secret does.
+// useSecret overrides spec.keys.secret for one validator.
 func (p *Plan) useSecret(name, secret string) {
 	p.editSpec(fmt.Sprintf("set {name: %s, secret: %s} in spec.workload.nodes", name, secret), func(spec *v1alpha1.ValidatorNetworkSpec) {
 		w := &spec.Workload
@@ -115,7 +122,7 @@ func (p *Plan) planSpec(context.Context) error {
 	var changes []string
 	for _, e := range p.edits {
 		if tool := managerOf(p.network); tool != "" {
-			p.leave(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, e.text))
+			p.leaveToUser(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, e.text))
 		} else {
 			changes = append(changes, e.text)
 		}
@@ -125,7 +132,7 @@ func (p *Plan) planSpec(context.Context) error {
 	}
 	p.noteManifest()
 	p.add(func(ctx context.Context) error {
-		return p.s.Store.EditSpec(ctx, p.s.Held.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
+		return p.session.Store.EditSpec(ctx, p.session.Held.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
 			for _, e := range p.edits {
 				e.apply(spec)
 			}

@@ -12,13 +12,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// mayRecreate refuses a change of the chain ID that could not be completed, or that would give the nodes two networks.
-func mayRecreate(ctx context.Context, s *step.Session, chainID string) error {
+// checkRecreate checks that the ValidatorNetwork can be recreated with a new chain ID. It also refuses if another
+// ValidatorNetwork already manages the same nodes on that chain.
+func checkRecreate(ctx context.Context, s *step.Session, chainID string) error {
 	n := s.Network
 	remove := remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace)
 	switch {
 	case n.Spec.Clusters != nil: // the other members would replicate the old object again
-		return fault.New(fault.Refused, "the nodes run chain %s, but the chain ID of a network in several clusters cannot be changed", chainID).
+		return fault.New(fault.Refused,
+			"the nodes run chain %s, but the chain ID of a network in several clusters cannot be changed", chainID).
 			Hint("in each member, run %s; then run %s with --clusters %s", remove, remedy.Adopt(), strings.Join(n.Spec.Clusters.Names, ","))
 	case len(n.Finalizers) > 0:
 		return fault.New(fault.Refused, "ValidatorNetwork %s cannot be recreated for chain %s, because it has finalizers", n.Name, chainID).
@@ -40,12 +42,15 @@ func mayRecreate(ctx context.Context, s *step.Session, chainID string) error {
 	return s.Store.Recreate(ctx, chainID, true)
 }
 
-// recreate gives the network another chain ID, and carries its status over.
-func recreate(ctx context.Context, s *step.Session, chainID string, status v1alpha1.ValidatorNetworkStatus) (*v1alpha1.ValidatorNetwork, error) {
+// recreate replaces the ValidatorNetwork with a copy that has another chain ID, and restores its status.
+func recreate(
+	ctx context.Context, s *step.Session, chainID string, status v1alpha1.ValidatorNetworkStatus,
+) (*v1alpha1.ValidatorNetwork, error) {
 	if err := s.Store.Recreate(ctx, chainID, false); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout) // only this process has the status now
+	// Ignore cancellation, because the status now exists only in this process.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	return s.Store.Replace(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		n.Status = *status.DeepCopy()

@@ -46,8 +46,8 @@ func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (all []cla
 	return all, nil
 }
 
-// claimPattern matches the claims of workloads at any ordinal. It includes those of the StatefulSets that do not
-// exist, because a scale-up creates them as copies of another.
+// claimPattern matches the names of the workloads' claims, at any pod ordinal. It includes the claims of
+// StatefulSets that do not exist yet, because a scale-up creates those as copies of an existing StatefulSet.
 func claimPattern(order roster.Order, sets []nodeSet) *regexp.Regexp {
 	var patterns []string
 	for _, set := range sets {
@@ -70,8 +70,8 @@ func (s nodeSet) namedClaims() []string {
 
 func (s nodeSet) hasClaims() bool { return len(s.Spec.VolumeClaimTemplates)+len(s.namedClaims()) > 0 }
 
-// readMounts returns the nodes whose pods mount each claim. It reads the pods again, because those in the units have
-// no volumes.
+// readMounts returns the nodes whose pods mount each claim. It gets each pod again, because workload.Units omits the
+// pods' volumes.
 func readMounts(ctx context.Context, s *step.Session, u *workload.Units) (map[claim]roster.Ordinals, error) {
 	mountedBy := map[claim]roster.Ordinals{}
 	for o, listed := range u.Pods() {
@@ -88,8 +88,9 @@ func readMounts(ctx context.Context, s *step.Session, u *workload.Units) (map[cl
 	return mountedBy, nil
 }
 
-// requireProvenClaims refuses the claims that no node of the new chain mounts. The status keeps every operation from
-// starting a pod on them only for as long as it records the previous history.
+// requireProvenClaims fails unless every claim is mounted by a node in proven, the nodes that are verified to run
+// the new chain. Any other claim may hold the previous chain's data. Once the previous chain is forgotten, nothing
+// prevents an operation from starting a pod on that data.
 func requireProvenClaims(ctx context.Context, s *step.Session, u *workload.Units, sets []nodeSet, proven roster.Ordinals) error {
 	claims, err := listClaims(ctx, s, sets)
 	if err != nil || len(claims) == 0 {
@@ -109,7 +110,8 @@ func requireProvenClaims(ctx context.Context, s *step.Session, u *workload.Units
 		if nodes := mountedBy[c]; !slices.ContainsFunc(nodes, proven.Has) {
 			return fault.New(fault.Transient, "the recorded history may still exist in %s", describeClaims([]claim{c})).
 				Because("the node of %s does not show the new chain", u.Order.Title(nodes[0])).
-				Hint("wait until that node follows the new chain, or %s; then %s", census.DiscardDataAdvice(u, nodes[0]), remedy.CommandAgain)
+				Hint("wait until that node follows the new chain, or %s; then %s",
+					census.DiscardDataAdvice(u, nodes[0]), remedy.CommandAgain)
 		}
 	}
 	return nil
@@ -126,7 +128,7 @@ func describeClaims(claims []claim) string {
 	return "the claims " + fault.Names(names)
 }
 
-// deleteCommands has one command for each cluster.
+// deleteCommands returns the kubectl commands that delete the claims, one for each cluster.
 func deleteCommands(claims []claim) remedy.Advice {
 	objects := map[string][]string{}
 	for _, c := range claims {

@@ -25,17 +25,17 @@ import (
 // Operation is the command's name in the lock and in the history.
 const Operation = "forget-chain"
 
-// Plan is what forgetting the chain changes.
+// Plan lists the changes that forget-chain makes.
 type Plan struct {
 	census.Reset
 	// Changes has a line for each change.
 	Changes []string
-	// Warnings are about the new chain, and prevent nothing.
+	// Warnings concern the new chain. They do not block the command.
 	Warnings []string
 	// Next is what the user does afterwards.
 	Next remedy.Advice
 
-	validators int32 // of the new chain; 0 if no node shows them
+	validators int32 // the validator count of the new chain; 0 if unknown
 	workloads  []workload.SetPlan
 	requests   []resyncRequest
 }
@@ -71,12 +71,12 @@ func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
 	}
 	if p.ChainID != s.Network.Spec.Chain.ChainID {
 		p.add("recreate the ValidatorNetwork with chain ID %s; also change the ID in your manifest", p.ChainID)
-		return p, mayRecreate(ctx, s, p.ChainID)
+		return p, checkRecreate(ctx, s, p.ChainID)
 	}
 	return p, nil
 }
 
-// countValidators returns the desired count for the new chain; 0 if no node shows it.
+// countValidators returns the desired validator count for the new chain, or 0 if it is unknown.
 func countValidators(ctx context.Context, s *step.Session, u *workload.Units, chainID string) (int32, error) {
 	var replicas int
 	if u.Set != nil { // the user may have started more pods than the genesis has validators
@@ -99,6 +99,7 @@ func (p *Plan) add(format string, args ...any) {
 	p.Changes = append(p.Changes, fmt.Sprintf(format, args...))
 }
 
+// describe adds a line for each change of the ValidatorNetwork.
 func (p *Plan) describe(before, after *v1alpha1.ValidatorNetwork) {
 	p.add("forget the recorded height, members, upgrades, revisions, transactions and operations")
 	if pending := network.DescribeTransitions(before); pending != "" {
@@ -121,6 +122,7 @@ func (p *Plan) describe(before, after *v1alpha1.ValidatorNetwork) {
 	}
 }
 
+// advise sets the user's next step.
 func (p *Plan) advise(u *workload.Units, count int32) {
 	if stopped(u) {
 		p.Next = remedy.New("start the nodes, then run %s", remedy.Verify())
@@ -142,17 +144,18 @@ func (p *Plan) Apply(ctx context.Context, s *step.Session, lockWait time.Duratio
 }
 
 func (p *Plan) applyLocked(ctx context.Context, s *step.Session) error {
-	now, err := Prepare(ctx, s)
+	current, err := Prepare(ctx, s)
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(now.Changes, p.Changes) {
-		return fault.New(fault.Transient, "the network has changed since the changes were shown; nothing was forgotten").Hint("%s", remedy.CommandAgain)
+	if !slices.Equal(current.Changes, p.Changes) {
+		return fault.New(fault.Transient, "the network has changed since the changes were shown; nothing was forgotten").
+			Hint("%s", remedy.CommandAgain)
 	}
-	if err := now.cleanWorkloads(ctx, s); err != nil {
+	if err := current.cleanWorkloads(ctx, s); err != nil {
 		return err
 	}
-	return now.record(ctx, s)
+	return current.record(ctx, s)
 }
 
 func (p *Plan) record(ctx context.Context, s *step.Session) error {

@@ -13,12 +13,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// ErrNothingRecorded is the result of Prepare for a running chain that has no record to contradict.
+// ErrNothingRecorded means that the previous chain is already forgotten, and the status has recorded no block since.
 var ErrNothingRecorded = errors.New("the status records no chain")
 
 func stopped(u *workload.Units) bool { return len(u.Pods()) == 0 }
 
-// prove finds the evidence that the recorded history is gone: in the nodes, or else in the absence of their data.
+// prove returns the evidence that the chain in the ValidatorNetwork's status no longer exists. Either the running
+// nodes have a different history, or no node runs and no data remains.
 func prove(ctx context.Context, s *step.Session, u *workload.Units, sets []nodeSet) (census.Reset, error) {
 	n := s.Network
 	if stopped(u) {
@@ -34,16 +35,19 @@ func prove(ctx context.Context, s *step.Session, u *workload.Units, sets []nodeS
 		return census.Reset{}, err
 	}
 	reset, err := t.ProveReset(ctx, u)
-	if op := n.Status.LastOperation; fault.Is(err, fault.Refused) && census.RecordedHeight(n) == 0 && op != nil && op.Type == Operation {
+	op := n.Status.LastOperation
+	alreadyForgotten := census.RecordedHeight(n) == 0 && op != nil && op.Type == Operation
+	if fault.Is(err, fault.Refused) && alreadyForgotten {
 		return reset, ErrNothingRecorded
 	}
-	if err != nil || census.RecordedHeight(n) == 0 { // a mistyped chain ID has left no data
+	// Without a recorded block, as after a mistyped chain ID, there is no old data to check.
+	if err != nil || census.RecordedHeight(n) == 0 {
 		return reset, err
 	}
 	return reset, requireProvenClaims(ctx, s, u, sets, reset.Proven)
 }
 
-// requireNoData refuses stopped nodes that could continue the recorded history.
+// requireNoData fails if the stopped nodes may still have the previous chain's data.
 func requireNoData(ctx context.Context, s *step.Session, sets []nodeSet) error {
 	refuse := func(format string, args ...any) *fault.Error {
 		return fault.New(fault.Refused, "the nodes are stopped, but the recorded history may still exist").Because(format, args...).
@@ -67,5 +71,6 @@ func requireNoData(ctx context.Context, s *step.Session, sets []nodeSet) error {
 		exist = "exist"
 	}
 	return refuse("%s %s", describeClaims(claims), exist).
-		Hint("to reset the chain, run %s, or start the nodes if their claims already have the new chain; then %s", deleteCommands(claims), remedy.CommandAgain)
+		Hint("to reset the chain, run %s, or start the nodes if their claims already have the new chain; then %s",
+			deleteCommands(claims), remedy.CommandAgain)
 }

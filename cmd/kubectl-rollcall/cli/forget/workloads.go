@@ -22,13 +22,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// nodeSet is a result of workload.StatefulSetOf, with one of its nodes.
+// nodeSet is a workload in the form of a StatefulSet, into which workload.StatefulSetOf also converts a Deployment.
 type nodeSet struct {
 	*appsv1.StatefulSet
-	node int
+	node int // the ordinal (index in the network) of one of its chain nodes
 }
 
-// resyncRequest is an entry of the nodes' settings that would give a new pod data of the previous chain.
+// resyncRequest is a pending request in the nodes' settings ConfigMap to replace a node's data. It would give a new
+// pod the previous chain's data.
 type resyncRequest struct {
 	node      int
 	configMap string
@@ -54,11 +55,14 @@ func readWorkloads(ctx context.Context, s *step.Session, order roster.Order) (se
 	return sets, nil
 }
 
-// planWorkloads finds what runs have left on the workloads. The fencing token and the fence of a moved key stay.
+// planWorkloads plans to remove what operations have left on the workloads: halt heights, staged changes, strategy
+// overrides and resync requests. It keeps the lock's fencing token, and the marker that prevents a pod from starting
+// with a key that has moved elsewhere.
 func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, u *workload.Units, sets []nodeSet) {
 	for _, set := range sets {
 		name, node := workload.Of(set.StatefulSet), workload.TemplateNode(set.StatefulSet)
-		change, before := workload.SetPlan{Node: set.node, HaltHeight: new(int64(0))}, len(p.Changes)
+		change := workload.SetPlan{Node: set.node, HaltHeight: new(int64(0))}
+		changesBefore := len(p.Changes)
 		if height := workload.HaltHeight(node); height > 0 {
 			p.add("remove halt height %d from %s", height, name)
 		}
@@ -70,7 +74,7 @@ func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, u *workload.Units, se
 			change.Strategy = workload.Pause
 			p.add("end Rollcall's OnDelete strategy of %s, if all its pods have the template", name)
 		}
-		if len(p.Changes) > before {
+		if len(p.Changes) > changesBefore {
 			p.workloads = append(p.workloads, change)
 		}
 		settings, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, node)
@@ -87,7 +91,8 @@ func (p *Plan) cleanWorkloads(ctx context.Context, s *step.Session) error {
 		if err := s.Held.Check(ctx); err != nil {
 			return err
 		}
-		c, patch := s.ClientsOf(r.node), fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Order.Name(r.node)))
+		c := s.ClientsOf(r.node)
+		patch := fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Order.Name(r.node)))
 		options := metav1.PatchOptions{FieldManager: fieldmanager.Rollcall}
 		_, err := c.Kube.CoreV1().ConfigMaps(c.Namespace).Patch(ctx, r.configMap, types.MergePatchType, patch, options)
 		if err != nil && !apierrors.IsNotFound(err) {

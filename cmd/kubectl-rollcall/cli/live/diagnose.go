@@ -11,8 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Diagnose explains a census that shows a halt, or that has failed because of the nodes. It returns nil
-// otherwise, and when nodes that merely do not respond are all that it finds.
+// Diagnose finds the cause if the census (a snapshot of all validators) shows a halt, or if it has failed because no
+// node has a pod or responds. It returns nil otherwise. After a failed census, it also returns nil if the cause is
+// unknown.
 func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, c *census.Census, failure error) *census.Diagnosis {
 	halted := failure == nil && c.Halted()
 	if !halted && !errors.Is(failure, census.ErrNoWitness) && !errors.Is(failure, errNoPod) {
@@ -21,17 +22,22 @@ func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	d, err := board.Outside(s).Diagnose(ctx, n)
-	if err != nil || d == nil || !halted && d.Cause == census.CauseUnknown {
+	if err != nil || d == nil {
+		return nil
+	}
+	if !halted && d.Cause == census.CauseUnknown {
 		return nil
 	}
 	return d
 }
 
-// DiagnoseCutOff names the failed peers of validators that a running chain has left behind; nil if none is known.
+// DiagnoseCutOff finds the failed peers, such as sentries, of validators that have fallen behind a running chain. It
+// returns nil if it finds none.
 func DiagnoseCutOff(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, c *census.Census) *census.Diagnosis {
 	leftBehind := func(v census.Validator) bool {
 		synced, _ := c.Synced(&v)
-		return v.Node != nil && v.Member != nil && !synced && !c.Signs(v)
+		respondsAndInSet := v.Node != nil && v.Member != nil
+		return respondsAndInSet && !synced && !c.Signs(v)
 	}
 	if c == nil || c.Halted() || !slices.ContainsFunc(c.Validators, leftBehind) {
 		return nil

@@ -13,8 +13,11 @@ func Suspects(c *census.Census) (pods []*corev1.Pod) {
 		if v.Pod == nil {
 			continue
 		}
-		h, queried := c.Health(v), v.Node != nil || v.NodeErr != nil
-		if !workload.Ready(v.Pod) || queried && !c.Serves(v) || h.State == census.Down && NeedsAttention(h) {
+		health := c.Health(v)
+		queried := v.Node != nil || v.NodeErr != nil
+		notServing := queried && !c.Serves(v)
+		down := health.State == census.Down && NeedsAttention(health)
+		if !workload.Ready(v.Pod) || notServing || down {
 			pods = append(pods, v.Pod)
 		}
 	}

@@ -1,4 +1,5 @@
-// Package live takes a census from outside the cluster, through the API server's proxy to the pods.
+// Package live takes a census, which is a snapshot of every validator's pod, node, stake and signatures, from
+// outside the cluster. It reaches the nodes through the API server's pod proxy.
 package live
 
 import (
@@ -16,25 +17,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Timeout bounds a census of the plugin. It allows for a node that times out, and for the
-// confirmation of a halt.
+// Timeout limits the duration of a census. It leaves time for one node to time out, and for a halt to be confirmed.
 const Timeout = 15 * time.Second
 
-// ErrInsideOnly is why the plugin takes no census of a chain that is not on CometBFT.
+// ErrInsideOnly means that the chain does not use CometBFT, so its nodes cannot be queried through the pod proxy.
 var ErrInsideOnly = errors.New("the nodes of this chain can be queried only inside the cluster")
 
 var errNoPod = errors.New("no validator has a pod")
 
 // Taker returns a census taker that goes through the API server's proxy to the pods.
-func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
+func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
 	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) {
 		return nil, ErrInsideOnly
 	}
-	units, err := workload.NewPartial(d.Clients, n).List(ctx)
+	units, err := workload.NewPartial(s.Clients, n).List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var ready, others []int // the adapter tries them in order, and followers last
+	var ready, others []int // the adapter tries ready validators first, and nodes without a stake last
 	for o, pod := range units.Pods() {
 		if workload.Ready(pod) && !roster.IsFollower(o) {
 			ready = append(ready, o)
@@ -50,14 +50,14 @@ func Taker(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (
 	}
 	slices.Sort(ready)
 	slices.Sort(others)
-	return board.ThroughAPIServer(d.Clients, n, slices.Concat(ready, others))
+	return board.ThroughAPIServer(s.Clients, n, slices.Concat(ready, others))
 }
 
 // Census takes a census from outside the cluster.
-func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
+func Census(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	t, err := Taker(ctx, d, n)
+	t, err := Taker(ctx, s, n)
 	if err != nil {
 		return nil, err
 	}
@@ -71,5 +71,5 @@ func Census(ctx context.Context, d *step.Session, n *v1alpha1.ValidatorNetwork) 
 	return c, nil
 }
 
-// NeedsAttention reports whether a validator has stopped signing for a reason of its own.
+// NeedsAttention reports whether a validator is jailed, tombstoned, or down for another reason than a chain halt.
 func NeedsAttention(h census.Verdict) bool { return h.NeedsAttention() }

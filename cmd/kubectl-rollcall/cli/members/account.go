@@ -38,8 +38,8 @@ func (m *Member) applyAccount(ctx context.Context, dryRun bool) (types.UID, erro
 	return account.UID, nil
 }
 
-// token returns the Secret with a token that the member accepts. A token from a Secret is used because it
-// does not expire: nothing could renew it in the other members.
+// token returns the Secret with a ServiceAccount token that the member cluster accepts. A token from a Secret does
+// not expire. That is necessary, because nothing could renew its copies in the other member clusters.
 func (m *Member) token(ctx context.Context, account types.UID) (*corev1.Secret, error) {
 	secrets := m.clients.Kube.CoreV1().Secrets(m.clients.Namespace)
 	if err := m.discardInvalidToken(ctx, account); err != nil {
@@ -51,14 +51,16 @@ func (m *Member) token(ctx context.Context, account types.UID) (*corev1.Secret, 
 	cause := errors.New("the token controller has not filled the Secret")
 	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenWait, true, func(context.Context) (done bool, err error) {
 		// Applied each time, because the controller may still be deleting the tokens of a previous account.
-		if secret, err = secrets.Apply(ctx, request, applyOptions(false)); err != nil || userOf(secret).Token == "" {
+		secret, err = secrets.Apply(ctx, request, applyOptions(false))
+		if err != nil || userOf(secret).Token == "" {
 			return false, m.explain(err, "apply Secret "+rbac.MemberAccount)
 		}
-		cause = m.try(ctx, userOf(secret))
+		cause = m.testCredentials(ctx, userOf(secret))
 		return cause == nil, nil
 	})
 	if wait.Interrupted(err) {
-		return nil, fault.New(fault.Transient, "cluster %s has no working token in Secret %s", m.Name, rbac.MemberAccount).Because("%w", cause).
+		return nil, fault.New(fault.Transient, "cluster %s has no working token in Secret %s", m.Name, rbac.MemberAccount).
+			Because("%w", cause).
 			Hint("check that context %s leads to the API server itself and not to an authenticating proxy, and run the command again", m.Name)
 	}
 	return secret, err
@@ -71,7 +73,7 @@ func (m *Member) discardInvalidToken(ctx context.Context, account types.UID) err
 		return ignoreNotFound(err)
 	}
 	// The API server accepts a deleted account's token for some more seconds.
-	if s.Annotations[corev1.ServiceAccountUIDKey] == string(account) && !apierrors.IsUnauthorized(m.try(ctx, userOf(s))) {
+	if s.Annotations[corev1.ServiceAccountUIDKey] == string(account) && !apierrors.IsUnauthorized(m.testCredentials(ctx, userOf(s))) {
 		return nil
 	}
 	return ignoreNotFound(secrets.Delete(ctx, s.Name, *metav1.NewPreconditionDeleteOptions(string(s.UID))))

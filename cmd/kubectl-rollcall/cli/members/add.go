@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Addition is a request to add a member, or to renew its credentials.
+// Addition is a request to add a member cluster, or to renew its credentials.
 type Addition struct {
 	Name string
 	// Server is the member's API server as pods reach it, and TLSServerName a name in its certificate.
@@ -57,7 +57,8 @@ func (c Contexts) Add(ctx context.Context, a Addition) (server string, updated [
 	if err != nil {
 		return "", nil, err
 	}
-	if cluster.CertificateAuthorityData, err = authorities(added.config, cluster.Server, token.Data[corev1.ServiceAccountRootCAKey]); err != nil {
+	cluster.CertificateAuthorityData, err = caBundle(added.config, cluster.Server, token.Data[corev1.ServiceAccountRootCAKey])
+	if err != nil {
 		return "", nil, err
 	}
 	known[a.Name] = access{cluster, userOf(token)}
@@ -68,36 +69,42 @@ func (c Contexts) Add(ctx context.Context, a Addition) (server string, updated [
 	return cluster.Server, updated, store(false)
 }
 
-// gather inspects the new member and all that the stored credentials name, and merges those credentials.
+// gather inspects the new member and every member that the stored credentials list, and merges the credentials that
+// those members store.
 func (c Contexts) gather(ctx context.Context, a Addition) (all []*Member, known credentials, err error) {
 	if known, err = storedCredentials(ctx, c.Own); err != nil {
 		return nil, nil, c.explain(err, "read Secret "+credentialsSecret)
 	}
-	for count := -1; count < len(known); { // a member that was skipped earlier knows fewer than the others
+	// Repeat until no further member is found. A member that was skipped earlier stores an incomplete list.
+	for count := -1; count < len(known); {
 		count = len(known)
-		others := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(name string) bool { return name == a.Name || slices.Contains(a.Skip, name) })
+		others := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(name string) bool {
+			return name == a.Name || slices.Contains(a.Skip, name)
+		})
 		all = c.Inspect(ctx, append(others, a.Name))
 		for _, m := range all {
 			if m.Err != nil {
-				return nil, nil, a.blockedBy(m)
+				return nil, nil, a.errorOf(m)
 			}
 			known.merge(m)
 		}
 	}
 	for _, name := range a.Skip {
 		if _, found := known[name]; !found || name == a.Name {
-			return nil, nil, fault.New(fault.Config, "--skip names %+q, which is not another member", fault.Clip(name, 253)).Hint("correct or omit --skip")
+			return nil, nil, fault.New(fault.Config, "--skip names %+q, which is not another member", fault.Clip(name, 253)).
+				Hint("correct or omit --skip")
 		}
 	}
 	own, err := c.selected(ctx, all)
-	if err == nil && own == nil { // the two clusters would not learn of each other
+	if err == nil && own == nil { // the selected cluster and the new member would not get each other's credentials
 		err = fault.New(fault.Config, "the selected context %s does not lead to a member", c.Selected).
 			Hint("select a member with --context, or add this cluster first: %s", remedy.AddCluster(c.Selected).In(c.Own.Namespace))
 	}
 	return all, known, err
 }
 
-// merge adds a member's stored credentials. Its entry for itself is the newest, because a renewal never skips it.
+// merge adds the credentials that a member stores. A member's entry for itself takes precedence: it is always the
+// newest, because a renewal cannot skip the member that it renews.
 func (all credentials) merge(m *Member) {
 	for name, entry := range m.stored {
 		if _, found := all[name]; !found || name == m.Name {
@@ -106,7 +113,7 @@ func (all credentials) merge(m *Member) {
 	}
 }
 
-func (a Addition) blockedBy(m *Member) error {
+func (a Addition) errorOf(m *Member) error {
 	if m.Name == a.Name {
 		return m.Err
 	}
@@ -121,15 +128,21 @@ func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi
 	cluster := &clientcmdapi.Cluster{Server: config.Host, TLSServerName: config.ServerName}
 	previous, renewal := known[a.Name]
 	if renewal {
-		cluster = &clientcmdapi.Cluster{Server: previous.cluster.Server, TLSServerName: previous.cluster.TLSServerName, ProxyURL: previous.cluster.ProxyURL}
+		cluster = &clientcmdapi.Cluster{
+			Server:        previous.cluster.Server,
+			TLSServerName: previous.cluster.TLSServerName,
+			ProxyURL:      previous.cluster.ProxyURL,
+		}
 	}
 	cluster.Server, cluster.TLSServerName = cmp.Or(a.Server, cluster.Server), cmp.Or(a.TLSServerName, cluster.TLSServerName)
 	u, err := url.Parse(cluster.Server)
+	isHTTPS := err == nil && u.Scheme == "https" && u.Hostname() != ""
 	switch {
-	case err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil:
+	case !isHTTPS || u.User != nil:
 		return nil, fault.New(fault.Config, "the address of cluster %s is not of the form https://HOST:PORT", a.Name).Hint(hint, a.Name)
-	case a.Server == "" && !renewal && local(u.Hostname()):
-		return nil, fault.New(fault.Config, "context %s has the address %s, which no pod can reach", a.Name, cluster.Server).Hint(hint, a.Name)
+	case a.Server == "" && !renewal && isLocalHost(u.Hostname()):
+		return nil, fault.New(fault.Config, "context %s has the address %s, which no pod can reach", a.Name, cluster.Server).
+			Hint(hint, a.Name)
 	case strings.HasPrefix(u.Hostname(), "kubernetes.default"):
 		return nil, fault.New(fault.Config, "%s leads each pod to its own cluster", cluster.Server).Hint(hint, a.Name)
 	}
@@ -141,20 +154,22 @@ func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi
 	return cluster, nil
 }
 
-func local(host string) bool {
+func isLocalHost(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
+	isLocalIP := err == nil && (ip.IsLoopback() || ip.IsUnspecified())
+	return host == "localhost" || isLocalIP
 }
 
-// authorities returns the certificates that pods trust for a server: the context's, and the cluster's own
-// for an internal address. There are none for an address that the context verifies with public authorities.
-func authorities(config *rest.Config, server string, internal []byte) ([]byte, error) {
+// caBundle returns the CA certificates with which pods verify the API server. For the context's own address, those
+// are the context's certificates, which are empty if it relies on public CAs. For another address, or an insecure
+// context, the cluster's internal CA is added.
+func caBundle(config *rest.Config, server string, clusterCA []byte) ([]byte, error) {
 	config = rest.CopyConfig(config)
 	if err := rest.LoadTLSFiles(config); err != nil {
 		return nil, fault.New(fault.Config, "cannot read the certificates of the context").Wrap(err)
 	}
-	if server == config.Host && !config.Insecure || bytes.Contains(config.CAData, internal) {
+	if server == config.Host && !config.Insecure || bytes.Contains(config.CAData, clusterCA) {
 		return config.CAData, nil
 	}
-	return slices.Concat(config.CAData, []byte("\n"), internal), nil
+	return slices.Concat(config.CAData, []byte("\n"), clusterCA), nil
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Member is a member cluster as the user's context shows it.
+// Member is a member cluster, as inspected through the user's kubeconfig context.
 type Member struct {
 	Name string
 	// Err is why the cluster cannot serve as a member; nil if it can.
@@ -34,13 +34,14 @@ type Member struct {
 	config  *rest.Config
 	clients *kube.Clients
 	uid     types.UID   // of the namespace, which identifies the cluster
-	named   atomic.Bool // the cluster stores its name
-	stored  credentials // empty if no run can start there
+	named   atomic.Bool // whether the cluster stores its member name
+	stored  credentials // the credentials for all members that this cluster stores; may be empty
 }
 
 func (c Contexts) open(name string) (m *Member, err error) {
 	m = &Member{Name: name}
-	if m.config, err = c.config(name); err == nil {
+	m.config, err = c.config(name)
+	if err == nil {
 		m.clients, err = kube.New(m.config, c.Own.Namespace)
 	}
 	return m, err
@@ -50,13 +51,15 @@ func (c Contexts) open(name string) (m *Member, err error) {
 func (c Contexts) Inspect(ctx context.Context, names []string) []*Member {
 	all := each(names, func(name string) *Member {
 		m, err := c.open(name)
-		if m.Err = err; err == nil {
+		m.Err = err
+		if err == nil {
 			m.Err = m.inspect(ctx)
 		}
 		return m
 	})
 	for i, m := range all {
-		if j := slices.IndexFunc(all[:i], func(other *Member) bool { return other.Err == nil && other.uid == m.uid }); j >= 0 && m.Err == nil {
+		j := slices.IndexFunc(all[:i], func(other *Member) bool { return other.Err == nil && other.uid == m.uid })
+		if j >= 0 && m.Err == nil {
 			m.Err = sameCluster(all[j].Name, m.Name)
 		}
 	}
@@ -65,9 +68,10 @@ func (c Contexts) Inspect(ctx context.Context, names []string) []*Member {
 
 func (m *Member) inspect(ctx context.Context) (err error) {
 	ns := m.clients.Namespace
-	m.uid, err = identify(ctx, m.clients)
+	m.uid, err = namespaceUID(ctx, m.clients)
 	if apierrors.IsNotFound(err) {
-		return fault.New(fault.Config, "cluster %s has no namespace %s", m.Name, ns).Hint("%s", remedy.Kubectl("create namespace %s", ns).InCluster(m.Name))
+		return fault.New(fault.Config, "cluster %s has no namespace %s", m.Name, ns).
+			Hint("%s", remedy.Kubectl("create namespace %s", ns).InCluster(m.Name))
 	}
 	if err != nil {
 		return m.explain(err, "read namespace "+ns)
@@ -82,7 +86,7 @@ func (m *Member) inspect(ctx context.Context) (err error) {
 	return m.explain(err, "read Secret "+credentialsSecret)
 }
 
-func identify(ctx context.Context, c *kube.Clients) (types.UID, error) {
+func namespaceUID(ctx context.Context, c *kube.Clients) (types.UID, error) {
 	ns, err := c.Kube.CoreV1().Namespaces().Get(ctx, c.Namespace, metav1.GetOptions{})
 	if err != nil {
 		return "", err
@@ -102,9 +106,11 @@ func (m *Member) checkCRDs(ctx context.Context) error {
 			return m.explain(err, "list "+resource.Resource)
 		}
 	}
-	// A schema is published a moment after its CRD is served, so an unreadable schema is no fault.
+	// The OpenAPI schema is published shortly after its CRD is served, so an error is ignored.
 	if unknown, _ := crds.UnknownFields(ctx, m.clients); len(unknown) > 0 {
-		return fault.New(fault.Config, "the CRDs of cluster %s are older than this plugin, and lack %s", m.Name, fault.Clip(strings.Join(unknown, ", "), 300)).Hint("%s", install)
+		return fault.New(fault.Config, "the CRDs of cluster %s are older than this plugin, and lack %s",
+			m.Name, fault.Clip(strings.Join(unknown, ", "), 300)).
+			Hint("%s", install)
 	}
 	return nil
 }
@@ -139,14 +145,16 @@ func (m *Member) explain(err error, action string) error {
 		return fault.New(fault.Config, "cluster %s rejects the credentials of your context, which may have expired", m.Name).
 			Hint("log in again, and test it with: %s", remedy.Kubectl("auth whoami").InCluster(m.Name))
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err):
-		return failure(fault.Config).Hint("%s", cmp.Or(kube.Refusal(err.Error()), remedy.Text("run the command as an administrator of namespace "+m.clients.Namespace)))
+		return failure(fault.Config).
+			Hint("%s", cmp.Or(kube.Refusal(err.Error()),
+				remedy.Text("run the command as an administrator of namespace "+m.clients.Namespace)))
 	}
 	return failure(fault.Transient).Hint("run the command again when the cluster responds: %s", remedy.Kubectl("version").InCluster(m.Name))
 }
 
 // selected returns the member to which the selected context leads; nil if there is none.
 func (c Contexts) selected(ctx context.Context, all []*Member) (*Member, error) {
-	uid, err := identify(ctx, c.Own)
+	uid, err := namespaceUID(ctx, c.Own)
 	if i := slices.IndexFunc(all, func(m *Member) bool { return m.uid == uid }); err == nil && i >= 0 {
 		return all[i], nil
 	}
@@ -175,9 +183,10 @@ func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
 		if !found {
 			return refusal("cluster %s stores no credentials for cluster %s", holder.Name, m.Name)
 		}
-		switch err := m.try(ctx, entry.user); {
+		switch err := m.testCredentials(ctx, entry.user); {
 		case apierrors.IsUnauthorized(err):
-			return refusal("cluster %s rejects the credentials that cluster %s stores for it, which have expired or were revoked", m.Name, holder.Name)
+			return refusal("cluster %s rejects the credentials that cluster %s stores for it, which have expired or were revoked",
+				m.Name, holder.Name)
 		case apierrors.IsForbidden(err):
 			return refusal("the credentials that cluster %s stores for cluster %s lack permission to read the lock", holder.Name, m.Name)
 		case err != nil:
@@ -187,19 +196,22 @@ func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
 	return nil
 }
 
-// as returns the connection with stored credentials. It has the address of the user's context, because the
-// stored one is for pods. It reads no file and runs no credential plugin that the cluster's data names.
-func (m *Member) as(user *clientcmdapi.AuthInfo) *rest.Config {
+// configAs returns a client configuration with stored credentials. It uses the address of the user's context,
+// because the stored address is meant for pods. It copies only inline credentials, so that data from a cluster
+// cannot make the plugin read a file or run a credential plugin.
+func (m *Member) configAs(user *clientcmdapi.AuthInfo) *rest.Config {
 	config := rest.AnonymousClientConfig(m.config)
-	config.BearerToken, config.CertData, config.KeyData = user.Token, user.ClientCertificateData, user.ClientKeyData
+	config.BearerToken = user.Token
+	config.CertData, config.KeyData = user.ClientCertificateData, user.ClientKeyData
 	return config
 }
 
-// AsRuns returns the connection with the identity that runs have in the member, after CheckCredentials.
-func (m *Member) AsRuns(all []*Member) *rest.Config { return m.as(m.entry(all).user) }
+// AsRuns returns a client configuration with the identity that Rollcall's pods have in the member. Call
+// CheckCredentials first.
+func (m *Member) AsRuns(all []*Member) *rest.Config { return m.configAs(m.entry(all).user) }
 
-// Address returns the stored address at which pods reach the member, after CheckCredentials. The plugin
-// never contacts it, because it may be private to the clusters.
+// Address returns the stored address at which pods reach the member. Call CheckCredentials first. The plugin never
+// contacts that address, because it may be private to the clusters.
 func (m *Member) Address(all []*Member) string {
 	return chain.Endpoint(m.entry(all).cluster.Server).String()
 }
@@ -212,13 +224,15 @@ func (m *Member) entry(all []*Member) access {
 	return known[m.Name]
 }
 
-// try sends a request with stored credentials.
-func (m *Member) try(ctx context.Context, user *clientcmdapi.AuthInfo) error {
-	c, err := kube.New(m.as(user), m.clients.Namespace)
+// testCredentials reads a lock with stored credentials. NotFound counts as success, because the request was
+// authorized.
+func (m *Member) testCredentials(ctx context.Context, user *clientcmdapi.AuthInfo) error {
+	c, err := kube.New(m.configAs(user), m.clients.Namespace)
 	if err != nil {
 		return err
 	}
-	if _, err = c.Dynamic.Resource(v1alpha1.LockResource).Namespace(c.Namespace).Get(ctx, rbac.MemberAccount, metav1.GetOptions{}); apierrors.IsNotFound(err) {
+	_, err = c.Dynamic.Resource(v1alpha1.LockResource).Namespace(c.Namespace).Get(ctx, rbac.MemberAccount, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	return err
@@ -242,7 +256,8 @@ func (c Contexts) Verified(ctx context.Context, names []string) (*kube.Clients, 
 		return nil, err
 	}
 	if own == nil {
-		return nil, fault.New(fault.Config, "the selected context leads to none of the clusters %s", strings.Join(names, ", ")).Hint("add --context %s", names[0])
+		return nil, fault.New(fault.Config, "the selected context leads to none of the clusters %s", strings.Join(names, ", ")).
+			Hint("add --context %s", names[0])
 	}
 	joined := *c.Own
 	joined.Cluster, joined.Members = own.Name, func() (map[string]*kube.Clients, error) { return clients, nil }

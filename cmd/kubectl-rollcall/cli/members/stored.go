@@ -23,9 +23,9 @@ const (
 	nameConfigMap, nameEntry            = "rollcall-cluster", "name"
 )
 
-const watcher = "rollcall-watch"
+const watcherDeployment = "rollcall-watch"
 
-// access is how pods reach one member.
+// access has the address and the credentials with which pods reach one member cluster.
 type access struct {
 	cluster *clientcmdapi.Cluster
 	user    *clientcmdapi.AuthInfo
@@ -71,8 +71,8 @@ func (all credentials) kubeconfig(namespace string) ([]byte, error) {
 	return clientcmd.Write(*config)
 }
 
-// store writes the credentials and the member's own name. A watcher reads both only when it starts, so
-// their checksum goes into its pod template.
+// store writes the credentials and the member's own name. Rollcall's watcher reads both only at startup, so store
+// restarts it by putting a checksum of the credentials into its pod template.
 func (m *Member) store(ctx context.Context, all credentials, dryRun bool) error {
 	core, ns, options := m.clients.Kube.CoreV1(), m.clients.Namespace, applyOptions(dryRun)
 	text, err := all.kubeconfig(ns)
@@ -87,9 +87,11 @@ func (m *Member) store(ctx context.Context, all credentials, dryRun bool) error 
 	if _, err := core.Secrets(ns).Apply(ctx, secret, options); err != nil {
 		return m.explain(err, "apply Secret "+credentialsSecret)
 	}
-	patch := fmt.Appendf(nil, `{"spec":{"template":{"metadata":{"annotations":{"rollcall.dev/clusters-checksum":"%x"}}}}}`, sha256.Sum256(text))
-	_, err = m.clients.Kube.AppsV1().Deployments(ns).Patch(ctx, watcher, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: options.FieldManager, DryRun: options.DryRun})
-	return m.explain(ignoreNotFound(err), "restart Deployment "+watcher)
+	patch := fmt.Appendf(nil,
+		`{"spec":{"template":{"metadata":{"annotations":{"rollcall.dev/clusters-checksum":"%x"}}}}}`, sha256.Sum256(text))
+	_, err = m.clients.Kube.AppsV1().Deployments(ns).Patch(ctx, watcherDeployment, types.MergePatchType,
+		patch, metav1.PatchOptions{FieldManager: options.FieldManager, DryRun: options.DryRun})
+	return m.explain(ignoreNotFound(err), "restart Deployment "+watcherDeployment)
 }
 
 var partOf = map[string]string{"app.kubernetes.io/part-of": "rollcall"}

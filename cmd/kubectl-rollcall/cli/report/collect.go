@@ -30,7 +30,7 @@ const (
 	maxLogBytes = 1 << 20
 )
 
-// selected are the resources in the archive, with the fields that are copied in addition to identity.
+// selected lists the resources in the archive, with the fields that are copied in addition to metadataFields.
 var selected = []struct {
 	resource schema.GroupVersionResource
 	fields   []string
@@ -40,19 +40,29 @@ var selected = []struct {
 	{schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "statefulsets"}, []string{
 		"spec.replicas", "spec.ordinals", "spec.updateStrategy", "spec.podManagementPolicy", "spec.persistentVolumeClaimRetentionPolicy", "status",
 	}},
-	{schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"}, []string{"spec.replicas", "spec.strategy", "status"}},
+	{schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"},
+		[]string{"spec.replicas", "spec.strategy", "status"}},
 	{schema.GroupVersionResource{Group: "batch", Version: "v1", Resource: "jobs"}, []string{"status"}},
-	{schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"}, []string{"status.phase", "status.message", "status.finishedAt"}},
+	{schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "workflows"},
+		[]string{"status.phase", "status.message", "status.finishedAt"}},
 	{schema.GroupVersionResource{Group: "policy", Version: "v1", Resource: "poddisruptionbudgets"}, []string{"spec", "status"}},
-	{schema.GroupVersionResource{Version: "v1", Resource: "persistentvolumeclaims"}, []string{"spec.accessModes", "spec.storageClassName", "status"}},
-	{schema.GroupVersionResource{Version: "v1", Resource: "events"}, []string{"involvedObject", "type", "reason", "message", "count", "lastTimestamp", "eventTime"}},
+	{schema.GroupVersionResource{Version: "v1", Resource: "persistentvolumeclaims"},
+		[]string{"spec.accessModes", "spec.storageClassName", "status"}},
+	{schema.GroupVersionResource{Version: "v1", Resource: "events"},
+		[]string{"involvedObject", "type", "reason", "message", "count", "lastTimestamp", "eventTime"}},
 	{schema.GroupVersionResource{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "roles"}, []string{"rules"}},
 	{schema.GroupVersionResource{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "rolebindings"}, []string{"roleRef"}},
 }
 
-var identity = []string{"metadata.name", "metadata.labels", "metadata.generation", "metadata.creationTimestamp", "metadata.deletionTimestamp"}
+var metadataFields = []string{
+	"metadata.name",
+	"metadata.labels",
+	"metadata.generation",
+	"metadata.creationTimestamp",
+	"metadata.deletionTimestamp",
+}
 
-// collection is the content of an archive, by file name. Only its methods add files, and all redact.
+// collection is the content of an archive, by file name. Add files only with addText and addJSON, which redact them.
 type collection struct {
 	clients  *kube.Clients
 	redactor redactor
@@ -65,7 +75,7 @@ func collect(ctx context.Context, clients *kube.Clients, clusters []string, chec
 	for _, cluster := range clusters {
 		parts["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.In(cluster)}
 	}
-	var values redactor // the shared status may quote a value of any member
+	var values redactor // the status is replicated, so it may quote a secret value of any member cluster
 	for _, c := range parts {
 		values = append(values, c.secretValues(ctx)...)
 	}
@@ -76,7 +86,7 @@ func collect(ctx context.Context, clients *kube.Clients, clusters []string, chec
 		if dir == "" {
 			c.addJSON("doctor.json", checks)
 		}
-		c.namespace(ctx)
+		c.addNamespace(ctx)
 		for name, content := range c.files {
 			files[dir+name] = content
 		}
@@ -84,8 +94,8 @@ func collect(ctx context.Context, clients *kube.Clients, clusters []string, chec
 	return files
 }
 
-// namespace adds the state of one cluster.
-func (c *collection) namespace(ctx context.Context) {
+// addNamespace adds the state of the namespace in one cluster.
+func (c *collection) addNamespace(ctx context.Context) {
 	server, err := c.clients.Kube.Discovery().ServerVersion()
 	if err != nil { // every further request would wait for its timeout
 		c.addText("version.txt", version.String()+"\n")
@@ -94,9 +104,9 @@ func (c *collection) namespace(ctx context.Context) {
 	}
 	c.addText("version.txt", fmt.Sprintf("%s\nKubernetes %s\nnamespace %s\n", version.String(), server.GitVersion, c.clients.Namespace))
 	for _, s := range selected {
-		c.objects(ctx, s.resource, slices.Concat(identity, s.fields))
+		c.addObjects(ctx, s.resource, slices.Concat(metadataFields, s.fields))
 	}
-	c.pods(ctx)
+	c.addPods(ctx)
 	if len(c.failures) > 0 {
 		c.addText("errors.txt", strings.Join(c.failures, "\n")+"\n")
 	}
@@ -119,7 +129,8 @@ func (c *collection) failed(what string, err error) bool {
 	return err != nil
 }
 
-// secretValues reads the passwords and API keys of Rollcall's pods, which match no pattern.
+// secretValues returns the passwords and API keys of Rollcall's pods. They are redacted by value, because no pattern
+// matches them.
 func (c *collection) secretValues(ctx context.Context) (values []string) {
 	s, err := c.clients.Kube.CoreV1().Secrets(c.clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
 	if c.failed("values to redact", err) {
@@ -133,7 +144,7 @@ func (c *collection) secretValues(ctx context.Context) (values []string) {
 	return values
 }
 
-func (c *collection) objects(ctx context.Context, resource schema.GroupVersionResource, fields []string) {
+func (c *collection) addObjects(ctx context.Context, resource schema.GroupVersionResource, fields []string) {
 	l, err := c.clients.Dynamic.Resource(resource).Namespace(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
 	if c.failed(resource.Resource, err) {
 		return
@@ -168,7 +179,7 @@ type podState struct {
 	Status corev1.PodStatus  `json:"status"`
 }
 
-func (c *collection) pods(ctx context.Context) {
+func (c *collection) addPods(ctx context.Context) {
 	l, err := c.clients.Kube.CoreV1().Pods(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
 	if c.failed("pods", err) {
 		return
@@ -177,12 +188,13 @@ func (c *collection) pods(ctx context.Context) {
 	slices.SortStableFunc(l.Items, func(a, b corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
 	states, logged := []podState{}, 0
 	for _, p := range l.Items {
-		own := slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) && (p.Labels["app.kubernetes.io/part-of"] == "rollcall" || p.Labels["job-name"] != "")
-		if !own {
+		labeled := p.Labels["app.kubernetes.io/part-of"] == "rollcall" || p.Labels["job-name"] != ""
+		isRollcallPod := slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) && labeled
+		if !isRollcallPod {
 			dropTerminationMessages(p.Status)
 		} else if logged < maxLogPods || p.Status.Phase == corev1.PodRunning {
 			logged++
-			c.logs(ctx, &p)
+			c.addLogs(ctx, &p)
 		}
 		states = append(states, podState{p.Name, p.Labels, p.Spec.NodeName, p.Status})
 	}
@@ -200,7 +212,7 @@ func dropTerminationMessages(status corev1.PodStatus) {
 	}
 }
 
-func (c *collection) logs(ctx context.Context, p *corev1.Pod) {
+func (c *collection) addLogs(ctx context.Context, p *corev1.Pod) {
 	for _, container := range p.Spec.Containers {
 		if container.Name == "wait" { // Argo's executor logs the whole template
 			continue

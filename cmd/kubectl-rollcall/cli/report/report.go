@@ -45,7 +45,7 @@ func Create(path string) (*File, error) {
 }
 
 // Write collects the state of the namespace and writes the archive. Objects that cannot be read
-// are listed in errors.txt. Each further member cluster gets a directory.
+// are listed in errors.txt. Each other member cluster gets a directory.
 func (f *File) Write(ctx context.Context, c *kube.Clients, clusters []string, checks []doctor.Check) error {
 	files := collect(ctx, c, clusters, checks)
 	if ctx.Err() != nil {
@@ -55,8 +55,14 @@ func (f *File) Write(ctx context.Context, c *kube.Clients, clusters []string, ch
 	archive := tar.NewWriter(compressed)
 	var err error
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		header := &tar.Header{Name: "rollcall-report/" + name, Mode: 0o600, Size: int64(len(files[name])), ModTime: time.Now().Truncate(time.Second)}
-		if err = archive.WriteHeader(header); err == nil {
+		header := &tar.Header{
+			Name:    "rollcall-report/" + name,
+			Mode:    0o600,
+			Size:    int64(len(files[name])),
+			ModTime: time.Now().Truncate(time.Second),
+		}
+		err = archive.WriteHeader(header)
+		if err == nil {
 			_, err = archive.Write(files[name])
 		}
 		if err != nil {

@@ -18,17 +18,18 @@ import (
 
 const settingsConfigMap = "chain-settings"
 
-// State is what the cluster shows about a genesis.
+// State describes the stored genesis, and the pods that have generated it.
 type State struct {
 	// Pods are those of the genesis Jobs, oldest first. Kubernetes deletes them ten minutes after their end.
 	Pods []corev1.Pod
 	// StoredAt is zero if there is no genesis, or if it cannot be read.
 	StoredAt time.Time
-	// Edits describes each input that the genesis was not made from.
+	// Edits describes each input that has changed since the genesis was generated.
 	Edits []string
 }
 
-// Read omits what it cannot read: most networks have none of these objects.
+// Read returns the state of a network's genesis. It ignores objects that it cannot read, because most networks have
+// none of them.
 func Read(ctx context.Context, c *kube.Clients, network string) (s State) {
 	core := c.Kube.CoreV1()
 	jobPods := metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=genesis,rollcall.dev/network=" + network}

@@ -22,9 +22,9 @@ func alias(set *pflag.FlagSet, name, other string) {
 	})
 }
 
-// addOtherSpellings lets an operation's command accept its values as related commands do. An
-// image is both an argument and a flag.
-func addOtherSpellings(cmd *cobra.Command, op operation.Operation) {
+// addAliases lets an operation's command accept its values in the forms that related commands use. An image can be
+// given as an argument or as a flag.
+func addAliases(cmd *cobra.Command, op operation.Operation) {
 	set := cmd.Flags()
 	if set.Lookup("sha256") != nil {
 		alias(set, "sha256", "snapshot-sha256")
@@ -38,8 +38,9 @@ func addOtherSpellings(cmd *cobra.Command, op operation.Operation) {
 	}
 }
 
-// placeImage moves an image to where the table declares it, and returns the remaining arguments.
-func placeImage(cmd *cobra.Command, op operation.Operation, args []string) ([]string, error) {
+// normalizeImageArg moves an image from the flag to the argument, or the reverse, to match the operation's
+// declaration. It returns the resulting arguments.
+func normalizeImageArg(cmd *cobra.Command, op operation.Operation, args []string) ([]string, error) {
 	flag := cmd.Flags().Lookup(operation.ParamImage)
 	switch positional := op.Command.Argument == operation.ParamImage; {
 	case flag == nil:

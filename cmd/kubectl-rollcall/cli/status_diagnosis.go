@@ -2,8 +2,8 @@ package cli
 
 import "io"
 
-// diagnosisRows adds the cause of a halt, and the nodes by their state.
-func (p picture) diagnosisRows(w io.Writer, row func(label, text string)) {
+// diagnosisRows prints the likely cause of a halt, and the nodes grouped by their state.
+func (p statusView) diagnosisRows(w io.Writer, row func(label, text string)) {
 	d := p.diagnosis
 	if d == nil {
 		return

@@ -15,30 +15,36 @@ import (
 
 // refuseFullSet refuses candidates for which the scale-up would find no place in the chain's active set.
 func (p *Plan) refuseFullSet(ctx context.Context) error {
-	// The census has every validator with a pod or a stake. The others may have no keys yet.
-	c, err := p.s.Take(ctx, census.Options{})
+	// The census, a snapshot of the network, has every validator with a pod or a stake. Other validators may have no
+	// keys yet.
+	c, err := p.session.Take(ctx, census.Options{})
 	if err != nil {
-		p.leave(remedy.New("check that the chain's active set has a place for each candidate; this command could not: %s", step.Tolerated(err)))
+		p.leaveToUser(remedy.New("check that the chain's active set has a place for each candidate; this command could not: %s",
+			step.Tolerated(err)))
 		return nil
 	}
 	power, err := p.adapter.Power(p.network.Spec.Stake.Amount)
 	if err != nil {
 		return err
 	}
-	earlier := map[string]int64{}
-	for _, o := range p.validatorsAtCount() {
-		if v := c.Get(o); v != nil && (v.Staked() || v.Elsewhere()) {
+	earlier := map[string]int64{} // the voting power of the validators that the scale-up would stake first
+	for _, ordinal := range p.validatorsAtCount() {
+		if v := c.Get(ordinal); v != nil && (v.Staked() || v.Elsewhere()) {
 			continue
 		}
-		name := p.order.Name(o)
+		name := p.order.Name(ordinal)
 		i := slices.IndexFunc(p.Validators, func(v genesis.Validator) bool { return v.Name == name })
-		if i >= 0 && !p.Members.Has(o) { // a member's edits are restored in any case
-			request := chain.StakeRequest{Keys: p.Validators[i].Keys, Amount: p.network.Spec.Stake.Amount, Displace: plan.DisplacingExternal(c)}
+		if i >= 0 && !p.Members.Has(ordinal) { // a validator that has staked before is never refused
+			request := chain.StakeRequest{
+				Keys:     p.Validators[i].Keys,
+				Amount:   p.network.Spec.Stake.Amount,
+				Displace: plan.DisplacingExternal(c),
+			}
 			if err := p.adapter.PreviewPlace(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: request, After: earlier}); err != nil {
 				return fault.New(fault.CodeOf(err), "%s could not be staked: %w", name, err)
 			}
 		}
-		earlier[name] = power // its operator may be unknown, and would only decide a tie
+		earlier[name] = power // keyed by name: the operator address may be unknown, and would only break a tie
 	}
 	return nil
 }
