@@ -22,41 +22,42 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// advise returns what to do, the most urgent first; nothing while all is well.
+// advise returns the recommended actions, the most urgent first. It returns nil for a healthy network.
 func advise(f *Facts, r *signers, s state) (all []Advice) {
 	switch s {
 	case stale:
-		all = append(all, f.reconnect())
-	case empty:
-		return append(all, Advice{"Set the validator count", "Rollcall starts, stakes and records the validators, and verifies that they sign.",
-			f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
-	case unheard:
-		all = append(all, f.ask())
-	case undecided:
+		all = append(all, f.adviseStale())
+	case noValidators:
+		return append(all,
+			Advice{"Set the validator count", "Rollcall starts, stakes and records the validators, and verifies that they sign.",
+				f.Caller.Line(remedy.Scale(max(f.Network.Spec.Safety.MinValidators, f.Network.Spec.Validators)))})
+	case noResponse:
+		all = append(all, f.adviseNoResponse())
+	case signersUnknown:
 		all = append(all, Advice{"Check the pods and the chain nodes", "", f.Caller.Line(remedy.Doctor())})
 	case chainHalted:
-		all = append(all, r.bringBack(f))
+		all = append(all, r.adviseHalt(f))
 	case producing:
 		all = append(all, r.adviseProblems(f)...)
 		if r.Faults == 0 && !r.noneMayFail() && len(r.newcomers()) == 0 {
 			all = append(all, Advice{"Distribute the voting power more evenly", "A validator with a third of the voting power can halt the chain alone. Delegate more stake to the other validators.", ""})
 		}
 	}
-	all = slices.Concat(all, f.unreadable(), f.diagnosed(s))
-	if s == producing || s == unheard || s == unasked {
-		all = append(all, f.resume()...)
+	all = slices.Concat(all, f.adviseUnknownClusters(), f.adviseFromDiagnosis(s))
+	if s == producing || s == noResponse || s == unsupported {
+		all = append(all, f.adviseFailedRun()...)
 	}
 	if apierrors.IsForbidden(f.LockErr) {
-		all = append(all, f.right("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
+		all = append(all, f.missingPermission("The lock holder cannot be shown", "get", "deploymentlocks.rollcall.dev"))
 	}
 	if apierrors.IsForbidden(f.PodsErr) && (s == chainHalted || r.needsPods()) {
-		all = append(all, f.right("Pod status cannot be shown", "list", "pods"))
+		all = append(all, f.missingPermission("Pod status cannot be shown", "list", "pods"))
 	}
 	return all
 }
 
-// right names one that is missing.
-func (f *Facts) right(what, verb, resource string) Advice {
+// missingPermission returns the advice for a request that the API server has forbidden.
+func (f *Facts) missingPermission(what, verb, resource string) Advice {
 	kind, sub, _ := strings.Cut(resource, "/")
 	if sub != "" {
 		sub = " --subresource=" + sub
@@ -65,32 +66,44 @@ func (f *Facts) right(what, verb, resource string) Advice {
 		f.Caller.Line(remedy.Kubectl("auth can-i %s %s%s", verb, kind, sub))}
 }
 
-// reconnect is for a board that can't read any more.
-func (f *Facts) reconnect() Advice {
+// adviseStale returns the advice for data that the board can no longer refresh.
+func (f *Facts) adviseStale() Advice {
 	const again = " The page recovers automatically."
 	switch err := f.NetworkErr; {
-	case f.silence(f.NetworkAt) < old:
-		return f.ask()
+	case f.unrefreshedFor(f.NetworkAt) < staleAfter:
+		return f.adviseNoResponse()
 	case errors.Is(err, network.ErrNotFound):
-		return Advice{"Find the network", fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again), f.Caller.Line(remedy.Kubectl("get validatornetworks --all-namespaces"))}
+		return Advice{
+			"Find the network",
+			fmt.Sprintf("ValidatorNetwork %s was deleted.%s", f.Network.Name, again),
+			f.Caller.Line(remedy.Kubectl("get validatornetworks --all-namespaces")),
+		}
 	case apierrors.IsForbidden(err):
-		return f.right("The ValidatorNetwork cannot be read", "get", "validatornetworks.rollcall.dev")
+		return f.missingPermission("The ValidatorNetwork cannot be read", "get", "validatornetworks.rollcall.dev")
 	case err != nil:
-		return Advice{"Check your connection to the cluster", text(err) + again, f.Caller.Line(remedy.Kubectl("get --raw /readyz"))}
+		return Advice{
+			"Check your connection to the cluster",
+			errorSentence(err) + again,
+			f.Caller.Line(remedy.Kubectl("get --raw /readyz")),
+		}
 	}
-	return Advice{"Check your connection to the cluster", "The API server is not responding." + again, f.Caller.Line(remedy.Kubectl("get --raw /readyz"))}
+	return Advice{
+		"Check your connection to the cluster",
+		"The API server is not responding." + again,
+		f.Caller.Line(remedy.Kubectl("get --raw /readyz")),
+	}
 }
 
-// ask is for nodes that give no sound answer.
-func (f *Facts) ask() Advice {
+// adviseNoResponse returns the advice for chain nodes that return no valid response.
+func (f *Facts) adviseNoResponse() Advice {
 	errs := f.Chain.Errs
 	if len(errs) == 0 {
 		return Advice{"Check the chain nodes", "The nodes are not responding.", f.Caller.Line(remedy.Doctor())}
 	}
 	if slices.ContainsFunc(errs, apierrors.IsForbidden) {
-		return f.right("The chain nodes cannot be queried", "create", "pods/proxy")
+		return f.missingPermission("The chain nodes cannot be queried", "create", "pods/proxy")
 	}
-	why := text(errs[0])
+	why := errorSentence(errs[0])
 	if len(errs) > 1 {
 		why += fmt.Sprintf(" Queries to the other nodes (%d) also failed.", len(errs)-1)
 	}
@@ -101,8 +114,8 @@ func (f *Facts) ask() Advice {
 	return Advice{what, why, f.Caller.Line(remedy.Doctor())}
 }
 
-// bringBack names the validators that are enough to resume the chain.
-func (r *signers) bringBack(f *Facts) Advice {
+// adviseHalt returns the advice for a halted chain. It names the validators whose recovery would resume the chain.
+func (r *signers) adviseHalt(f *Facts) Advice {
 	if upgrade, halted := census.UpgradeFinding(f.Network, r.Height); halted {
 		return Advice{capitalize(f.Caller.Render(upgrade.Remedy)), "", f.Caller.Line(upgrade.Command)}
 	}
@@ -113,37 +126,46 @@ func (r *signers) bringBack(f *Facts) Advice {
 		}
 	}
 	if f.Pods == nil || r.ReadyPower.OK() || len(missing) == 0 {
-		return Advice{"Check the logs of the chain nodes", "No validator can be staked or unstaked until the chain resumes.", f.Caller.Line(remedy.Doctor())}
+		return Advice{
+			"Check the logs of the chain nodes",
+			"No validator can be staked or unstaked until the chain resumes.",
+			f.Caller.Line(remedy.Doctor()),
+		}
 	}
 	slices.SortStableFunc(missing, func(a, b member) int { return cmp.Compare(a.Power, b.Power) })
-	need, with := 0, r.ReadyPower
-	for ; need < len(missing) && !with.OK(); need++ {
-		with.Live += missing[need].Power // the weakest: then any so many are enough
+	needed, restored := 0, r.ReadyPower
+	for ; needed < len(missing) && !restored.OK(); needed++ {
+		restored.Live += missing[needed].Power // if the weakest validators are enough, any others are enough too
 	}
 	slices.SortFunc(missing, func(a, b member) int { return a.Ordinal - b.Ordinal })
 	names := namesOf(missing)
-	what := "Recover " + list(names, "and")
+	what := "Recover " + joinNames(names, "and")
 	switch {
-	case need == 1 && len(missing) > 1:
-		what = "Recover " + list(names, "or") + ": one is enough"
-	case need < len(missing):
-		what = fmt.Sprintf("Recover %d of %s", need, list(names, "and"))
+	case needed == 1 && len(missing) > 1:
+		what = "Recover " + joinNames(names, "or") + ": one is enough"
+	case needed < len(missing):
+		what = fmt.Sprintf("Recover %d of %s", needed, joinNames(names, "and"))
 	}
-	a := f.render(what, missing)
+	a := f.adviceFor(what, missing)
 	a.Why = "No validator can be staked or unstaked until the chain resumes. " + a.Why
 	return a
 }
 
-// resume returns the advice for a failed run, unless another run is in progress.
-func (f *Facts) resume() []Advice {
-	op, stalled := f.Network.Status.LastOperation, meta.FindStatusCondition(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
-	if op == nil || op.Phase != v1alpha1.OperationFailed || stalled == nil || stalled.Status != metav1.ConditionTrue || f.Lock != nil && f.Lock.Busy() {
+// adviseFailedRun returns the advice for an operation that has failed, unless another run is in progress.
+func (f *Facts) adviseFailedRun() []Advice {
+	op := f.Network.Status.LastOperation
+	stalled := meta.FindStatusCondition(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
+	failed := op != nil && op.Phase == v1alpha1.OperationFailed
+	isStalled := stalled != nil && stalled.Status == metav1.ConditionTrue
+	lockBusy := f.Lock != nil && f.Lock.Busy()
+	if !failed || !isStalled || lockBusy {
 		return nil
 	}
-	a := Advice{"The " + plan.Title(op) + " failed", f.stored(op.Message), f.Caller.Line(remedy.History())}
+	a := Advice{"The " + plan.Title(op) + " failed", f.storedMessage(op.Message), f.Caller.Line(remedy.History())}
 	// The condition's reason is the name of the exit code. After a failed restart, the same command could harm the next validator.
 	interrupted := stalled.Reason == fault.Transient.String() || stalled.Reason == fault.Unexpected.String()
-	if stored := network.Advice(f.Network, op.Message); !interrupted && (stored.HasCommandLine() || operation.Of(op.Type).Restarts) {
+	stored := network.Advice(f.Network, op.Message)
+	if !interrupted && (stored.HasCommandLine() || operation.Of(op.Type).Restarts) {
 		a.Run = cmp.Or(f.Caller.Line(stored.OnlyCommandLine()), a.Run)
 	} else if interrupted || stalled.Reason == fault.TimedOut.String() {
 		a.Why += " Run it again to resume."
@@ -152,8 +174,8 @@ func (f *Facts) resume() []Advice {
 	return []Advice{a}
 }
 
-func namesOf(ms []member) (names []string) {
-	for _, m := range ms {
+func namesOf(members []member) (names []string) {
+	for _, m := range members {
 		names = append(names, m.Name)
 	}
 	return names

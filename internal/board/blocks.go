@@ -14,85 +14,88 @@ import (
 )
 
 const (
-	// window is how many blocks the page shows.
+	// window is the number of blocks that the page shows.
 	window = census.HistoryWindow
-	// setBlocks is for how many blocks a set is taken to have the same powers. Who is in it
-	// is seen in every commit.
-	setBlocks = 20
-	// abreast is how many nodes are asked at once when the one that answered doesn't any more.
-	abreast = 4
+	// setRefreshBlocks is the number of blocks after which the voting powers are read again. A change of membership is
+	// detected sooner, because every commit lists the members.
+	setRefreshBlocks = 20
+	// concurrentQueries is the number of nodes that are queried concurrently, such as after the current node fails.
+	concurrentQueries = 4
 )
 
-// The pause between two looks: about a look and a half for each block, soon after it came.
+// The limits of the delay between two polls. The aim is to poll soon after each block, with about three polls for
+// two blocks.
 const (
-	soonest = 100 * time.Millisecond
-	latest  = 5 * time.Second
-	costly  = 2 * time.Second // at least, where a question starts a program or takes several requests
+	minPollDelay       = 100 * time.Millisecond
+	maxPollDelay       = 5 * time.Second
+	minCostlyPollDelay = 2 * time.Second // the minimum if a query starts a process or needs several requests
 )
 
-// statused is an Observer that tells a height by one request instead of several.
-type statused interface {
+// statusReader is a chain.Observer that can read a node's height with one request instead of several.
+type statusReader interface {
 	Status(ctx context.Context, e chain.Endpoint) (chain.Node, error)
 }
 
 func statusOf(ctx context.Context, nodes chain.Observer, e chain.Endpoint) (chain.Node, error) {
-	if s, ok := nodes.(statused); ok {
+	if s, ok := nodes.(statusReader); ok {
 		return s.Status(ctx, e)
 	}
 	return nodes.Node(ctx, e)
 }
 
-// blocks follows a chain by the nodes of its validators. It isn't safe for concurrent use.
-type blocks struct {
+// blockPoller polls a chain's nodes for new blocks and their signatures. It is not safe for concurrent use.
+type blockPoller struct {
 	chainID   string
 	nodes     chain.Observer
 	endpoints []chain.Endpoint
-	errs      []error // by endpoint, of its last answer; nil before the first
-	at        int     // the endpoint that answered last
-	turn      int     // the next one that is asked beside it
+	errs      []error // the last error of each endpoint; nil if it has not failed
+	current   int     // the index of the endpoint that responded last
+	fallback  int     // the index of the last fallback endpoint; fallbacks are tried in rotation
 
-	seen  chain.HaltDetector
-	past  int64 // the first block that nodes still have, as far as known
-	found Chain
+	haltDetector chain.HaltDetector
+	lowestHeight int64 // the lowest height that is not known to be pruned
+	observed     Chain
 }
 
-func newBlocks(chainID string, nodes chain.Observer, endpoints []chain.Endpoint) *blocks {
-	return &blocks{chainID: chainID, nodes: nodes, endpoints: endpoints, errs: make([]error, len(endpoints)), past: 1}
+func newBlockPoller(chainID string, nodes chain.Observer, endpoints []chain.Endpoint) *blockPoller {
+	return &blockPoller{chainID: chainID, nodes: nodes, endpoints: endpoints, errs: make([]error, len(endpoints)), lowestHeight: 1}
 }
 
-// look asks for news, and returns what is known then and when to look again.
-func (b *blocks) look(ctx context.Context) (Chain, time.Duration) {
-	before := b.found.Height
-	n, err := b.ask(ctx)
+// poll reads any new blocks. It returns the observed state of the chain, and the delay until the next poll.
+func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
+	before := b.observed.Height
+	n, err := b.bestStatus(ctx)
 	if err != nil {
 		return b.failed()
 	}
 	now := time.Now()
 	if n.Height > before {
 		when := b.arrival(n, now)
-		b.seen.Observe(n.Height, when)
-		b.found.Height, b.found.GrewAt, b.found.Stands, b.found.Idle = n.Height, when, false, false
+		b.haltDetector.Observe(n.Height, when)
+		b.observed.Height, b.observed.GrewAt = n.Height, when
+		b.observed.Stands, b.observed.Idle = false, false
 	}
-	if err := b.read(ctx); err != nil {
-		b.errs[b.at] = err
-		b.at = (b.at + 1) % len(b.endpoints)
+	if err := b.readCommits(ctx); err != nil {
+		b.errs[b.current] = err
+		b.current = (b.current + 1) % len(b.endpoints)
 		return b.failed()
 	}
-	b.errs[b.at], b.found.Errs, b.found.HeardAt = nil, nil, now
-	if n.Height <= before || b.seen.Waited(now) > old {
-		suspected := b.seen.Halted(ctx, b.nodes, b.endpoints[b.at], 0)
-		b.found.Idle = b.seen.Idle()
-		b.found.Stands = suspected && (b.found.Idle || b.haltConfirmed(now))
+	b.errs[b.current], b.observed.Errs = nil, nil
+	b.observed.HeardAt = now
+	if n.Height <= before || b.haltDetector.Waited(now) > staleAfter {
+		suspected := b.haltDetector.Halted(ctx, b.nodes, b.endpoints[b.current], 0)
+		b.observed.Idle = b.haltDetector.Idle()
+		b.observed.Stands = suspected && (b.observed.Idle || b.haltConfirmed(now))
 	}
-	return b.found, b.pause(n.Height > before)
+	return b.observed, b.pollDelay(n.Height > before)
 }
 
 // arrival estimates when a node's latest block came. If the board has not been polling, that may be long ago,
 // and only the block's own time shows it.
-func (b *blocks) arrival(n chain.Node, now time.Time) time.Time {
-	lastPoll := b.found.HeardAt
+func (b *blockPoller) arrival(n chain.Node, now time.Time) time.Time {
+	lastPoll := b.observed.HeardAt
 	switch {
-	case now.Sub(lastPoll) <= old, n.BlockTime.IsZero(), n.BlockTime.After(now):
+	case now.Sub(lastPoll) <= staleAfter, n.BlockTime.IsZero(), n.BlockTime.After(now):
 		return now
 	case n.BlockTime.Before(lastPoll):
 		return lastPoll
@@ -100,85 +103,88 @@ func (b *blocks) arrival(n chain.Node, now time.Time) time.Time {
 	return n.BlockTime
 }
 
-// haltConfirmed applies the threshold of a census, so that the board and the status agree on a halt.
-func (b *blocks) haltConfirmed(now time.Time) bool {
+// haltConfirmed applies the same threshold as package census, so that the board and the ValidatorNetwork's status
+// agree on a halt.
+func (b *blockPoller) haltConfirmed(now time.Time) bool {
 	_, phased := b.nodes.(chain.Phased)
-	recent := b.found.Commits[max(0, len(b.found.Commits)-census.Window):]
-	return b.seen.Waited(now) > halt.Confirmed.After(chain.MedianInterval(recent), phased)
+	recent := b.observed.Commits[max(0, len(b.observed.Commits)-census.Window):]
+	return b.haltDetector.Waited(now) > halt.Confirmed.After(chain.MedianInterval(recent), phased)
 }
 
-// failed is a look without a sound answer. Why that is so is told when all nodes were asked.
-func (b *blocks) failed() (Chain, time.Duration) {
-	if slices.Contains(b.errs, nil) && b.found.HeardAt.IsZero() {
-		return b.found, soonest
+// failed returns the result of a poll without a valid response. If no node has ever responded, the errors are
+// reported only after every node has been tried.
+func (b *blockPoller) failed() (Chain, time.Duration) {
+	if slices.Contains(b.errs, nil) && b.observed.HeardAt.IsZero() {
+		return b.observed, minPollDelay
 	}
-	b.found.Errs = slices.DeleteFunc(slices.Clone(b.errs), func(err error) bool { return err == nil })
-	return b.found, time.Second
+	b.observed.Errs = slices.DeleteFunc(slices.Clone(b.errs), func(err error) bool { return err == nil })
+	return b.observed, time.Second
 }
 
-// pause is how long nothing new is to be expected.
-func (b *blocks) pause(grew bool) time.Duration {
-	each, soonest := b.found.Interval, soonest
-	if _, quick := b.nodes.(statused); !quick {
-		soonest = costly
+// pollDelay returns the time until the next poll. newBlock is true if this poll has found a block.
+func (b *blockPoller) pollDelay(newBlock bool) time.Duration {
+	blockInterval, minDelay := b.observed.Interval, minPollDelay
+	if _, quick := b.nodes.(statusReader); !quick {
+		minDelay = minCostlyPollDelay
 	}
 	switch {
-	case each == 0:
+	case blockInterval == 0:
 		return time.Second
-	case b.lacks():
-		return soonest
-	case grew:
-		return min(max(each*85/100, soonest), latest)
+	case b.lacksHistory():
+		return minDelay
+	case newBlock:
+		return min(max(blockInterval*85/100, minDelay), maxPollDelay)
 	}
-	return min(max(each/4, soonest), latest)
+	return min(max(blockInterval/4, minDelay), maxPollDelay)
 }
 
-// lacks reports whether older blocks are still to be read.
-func (b *blocks) lacks() bool {
-	n := len(b.found.Commits)
-	return n > 0 && n < window && b.found.Commits[0].Height > b.past
+// lacksHistory reports whether older blocks are still to be read.
+func (b *blockPoller) lacksHistory() bool {
+	n := len(b.observed.Commits)
+	return n > 0 && n < window && b.observed.Commits[0].Height > b.lowestHeight
 }
 
-// ask returns what a sound node says of itself: the one that answered last or, without
-// an answer, others. When no block comes another one is asked too, since the one that
-// answers may be the one that is cut off.
-func (b *blocks) ask(ctx context.Context) (chain.Node, error) {
-	best, err := b.node(ctx, b.at)
+// bestStatus returns the status of the node that responded last or, if that node fails, of a fallback node. If a
+// block is overdue, it also queries one other node, because the current node may be cut off from its peers.
+func (b *blockPoller) bestStatus(ctx context.Context) (chain.Node, error) {
+	best, err := b.syncedStatus(ctx, b.current)
 	others := 0
 	if err != nil {
-		b.errs[b.at], others = err, abreast
-	} else if b.found.Height > 0 && b.seen.Waited(time.Now()) > 3*max(b.found.Interval, time.Second) {
+		b.errs[b.current], others = err, concurrentQueries
+	} else if b.observed.Height > 0 && b.haltDetector.Waited(time.Now()) > 3*max(b.observed.Interval, time.Second) {
 		others = 1
 	}
-	type answer struct {
-		at  int
-		n   chain.Node
-		err error
+	type response struct {
+		index int
+		node  chain.Node
+		err   error
 	}
-	answers := make([]answer, min(others, len(b.endpoints)-1))
+	responses := make([]response, min(others, len(b.endpoints)-1))
 	var wg sync.WaitGroup
-	for i := range answers {
-		if b.turn = (b.turn + 1) % len(b.endpoints); b.turn == b.at {
-			b.turn = (b.turn + 1) % len(b.endpoints)
+	for i := range responses {
+		b.fallback = (b.fallback + 1) % len(b.endpoints)
+		if b.fallback == b.current {
+			b.fallback = (b.fallback + 1) % len(b.endpoints)
 		}
-		answers[i].at = b.turn
-		wg.Go(func() { answers[i].n, answers[i].err = b.node(ctx, answers[i].at) })
+		responses[i].index = b.fallback
+		wg.Go(func() { responses[i].node, responses[i].err = b.syncedStatus(ctx, responses[i].index) })
 	}
 	wg.Wait()
-	for _, a := range answers {
+	for _, a := range responses {
 		switch {
 		case a.err != nil:
-			b.errs[a.at] = a.err
-		case err != nil || a.n.Height > best.Height:
-			best, err, b.at = a.n, nil, a.at
+			b.errs[a.index] = a.err
+		case err != nil || a.node.Height > best.Height:
+			best, err = a.node, nil
+			b.current = a.index
 		}
 	}
 	return best, err
 }
 
-// node asks one, which must be of this chain and at its head.
-func (b *blocks) node(ctx context.Context, at int) (n chain.Node, err error) {
-	e := b.endpoints[at]
+// syncedStatus returns a node's status. It fails if the node is on another chain or is catching up.
+func (b *blockPoller) syncedStatus(ctx context.Context, index int) (n chain.Node, err error) {
+	e := b.endpoints[index]
 	n, err = statusOf(ctx, b.nodes, e)
 	switch {
 	case err != nil:
@@ -191,27 +197,28 @@ func (b *blocks) node(ctx context.Context, at int) (n chain.Node, err error) {
 	return n, nil
 }
 
-// read brings the commits up to the block before the last, whose own commit is the
-// node's view only, and the set up to date.
-func (b *blocks) read(ctx context.Context) error {
-	c, to := &b.found, b.found.Height-1
+// readCommits reads the new commits, and refreshes the validator set. It stops one block before the latest, whose
+// commit is not final: it has only the votes that this node has received.
+func (b *blockPoller) readCommits(ctx context.Context) error {
+	c, to := &b.observed, b.observed.Height-1
 	next := max(to-census.Window+1, 1)
 	if n := len(c.Commits); n > 0 {
 		if last := c.Commits[n-1].Height; to-last > window {
-			c.Commits = nil // nobody looked for a while
+			c.Commits = nil // polling was suspended for longer than the window
 		} else {
 			next = last + 1
 		}
 	}
 	known := c.Commits
 	if next <= to {
-		news, err := b.commits(ctx, next, to)
+		fresh, err := b.fetchCommits(ctx, next, to)
 		if err != nil {
 			return err
 		}
-		c.Commits = slices.Concat(known, news)
+		c.Commits = slices.Concat(known, fresh)
 	}
-	// Only the whole history distinguishes late votes from an outage. Without a missing vote, it can come in parts.
+	// If a vote is missing, the whole window is read now, because only the whole window distinguishes late votes from an
+	// outage. Otherwise older commits are read in parts, over several polls.
 	older := int64(0)
 	switch {
 	case slices.ContainsFunc(c.Commits, lacksVote):
@@ -219,9 +226,9 @@ func (b *blocks) read(ctx context.Context) error {
 	case len(known) > 0:
 		older = census.Window
 	}
-	if older > 0 && b.lacks() {
+	if older > 0 && b.lacksHistory() {
 		first := c.Commits[0].Height
-		history, err := b.commits(ctx, max(first-older, b.past), first-1)
+		history, err := b.fetchCommits(ctx, max(first-older, b.lowestHeight), first-1)
 		if err != nil {
 			return err
 		}
@@ -229,45 +236,49 @@ func (b *blocks) read(ctx context.Context) error {
 	}
 	c.Commits = c.Commits[max(0, len(c.Commits)-window):]
 	c.Interval = chain.Pace(c.Commits[max(0, len(c.Commits)-census.Window):])
-	return b.members(ctx)
+	return b.refreshSet(ctx)
 }
 
-func lacksVote(k chain.Commit) bool {
-	for address := range k.Votes {
-		if !k.Signed(address) {
+func lacksVote(commit chain.Commit) bool {
+	for address := range commit.Votes {
+		if !commit.Signed(address) {
 			return true
 		}
 	}
 	return false
 }
 
-// commits reads some, or those of them that the node has.
-func (b *blocks) commits(ctx context.Context, from, to int64) ([]chain.Commit, error) {
-	e := b.endpoints[b.at]
-	ks, err := b.nodes.Commits(ctx, e, from, to)
+// fetchCommits returns the commits from one height to another, without those that the node has pruned.
+func (b *blockPoller) fetchCommits(ctx context.Context, from, to int64) ([]chain.Commit, error) {
+	e := b.endpoints[b.current]
+	commits, err := b.nodes.Commits(ctx, e, from, to)
 	var pruned chain.Pruned
 	if !errors.As(err, &pruned) {
-		return ks, err
+		return commits, err
 	}
-	b.past = max(b.past, pruned.Lowest)
+	b.lowestHeight = max(b.lowestHeight, pruned.Lowest)
 	if pruned.Lowest > to {
 		return nil, nil
 	}
 	return b.nodes.Commits(ctx, e, max(from, pruned.Lowest), to)
 }
 
-// members reads the set when the last commit has other members, and from time to time.
-func (b *blocks) members(ctx context.Context) error {
-	c := &b.found
+// refreshSet reads the validator set if the last commit has different members, or after setRefreshBlocks.
+func (b *blockPoller) refreshSet(ctx context.Context) error {
+	c := &b.observed
 	if len(c.Commits) == 0 {
 		return nil
 	}
 	votes := c.Commits[len(c.Commits)-1].Votes
-	same := len(votes) == len(c.Set.Members) && !slices.ContainsFunc(c.Set.Members, func(m chain.Member) bool { _, in := votes[m.Address]; return !in })
-	if same && c.Height-c.Set.Height < setBlocks {
+	notInCommit := func(m chain.Member) bool {
+		_, found := votes[m.Address]
+		return !found
+	}
+	same := len(votes) == len(c.Set.Members) && !slices.ContainsFunc(c.Set.Members, notInCommit)
+	if same && c.Height-c.Set.Height < setRefreshBlocks {
 		return nil
 	}
-	set, err := b.nodes.Set(ctx, b.endpoints[b.at], c.Height)
+	set, err := b.nodes.Set(ctx, b.endpoints[b.current], c.Height)
 	if err == nil {
 		c.Set = set
 	}

@@ -22,16 +22,18 @@ import (
 )
 
 const (
-	// recordEvery is how often the record and the lock are read: less than 60 requests a minute.
-	recordEvery = 2100 * time.Millisecond
-	// attention is how long somebody who has asked counts as looking. A hidden tab asks
+	// clusterPollInterval is how often the ValidatorNetwork and the lock are read. It keeps the board below 60 requests
+	// a minute.
+	clusterPollInterval = 2100 * time.Millisecond
+	// viewerTimeout is how long a viewer counts as present after its last request. A hidden browser tab sends a request
 	// every 15 seconds.
-	attention = 30 * time.Second
-	// witnesses is of how many nodes one is asked: they only tell of all the others.
-	witnesses = 16
+	viewerTimeout = 30 * time.Second
+	// maxEndpoints limits the nodes that may be queried for blocks. Any one node reports the signatures of all
+	// validators.
+	maxEndpoints = 16
 )
 
-// Board is one network's.
+// Board polls one network, and serves its dashboard.
 type Board struct {
 	source  Source
 	viewers viewers
@@ -39,67 +41,70 @@ type Board struct {
 	mu    sync.Mutex
 	facts Facts
 
-	chain  *blocks // of the loop that follows the chain
-	spec   v1alpha1.ChainSpec
-	asked  []int
-	where  []string // the clusters of asked
-	unable string
-	listed []v1alpha1.FollowerSpec
+	// Only pollChain uses these fields. The poller is rebuilt when one of its inputs changes.
+	poller         *blockPoller
+	chainSpec      v1alpha1.ChainSpec
+	polledOrdinals []int
+	polledClusters []string // the cluster of each of polledOrdinals
+	unsupported    string   // why this process cannot query the nodes; poller is nil then
+	followerSpecs  []v1alpha1.FollowerSpec
 
-	followers followerRoute // of the loop that checks the followers
+	followers followerRoute // used only by checkFollowers
 
-	located time.Time // when the loop that reads the cluster last noted the pods' locations
+	located time.Time // when pollCluster last stored the pods' locations
 }
 
-// Options of a board.
+// Options configure a Board.
 type Options struct {
 	// Caller has the flags of the commands that the page shows. The board adds the namespace.
 	Caller remedy.Caller
 }
 
-// New returns the board of a network that has just been read. Nothing is asked yet.
+// New returns the board of a network that the caller has just read. It sends no request.
 func New(s Source, n *v1alpha1.ValidatorNetwork, o Options) *Board {
 	o.Caller.Namespace, o.Caller.FlagsFirst = n.Namespace, true
-	return &Board{source: s, viewers: viewers{came: make(chan struct{})}, facts: Facts{
+	return &Board{source: s, viewers: viewers{requested: make(chan struct{})}, facts: Facts{
 		Network: n, NetworkAt: time.Now(), Caller: o.Caller,
 	}}
 }
 
-// Run reads while somebody looks, until ctx ends.
+// Run polls the cluster and the chain while the page has a viewer. It returns when ctx ends.
 func (b *Board) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { b.loop(ctx, b.record) })
-	wg.Go(func() { b.loop(ctx, b.follow) })
+	wg.Go(func() { b.loop(ctx, b.pollCluster) })
+	wg.Go(func() { b.loop(ctx, b.pollChain) })
 	wg.Go(func() { b.loop(ctx, b.diagnose) })
 	wg.Go(func() { b.loop(ctx, b.checkFollowers) })
 	wg.Wait()
 }
 
-// Look reads once, for one picture. Nodes that have told nothing when ctx ends give no
-// sound answer.
+// Look polls until it has enough data for one view, and returns that view. If ctx ends first, the view reports that
+// no chain node has responded.
 func (b *Board) Look(ctx context.Context) Picture {
-	b.viewers.note()
-	b.record(ctx)
-	for pause := b.follow(ctx); b.now().state() == beginning && sleep(ctx, pause); {
-		pause = b.follow(ctx)
+	b.viewers.recordRequest()
+	b.pollCluster(ctx)
+	for pause := b.pollChain(ctx); b.snapshot().state() == loading && sleep(ctx, pause); {
+		pause = b.pollChain(ctx)
 	}
-	if b.now().state() == beginning {
-		b.note(func(f *Facts) { f.Chain.Errs = append(f.Chain.Errs, errSlow) })
+	if b.snapshot().state() == loading {
+		b.update(func(f *Facts) { f.Chain.Errs = append(f.Chain.Errs, errSlow) })
 	}
-	if b.now().troubled() {
-		b.record(ctx) // the pods, too
+	if b.snapshot().needsPods() {
+		b.pollCluster(ctx) // this time it also reads the pods
 	}
-	return Say(b.now())
+	return Say(b.snapshot())
 }
 
 var errSlow = fault.New(fault.Transient, "timed out waiting for a chain node to report signatures")
 
-func (b *Board) loop(ctx context.Context, read func(context.Context) time.Duration) {
+// loop calls poll repeatedly while the page has a viewer. poll returns the delay until its next call.
+func (b *Board) loop(ctx context.Context, poll func(context.Context) time.Duration) {
 	for b.viewers.wait(ctx) {
-		sleep(ctx, read(ctx))
+		sleep(ctx, poll(ctx))
 	}
 }
 
+// sleep returns true after the duration, or false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -111,148 +116,153 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// now returns the facts as they are at this moment.
-func (b *Board) now() *Facts {
+// snapshot returns a copy of the current facts.
+func (b *Board) snapshot() *Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.facts
 	f.Now, f.Since = time.Now(), b.viewers.since()
-	if f.ExaminedAt.Before(f.Since) { // it predates a time without viewers
+	if f.ExaminedAt.Before(f.Since) { // polling has been suspended since that census
 		f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{}
 	}
 	return &f
 }
 
-func (b *Board) note(change func(*Facts)) {
+func (b *Board) update(change func(*Facts)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	change(&b.facts)
 }
 
-// troubled reports whether somebody is missing or on its way: then the pods tell more.
-func (f *Facts) troubled() bool {
+// needsPods reports whether the pods could explain the state, such as a validator that is joining or not signing.
+func (f *Facts) needsPods() bool {
 	switch f.state() {
 	case producing:
 		return signersOf(f).needsPods() || len(f.Unknown) > 0
-	case chainHalted, unheard, stale:
+	case chainHalted, noResponse, stale:
 		return true
 	}
 	return false
 }
 
-// record reads what Kubernetes knows.
-func (b *Board) record(ctx context.Context) time.Duration {
+// pollCluster reads the ValidatorNetwork, the lock and, if needed, the pods.
+func (b *Board) pollCluster(ctx context.Context) time.Duration {
 	n, err := b.source.Network(ctx)
 	if err != nil {
-		b.note(func(f *Facts) { f.NetworkErr = err })
-		return recordEvery
+		b.update(func(f *Facts) { f.NetworkErr = err })
+		return clusterPollInterval
 	}
-	l, lerr := b.source.Lock(ctx, n)
-	b.note(func(f *Facts) {
+	l, lockErr := b.source.Lock(ctx, n)
+	b.update(func(f *Facts) {
 		f.Network, f.NetworkErr, f.NetworkAt = n, nil, time.Now()
-		f.Lock, f.LockErr = &l, lerr
-		if lerr != nil {
+		f.Lock, f.LockErr = &l, lockErr
+		if lockErr != nil {
 			f.Lock = nil
 		}
 	})
-	if !b.now().troubled() {
-		b.note(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
+	if !b.snapshot().needsPods() {
+		b.update(func(f *Facts) { f.Pods, f.PodsErr = nil, nil })
 		if b.source.Zones != nil && time.Since(b.located) >= locateEvery {
 			pods, unknown, _ := b.source.Pods(ctx, n) // the permission is optional
-			b.note(func(f *Facts) { f.Pods, f.Unknown = pods, unknown })
+			b.update(func(f *Facts) { f.Pods, f.Unknown = pods, unknown })
 			b.locate(ctx, pods)
 		}
-		return recordEvery
+		return clusterPollInterval
 	}
 	pods, unknown, err := b.source.Pods(ctx, n)
-	b.note(func(f *Facts) { f.Pods, f.Unknown, f.PodsErr = pods, unknown, err })
+	b.update(func(f *Facts) { f.Pods, f.Unknown, f.PodsErr = pods, unknown, err })
 	b.locate(ctx, pods)
-	return recordEvery
+	return clusterPollInterval
 }
 
-// follow reads what the nodes know.
-func (b *Board) follow(ctx context.Context) time.Duration {
-	n := b.now().Network
-	if err := b.reach(n); err != nil || b.chain == nil {
-		b.note(func(f *Facts) {
-			f.Chain = Chain{Unasked: b.unable}
+// pollChain reads the latest blocks from the chain nodes.
+func (b *Board) pollChain(ctx context.Context) time.Duration {
+	n := b.snapshot().Network
+	if err := b.updatePoller(n); err != nil || b.poller == nil {
+		b.update(func(f *Facts) {
+			f.Chain = Chain{Unasked: b.unsupported}
 			if err != nil {
 				f.Chain.Errs = []error{err}
 			}
 		})
-		return recordEvery
+		return clusterPollInterval
 	}
-	c, pause := b.chain.look(ctx)
+	c, pause := b.poller.poll(ctx)
 	if ctx.Err() == nil {
-		b.note(func(f *Facts) { f.Chain = c })
+		b.update(func(f *Facts) { f.Chain = c })
 	}
 	return pause
 }
 
-// reach finds the way to the nodes, again when the network has another one or other
-// validators.
-func (b *Board) reach(n *v1alpha1.ValidatorNetwork) error {
-	ordinals := ordinals(n)
-	if b.asked != nil && slices.Equal(ordinals, b.asked) && slices.Equal(clustersOf(n, ordinals), b.where) && reflect.DeepEqual(n.Spec.Chain, b.spec) &&
-		slices.Equal(n.Spec.Workload.Followers, b.listed) {
+// updatePoller creates the block poller, and replaces it when the nodes or their addresses have changed.
+func (b *Board) updatePoller(n *v1alpha1.ValidatorNetwork) error {
+	ordinals := ordinalsToPoll(n)
+	sameNodes := b.polledOrdinals != nil &&
+		slices.Equal(ordinals, b.polledOrdinals) &&
+		slices.Equal(clustersOf(n, ordinals), b.polledClusters)
+	if sameNodes && reflect.DeepEqual(n.Spec.Chain, b.chainSpec) && slices.Equal(n.Spec.Workload.Followers, b.followerSpecs) {
 		return nil
 	}
 	if len(ordinals) == 0 {
-		b.chain, b.asked = nil, nil
+		b.poller, b.polledOrdinals = nil, nil
 		return nil
 	}
-	nodes, endpoints, unasked, err := b.source.Nodes(n, ordinals)
+	nodes, endpoints, unsupported, err := b.source.Nodes(n, ordinals)
 	if err != nil {
 		return err
 	}
-	before := b.chain
-	b.chain, b.unable = nil, unasked
-	if unasked == "" {
-		b.chain = newBlocks(n.Spec.Chain.ChainID, nodes, endpoints)
-		if before != nil && reflect.DeepEqual(n.Spec.Chain, b.spec) {
-			b.chain.found, b.chain.seen, b.chain.past = before.found, before.seen, before.past
+	before := b.poller
+	b.poller, b.unsupported = nil, unsupported
+	if unsupported == "" {
+		b.poller = newBlockPoller(n.Spec.Chain.ChainID, nodes, endpoints)
+		if before != nil && reflect.DeepEqual(n.Spec.Chain, b.chainSpec) {
+			b.poller.observed = before.observed
+			b.poller.haltDetector = before.haltDetector
+			b.poller.lowestHeight = before.lowestHeight
 		}
 	}
-	b.asked, b.where, b.spec, b.listed = ordinals, clustersOf(n, ordinals), *n.Spec.Chain.DeepCopy(), n.Spec.Workload.Followers
+	b.polledOrdinals, b.polledClusters = ordinals, clustersOf(n, ordinals)
+	b.chainSpec, b.followerSpecs = *n.Spec.Chain.DeepCopy(), n.Spec.Workload.Followers
 	return nil
 }
 
-// ordinals returns the nodes that are queried for blocks: validators, preferably in consensus, and then followers.
-func ordinals(n *v1alpha1.ValidatorNetwork) (in []int) {
+// ordinalsToPoll returns the indexes of the nodes that are queried for blocks: the validators in the active set, or
+// all validators if none is in it, and then the followers (sentries and RPC nodes).
+func ordinalsToPoll(n *v1alpha1.ValidatorNetwork) (selected []int) {
 	var all []int
 	for _, e := range n.Status.Roster {
 		all = append(all, int(e.Ordinal))
 		if e.JoinedHeight > 0 && e.LeftHeight == 0 {
-			in = append(in, int(e.Ordinal))
+			selected = append(selected, int(e.Ordinal))
 		}
 	}
-	if len(in) == 0 {
-		in = all
+	if len(selected) == 0 {
+		selected = all
 	}
-	if len(in) > 0 {
-		in = append(in, roster.FollowersOf(n)...)
+	if len(selected) > 0 {
+		selected = append(selected, roster.FollowersOf(n)...)
 	}
-	return in[:min(len(in), witnesses)]
+	return selected[:min(len(selected), maxEndpoints)]
 }
 
-// viewers knows whether somebody looks.
+// viewers tracks whether any browser has the page open.
 type viewers struct {
-	mu    sync.Mutex
-	first time.Time     // when this time of looking began
-	last  time.Time     // when somebody asked last
-	came  chan struct{} // closed when somebody asks
+	mu        sync.Mutex
+	first     time.Time     // when the current period with viewers began
+	last      time.Time     // the time of the last request
+	requested chan struct{} // closed and replaced at each request
 }
 
-func (v *viewers) note() {
+func (v *viewers) recordRequest() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	now := time.Now()
-	if now.Sub(v.last) >= attention {
+	if now.Sub(v.last) >= viewerTimeout {
 		v.first = now
 	}
 	v.last = now
-	close(v.came)
-	v.came = make(chan struct{})
+	close(v.requested)
+	v.requested = make(chan struct{})
 }
 
 func (v *viewers) since() time.Time {
@@ -261,18 +271,18 @@ func (v *viewers) since() time.Time {
 	return v.first
 }
 
-// wait returns when somebody looks, or false when ctx ends.
+// wait blocks until the page has a viewer. It returns false if ctx ends first.
 func (v *viewers) wait(ctx context.Context) bool {
 	for ctx.Err() == nil {
 		v.mu.Lock()
-		last, came := v.last, v.came
+		last, requested := v.last, v.requested
 		v.mu.Unlock()
-		if time.Since(last) < attention {
+		if time.Since(last) < viewerTimeout {
 			return true
 		}
 		select {
 		case <-ctx.Done():
-		case <-came:
+		case <-requested:
 		}
 	}
 	return false

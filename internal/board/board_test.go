@@ -165,7 +165,7 @@ func (w *world) watch(t *testing.T, f func(b *Board, leave func())) {
 	go func() { defer close(done); b.Run(ctx) }()
 	go func() {
 		for ctx.Err() == nil {
-			b.viewers.note()
+			b.viewers.recordRequest()
 			select {
 			case <-left:
 				return
@@ -185,14 +185,14 @@ func TestHowOftenIsAsked(t *testing.T) {
 		w := newWorld(5)
 		w.watch(t, func(b *Board, leave func()) {
 			time.Sleep(10 * time.Second)
-			p := Say(b.now())
+			p := Say(b.snapshot())
 			require.Equal(t, "All 5 validators are signing", p.Headline)
 			require.Equal(t, "Signatures in the last 60 blocks", p.Register, "the older blocks came, too")
 			require.Empty(t, p.Advice)
 
 			w.taken()
 			for range 10 { // more people
-				b.viewers.note()
+				b.viewers.recordRequest()
 			}
 			time.Sleep(time.Minute)
 			asked := w.taken()
@@ -201,15 +201,15 @@ func TestHowOftenIsAsked(t *testing.T) {
 			require.Zero(t, asked["pods"], "all is well")
 
 			leave()
-			time.Sleep(attention + latest)
+			time.Sleep(viewerTimeout + maxPollDelay)
 			w.taken()
 			time.Sleep(time.Hour)
 			require.Empty(t, w.taken(), "nobody looks")
 
-			b.viewers.note()
-			require.Equal(t, "Loading", Say(b.now()).Headline, "an hour ago is not now")
+			b.viewers.recordRequest()
+			require.Equal(t, "Loading", Say(b.snapshot()).Headline, "an hour ago is not now")
 			time.Sleep(time.Second)
-			require.Equal(t, "All 5 validators are signing", Say(b.now()).Headline)
+			require.Equal(t, "All 5 validators are signing", Say(b.snapshot()).Headline)
 		})
 	})
 }
@@ -222,11 +222,11 @@ func TestAHaltIsSeen(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(9 * time.Second)
-			require.Equal(t, Fine, Say(b.now()).Severity, "a pause is no halt")
+			require.Equal(t, Fine, Say(b.snapshot()).Severity, "a pause is no halt")
 			time.Sleep(19 * time.Second)
-			require.NotEqual(t, Bad, Say(b.now()).Severity, "the status reports no halt yet")
+			require.NotEqual(t, Bad, Say(b.snapshot()).Severity, "the status reports no halt yet")
 			time.Sleep(7 * time.Second)
-			p := Say(b.now())
+			p := Say(b.snapshot())
 			require.Equal(t, "The chain is halted", p.Headline)
 			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].What)
 			w.taken()
@@ -265,7 +265,7 @@ func TestNodesThatTellNothing(t *testing.T) {
 				c.change(w)
 				w.watch(t, func(b *Board, _ func()) {
 					time.Sleep(20 * time.Second)
-					p := Say(b.now())
+					p := Say(b.snapshot())
 					require.Equal(t, c.headline, p.Headline)
 					if c.headline != "Signing status unknown" {
 						require.GreaterOrEqual(t, p.Last, w.height()-2, "the head of the chain")
@@ -284,10 +284,10 @@ func TestAClusterThatGoesAndComesBack(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			w.change(func() { w.broken = fault.New(fault.Config, "get: it %w", network.ErrNotFound) })
 			time.Sleep(15 * time.Second)
-			require.Regexp(t, `^This data is 1\d s old$`, Say(b.now()).Headline)
+			require.Regexp(t, `^This data is 1\d s old$`, Say(b.snapshot()).Headline)
 			w.change(func() { w.broken = nil })
 			time.Sleep(3 * time.Second)
-			require.Equal(t, "All 5 validators are signing", Say(b.now()).Headline)
+			require.Equal(t, "All 5 validators are signing", Say(b.snapshot()).Headline)
 		})
 	})
 }
@@ -314,7 +314,7 @@ func TestAnotherKindOfChain(t *testing.T) {
 		w.wrap = func(w *world) chain.Observer { return program{w} }
 		w.watch(t, func(b *Board, _ func()) {
 			time.Sleep(30*time.Second + time.Second/2) // between two looks: those of this instant would count or not
-			p := Say(b.now())
+			p := Say(b.snapshot())
 			require.Equal(t, "All 5 validators are signing", p.Headline)
 			require.EqualValues(t, 59, p.Last-p.First)
 			w.taken()
@@ -337,7 +337,7 @@ func TestANetworkWhoseRecordIsForgotten(t *testing.T) {
 			}{{whole, "All 5 validators are signing"}, {none, "No validators recorded yet"}, {whole, "All 5 validators are signing"}} {
 				w.change(func() { w.network = c.network })
 				time.Sleep(5 * time.Second)
-				require.Equal(t, c.headline, Say(b.now()).Headline)
+				require.Equal(t, c.headline, Say(b.snapshot()).Headline)
 			}
 		})
 	})
@@ -405,18 +405,18 @@ func TestHandler(t *testing.T) {
 
 // A status is one request; without it each look would be two.
 var (
-	_ statused = (*cosmos.Adapter)(nil)
-	_ statused = (*cometbft.Adapter)(nil)
+	_ statusReader = (*cosmos.Adapter)(nil)
+	_ statusReader = (*cometbft.Adapter)(nil)
 )
 
 func TestTheNodesThatAreAsked(t *testing.T) {
 	t.Parallel()
 	f := facts(many(20, ahead))
-	require.Len(t, ordinals(f.Network), witnesses)
+	require.Len(t, ordinalsToPoll(f.Network), maxEndpoints)
 	f = facts(many(5, ahead))
-	require.Equal(t, []int{0, 1, 2, 3}, ordinals(f.Network), "a newcomer catches up")
+	require.Equal(t, []int{0, 1, 2, 3}, ordinalsToPoll(f.Network), "a newcomer catches up")
 	f = facts([]string{ahead, ahead})
-	require.True(t, slices.Equal([]int{0, 1}, ordinals(f.Network)), "before the first run's end nobody is known to be in the set")
+	require.True(t, slices.Equal([]int{0, 1}, ordinalsToPoll(f.Network)), "before the first run's end nobody is known to be in the set")
 }
 
 func TestAHaltThatBeganWithoutViewersIsShownAtOnce(t *testing.T) {
@@ -429,9 +429,9 @@ func TestAHaltThatBeganWithoutViewersIsShownAtOnce(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(71 * time.Second)
-			b.viewers.note()
+			b.viewers.recordRequest()
 			synctest.Wait()
-			require.Equal(t, "The chain is halted", Say(b.now()).Headline)
+			require.Equal(t, "The chain is halted", Say(b.snapshot()).Headline)
 		})
 	})
 }
@@ -453,7 +453,7 @@ func TestAnOverdueBlockWithoutAQuorumOfPodsIsNoAllClear(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(15 * time.Second)
-			p := Say(b.now())
+			p := Say(b.snapshot())
 			require.Equal(t, "Signing status unknown", p.Headline)
 			require.Equal(t, Unsure, p.Severity)
 		})

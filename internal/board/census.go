@@ -9,10 +9,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// A full census costs requests for each validator, and permissions that a viewer may lack. This file
-// assembles a census from what the board has read, so that the same verdict applies.
+// A census is a snapshot of every validator's pod, node, stake and signatures. A full census costs requests for each
+// validator, and needs permissions that a viewer may lack. This file builds a partial census from the blocks and
+// pods that the board has read, so that package verdict can evaluate both kinds in the same way.
 
-// censusOfBlocks returns a census that has the recorded stakes, and no reports of the nodes.
+// censusOfBlocks returns the partial census. Its staking states come from the ValidatorNetwork's status or from the
+// last full census. It has no status of individual nodes.
 func (f *Facts) censusOfBlocks() *census.Census {
 	order, entries := roster.OrderOf(f.Network), f.Network.Status.Roster
 	if len(entries) > 0 && !order.Named() {
@@ -45,8 +47,9 @@ func (f *Facts) censusOfBlocks() *census.Census {
 	return c
 }
 
-// explain returns the finding for a validator of such a census. The board's own reading of a pod is newer
-// than the last full census, but only that census explains a ready pod or a stake.
+// explain returns the problem, if any, of a validator in the partial census. The pod that the board has read takes
+// precedence, because it is newer than the last full census. Only the full census can explain a staking state, or
+// the failure of a node whose pod is ready.
 func (f *Facts) explain(v verdict.Validator) census.Finding {
 	s := census.Subject{Network: f.Network, Order: roster.OrderOf(f.Network), Ordinal: v.Ordinal, Pod: f.Pods[v.Ordinal]}
 	examined := f.Examined.Get(v.Ordinal)
@@ -78,7 +81,7 @@ func (f *Facts) explain(v verdict.Validator) census.Finding {
 	return s.Finding(census.Verdict{State: census.Healthy, Reason: census.ReasonSigning})
 }
 
-// podFinding returns what is wrong with a member's pod, if the board has read it.
+// podFinding returns the problem with the pod of a validator in the active set, if the board has read that pod.
 func (f *Facts) podFinding(s census.Subject, v verdict.Validator) (_ census.Finding, fails bool) {
 	if v.Power == 0 {
 		return census.Finding{}, false

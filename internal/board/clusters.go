@@ -11,10 +11,10 @@ import (
 // clusterOf returns a node's member cluster; empty unless the network assigns clusters.
 func (f *Facts) clusterOf(ordinal int) string { return roster.OrderOf(f.Network).Cluster(ordinal) }
 
-// unknownClusters returns the members that could not be read.
+// unknownClusters returns the member clusters that could not be read.
 func (f *Facts) unknownClusters() (names []string) {
 	for _, o := range f.Unknown {
-		if name := plain(f.clusterOf(o)); !slices.Contains(names, name) {
+		if name := sanitize(f.clusterOf(o)); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -22,13 +22,14 @@ func (f *Facts) unknownClusters() (names []string) {
 }
 
 func (f *Facts) unknownPods() string {
-	return "The pods in cluster " + list(f.unknownClusters(), "and") + " are unknown."
+	return "The pods in cluster " + joinNames(f.unknownClusters(), "and") + " are unknown."
 }
 
-// unreadable is the advice on those members.
-func (f *Facts) unreadable() (all []Advice) {
+// adviseUnknownClusters returns the advice for each member cluster that could not be read.
+func (f *Facts) adviseUnknownClusters() (all []Advice) {
 	for _, name := range f.unknownClusters() {
-		all = append(all, Advice{"Cluster " + name + " cannot be read", "Its validators may still be signing. Do not start their keys elsewhere.", f.Caller.Line(remedy.Doctor())})
+		all = append(all, Advice{"Cluster " + name + " cannot be read",
+			"Its validators may still be signing. Do not start their keys elsewhere.", f.Caller.Line(remedy.Doctor())})
 	}
 	return all
 }

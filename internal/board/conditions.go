@@ -14,8 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// conditions returns the stored conditions that apply. They are older than the verdict, so the verdict replaces
-// a Ready that it contradicts, and a condition that it cannot confirm is shown in the past tense.
+// conditions returns the ValidatorNetwork's conditions for the page. They are older than v, the current evaluation
+// of the network's health. So v overrides a Ready condition that it contradicts, and a condition that v cannot
+// confirm is shown in the past tense.
 func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 	stored := f.Network.Status.Conditions
 	ready := meta.FindStatusCondition(stored, v1alpha1.ConditionReady)
@@ -38,7 +39,7 @@ func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 		case kind.name == v1alpha1.ConditionReconciling && f.runDied():
 			all = append(all, Condition{"Interrupted", sentence("the last run ended without a result")})
 		default:
-			all = append(all, Condition{kind.label, f.stored(c.Message)})
+			all = append(all, Condition{kind.label, f.storedMessage(c.Message)})
 		}
 	}
 	return all
@@ -46,7 +47,7 @@ func conditions(f *Facts, v verdict.Verdict) (all []Condition) {
 
 func (f *Facts) readiness(ready *metav1.Condition, v verdict.Verdict, outdated bool) Condition {
 	failure, isTrue := v.Failure(), ready.Status == metav1.ConditionTrue
-	if v.State == verdict.Halted { // the board knows when the last block came, and not its time
+	if v.State == verdict.Halted { // omit the block's time: the board has only the time of its arrival
 		failure = fmt.Sprintf("the chain is halted at height %d", v.Height)
 	}
 	switch {
@@ -64,11 +65,16 @@ func (f *Facts) asRecorded(label string, c *metav1.Condition, outdated bool) Con
 	if outdated {
 		label = fmt.Sprintf("Was %s at block %d", strings.ToLower(label), f.Network.Status.Height)
 	}
-	return Condition{label, f.stored(c.Message)}
+	return Condition{label, f.storedMessage(c.Message)}
 }
 
 // reasonsOfOutage are the reasons of Ready that report validators which do not sign.
-var reasonsOfOutage = []string{v1alpha1.ReasonNotAllSigning, v1alpha1.ReasonChainHalted, v1alpha1.ReasonChainUnreachable, string(census.ReasonStuck)}
+var reasonsOfOutage = []string{
+	v1alpha1.ReasonNotAllSigning,
+	v1alpha1.ReasonChainHalted,
+	v1alpha1.ReasonChainUnreachable,
+	string(census.ReasonStuck),
+}
 
 // runDied reports whether the status has a running operation that no longer holds the lock.
 func (f *Facts) runDied() bool {

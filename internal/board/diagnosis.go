@@ -23,59 +23,67 @@ import (
 // diagnoseEvery limits the load of a diagnosis, which queries every node.
 const diagnoseEvery = 15 * time.Second
 
-// The shortest times between two full censuses: while a validator has a problem, and while one may have.
-const examineProblemEvery, examineSuspicionEvery = 5 * time.Second, time.Minute
+// The minimum intervals between two full censuses. A census queries the pod, node and stake of every validator.
+const (
+	censusIntervalOnProblem   = 5 * time.Second // a validator has a problem
+	censusIntervalOnSuspicion = time.Minute     // a validator may have a problem
+)
 
-// diagnose keeps the diagnosis current while the chain is halted or no node responds, and the full census while a
-// running chain needs one.
+// diagnose refreshes the diagnosis while the chain is halted or no node responds. While the chain produces blocks,
+// it refreshes the full census instead.
 func (b *Board) diagnose(ctx context.Context) time.Duration {
-	f := b.now()
+	f := b.snapshot()
 	s := f.state()
 	if s == producing {
-		b.examine(ctx, f)
+		b.refreshCensus(ctx, f)
 	} else {
-		b.note(func(f *Facts) { f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{} })
+		b.update(func(f *Facts) { f.Examined, f.ExaminedAt = verdict.Verdict{}, time.Time{} })
 	}
-	if s != chainHalted && s != unheard && s != stale || b.source.Diagnose == nil {
-		b.note(func(f *Facts) { f.Diagnosis = nil })
+	needsDiagnosis := s == chainHalted || s == noResponse || s == stale
+	if !needsDiagnosis || b.source.Diagnose == nil {
+		b.update(func(f *Facts) { f.Diagnosis = nil })
 		return time.Second
 	}
 	d, _ := b.source.Diagnose(ctx, f.Network) // the other advice names what cannot be read
-	b.note(func(f *Facts) { f.Diagnosis = d })
+	b.update(func(f *Facts) { f.Diagnosis = d })
 	return diagnoseEvery
 }
 
-// examine takes a full census if one is due.
-func (b *Board) examine(ctx context.Context, f *Facts) {
-	every, needed := signersOf(f).examineEvery(f)
+// refreshCensus takes a full census if one is due.
+func (b *Board) refreshCensus(ctx context.Context, f *Facts) {
+	every, needed := signersOf(f).censusInterval(f)
 	if needed && f.Now.Sub(f.ExaminedAt) < every {
 		return
 	}
 	var examined verdict.Verdict
 	var at time.Time
 	if needed && b.source.Census != nil {
-		c, _ := b.source.Census(ctx, f.Network) // without it, the pods are the evidence
+		c, _ := b.source.Census(ctx, f.Network) // after a failure, the view relies on the pods
 		examined, at = network.Verdict(f.Network, c, verdict.Options{RunEnded: f.runDied()}), time.Now()
 	}
-	b.note(func(f *Facts) { f.Examined, f.ExaminedAt = examined, at })
+	b.update(func(f *Facts) { f.Examined, f.ExaminedAt = examined, at })
 }
 
-// examineEvery returns how often a full census is needed. Some findings for a signing validator show in no
-// block and no pod, but in the recorded conditions, or as frequent gaps.
-func (r *signers) examineEvery(f *Facts) (_ time.Duration, needed bool) {
+// censusInterval returns how often a full census is needed. Some problems of a signing validator are not visible in
+// the latest block or in its pod. The ValidatorNetwork's conditions, or frequently missed blocks, indicate those.
+func (r *signers) censusInterval(f *Facts) (_ time.Duration, needed bool) {
 	if len(r.adviseProblems(f)) > 0 {
-		return examineProblemEvery, true
+		return censusIntervalOnProblem, true
 	}
 	stored := f.Network.Status.Conditions
-	reported := meta.IsStatusConditionTrue(stored, v1alpha1.ConditionDrifted) || meta.IsStatusConditionFalse(stored, v1alpha1.ConditionReady)
+	reported := meta.IsStatusConditionTrue(stored, v1alpha1.ConditionDrifted) ||
+		meta.IsStatusConditionFalse(stored, v1alpha1.ConditionReady)
 	oftenLate := slices.ContainsFunc(r.members, func(m member) bool { return r.census.UsualMisses(m.Address) > 0 })
-	return examineSuspicionEvery, reported && r.run.Operation == nil || oftenLate
+	return censusIntervalOnSuspicion, reported && r.run.Operation == nil || oftenLate
 }
 
-// diagnosed is the advice on the cause of a halt.
-func (f *Facts) diagnosed(s state) []Advice {
+// adviseFromDiagnosis returns the advice for the diagnosed cause of a halt.
+func (f *Facts) adviseFromDiagnosis(s state) []Advice {
 	d := f.Diagnosis
-	if d == nil || s == producing || s != chainHalted && d.Cause == census.CauseUnknown {
+	if d == nil || s == producing {
+		return nil
+	}
+	if s != chainHalted && d.Cause == census.CauseUnknown {
 		return nil
 	}
 	why := []string{capitalize(sentence(d.Message))}
@@ -85,20 +93,20 @@ func (f *Facts) diagnosed(s state) []Advice {
 	return []Advice{{What: capitalize(f.Caller.Render(d.Remedy)), Why: strings.Join(why, " "), Run: f.Caller.Line(d.Command)}}
 }
 
-// taker returns what queries a network's nodes; nil if they cannot be queried from this process.
-type taker func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Taker, error)
+// takerFactory returns a census.Taker for a network, or nil if this process cannot query the network's nodes.
+type takerFactory func(*step.Session, *v1alpha1.ValidatorNetwork) (*census.Taker, error)
 
 // queryWith sets the functions of a source that need a census.Taker.
-func (source *Source) queryWith(s *step.Session, open taker) {
+func (source *Source) queryWith(s *step.Session, newTaker takerFactory) {
 	source.Diagnose = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error) {
-		t, err := open(s, n)
+		t, err := newTaker(s, n)
 		if t == nil {
 			return nil, err
 		}
 		return t.Diagnose(ctx)
 	}
 	source.Census = func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
-		t, err := open(s, n)
+		t, err := newTaker(s, n)
 		if t == nil {
 			return nil, err
 		}
@@ -111,6 +119,7 @@ func (source *Source) queryWith(s *step.Session, open taker) {
 	}
 }
 
+// takerInside is the takerFactory of a process in the cluster.
 func takerInside(s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
 	witnesses, usable := census.WitnessesOf(n)
 	a, err := adapters.New(n.Spec.Chain, append([]chain.Endpoint{census.Endpoint(n, 0)}, usable...),
@@ -119,13 +128,19 @@ func takerInside(s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, 
 		return nil, err
 	}
 	return &census.Taker{
-		Clients: s.Clients, Network: n, Workload: workload.NewPartial(s.Clients, n), Order: roster.OrderOf(n), Adapter: a, Witnesses: witnesses,
+		Clients:   s.Clients,
+		Network:   n,
+		Workload:  workload.NewPartial(s.Clients, n),
+		Order:     roster.OrderOf(n),
+		Adapter:   a,
+		Witnesses: witnesses,
 	}, nil
 }
 
+// takerOutside is the takerFactory of the kubectl plugin.
 func takerOutside(s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
-	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) || len(ordinals(n)) == 0 {
+	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) || len(ordinalsToPoll(n)) == 0 {
 		return nil, nil
 	}
-	return ThroughAPIServer(s.Clients, n, ordinals(n))
+	return ThroughAPIServer(s.Clients, n, ordinalsToPoll(n))
 }

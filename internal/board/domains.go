@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// locateEvery is how often the pods are read while all validators sign. A pod that moves misses
-	// blocks, and the pods are read more often then.
+	// locateEvery is how often the pods are read while all validators sign. A pod that moves misses blocks, which makes
+	// the board read the pods sooner.
 	locateEvery = time.Minute
-	// fewDomains is how many domains of each kind the page lists.
-	fewDomains = 8
+	// maxDomainsShown is the number of failure domains of each kind that the page lists.
+	maxDomainsShown = 8
 )
 
-// locate notes where the pods run; nil pods are those that could not be read.
+// locate stores the Kubernetes node and zone of each pod. pods is nil if the pods could not be read.
 func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
 	if b.source.Zones == nil {
 		return
@@ -28,7 +28,7 @@ func (b *Board) locate(ctx context.Context, pods map[int]*corev1.Pod) {
 		locations[o] = zones.Locate(p)
 	}
 	b.located = time.Now()
-	b.note(func(f *Facts) { f.Locations = locations })
+	b.update(func(f *Facts) { f.Locations = locations })
 }
 
 // failureDomains describes the voting power by Kubernetes node, zone and cluster, while blocks are produced.
@@ -46,9 +46,10 @@ func failureDomains(f *Facts, r *signers, s state) (all []Domains) {
 	}
 	for _, spread := range set.Spreads() {
 		group := Domains{Title: capitalize(domains.Noun(spread.Kind)) + "s", Verdict: capitalize(sentence(spread.Verdict()))}
-		shown := spread.Largest(fewDomains)
+		shown := spread.Largest(maxDomainsShown)
 		for _, d := range shown.Domains {
-			group.Each = append(group.Each, Domain{Name: plain(d.Name), Share: share(d.Power, spread.Total), Halts: d.IfLost == domains.Halts})
+			group.Each = append(group.Each,
+				Domain{Name: sanitize(d.Name), Share: share(d.Power, spread.Total), Halts: d.IfLost == domains.Halts})
 		}
 		if shown.Omitted > 0 {
 			group.Each = append(group.Each, Domain{Name: fmt.Sprintf("%d more", shown.Omitted)})

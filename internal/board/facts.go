@@ -15,24 +15,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/lock"
 )
 
-// old is how long nothing could be read until the page reports that.
-const old = 10 * time.Second
+// staleAfter is how long data may go without a refresh before the page reports it as stale.
+const staleAfter = 10 * time.Second
 
-// Facts is what the board knows at one moment. All its times are of this process's clock.
+// Facts is the data that the board has collected at one moment. All times are from this process's clock.
 type Facts struct {
 	Now time.Time
-	// Since is when the first viewer connected: before that nothing was read, and nothing is old.
+	// Since is when the first viewer connected. The board does not poll without viewers, so earlier time does not count
+	// toward staleAfter.
 	Since time.Time
 
 	Network    *v1alpha1.ValidatorNetwork
-	NetworkErr error // why it can't be read any more
-	NetworkAt  time.Time
+	NetworkErr error     // the error of the last read
+	NetworkAt  time.Time // the time of the last successful read
 
-	Lock    *lock.Standing // nil when it can't be read
+	Lock    *lock.Standing // nil if the lock cannot be read
 	LockErr error
 
-	// Pods are those of the StatefulSet, by ordinal. They are read only while a validator
-	// is missing; PodsErr is why they can't be.
+	// Pods are the nodes' pods, by ordinal (a node's index in the network). They are read mainly while a validator has a
+	// problem. PodsErr is the error of that read.
 	Pods    map[int]*corev1.Pod
 	PodsErr error
 	// Unknown are the nodes whose clusters could not be read. They are not in Pods, but may run.
@@ -41,10 +42,11 @@ type Facts struct {
 	Locations map[int]domains.Location
 
 	Chain Chain
-	// Followers has the problem of each queried follower by name; empty for one that follows the chain.
+	// Followers has the problem of each queried follower (a sentry, RPC node or seed) by name. The text is empty for a
+	// follower that is synced.
 	Followers map[string]string
-	// Examined is the verdict on a recent full census. It is the zero value while nothing needs an explanation, or
-	// without the permissions.
+	// Examined is the result of the last full census, which queries every validator's pod, node and stake. It is the
+	// zero value if no problem needs an explanation, or if the board lacks the permissions.
 	Examined   verdict.Verdict
 	ExaminedAt time.Time
 	// Diagnosis is nil unless the chain is halted or no node responds.
@@ -52,76 +54,76 @@ type Facts struct {
 	// Caller renders the commands that the page shows.
 	Caller remedy.Caller
 
-	census *census.Census // of a caller that has taken one; Chain then repeats it
+	census *census.Census // set if the caller has taken a full census; Chain is then derived from it
 }
 
 // Chain is what the nodes have reported.
 type Chain struct {
-	// Unasked is why this process cannot query the nodes at all.
+	// Unsupported is the reason why this process cannot query the nodes at all; empty if it can.
 	Unasked string
-	// HeardAt is when one last gave a sound answer, zero before the first. Errs are the
-	// answers of the others, or why there was none, once all have been asked.
+	// RespondedAt is the time of the last valid response from a node; zero before the first.
 	HeardAt time.Time
-	Errs    []error
+	// Errs are the nodes' errors, if the last poll has failed.
+	Errs []error
 
 	Height   int64
-	GrewAt   time.Time // when the last block came
-	Interval time.Duration
-	Stands   bool // no block is to be expected
-	Idle     bool // but only for want of transactions
+	GrewAt   time.Time     // when the latest block arrived
+	Interval time.Duration // the time between blocks
+	Stands   bool          // the chain produces no blocks
+	Idle     bool          // the chain has stopped only because it waits for a transaction
 
 	Set     chain.Set      // at Height, or a little before
-	Commits []chain.Commit // the last ones, oldest first, without a gap
+	Commits []chain.Commit // the latest commits, oldest first, without a gap
 }
 
-// state is what the headline is about.
+// state selects the page's headline.
 type state int
 
 const (
-	producing state = iota
+	producing state = iota // the chain produces blocks, or waits for a transaction
 	chainHalted
-	undecided // the nodes respond, but do not show who signs now
-	beginning // nothing is known yet, and nothing is wrong
-	stale     // nothing can be read any more
-	unheard   // no node has ever given a sound answer
-	unasked   // none can be asked from here
-	empty     // no validator is recorded
+	signersUnknown // the nodes respond, but their responses do not show which validators are signing
+	loading        // the first responses have not arrived yet
+	stale          // the data can no longer be refreshed
+	noResponse     // no node has ever returned a valid response
+	unsupported    // this process cannot query the nodes
+	noValidators   // the ValidatorNetwork's status lists no validator
 )
 
 func (f *Facts) state() state {
 	c := f.Chain
 	switch {
 	case f.census != nil:
-		return producing // the verdict refines it
-	case f.silence(f.NetworkAt) >= old:
+		return producing // signers.refine may change this state
+	case f.unrefreshedFor(f.NetworkAt) >= staleAfter:
 		return stale
 	case len(f.Network.Status.Roster) == 0:
-		return empty
+		return noValidators
 	case c.Unasked != "":
-		return unasked
+		return unsupported
 	case c.HeardAt.IsZero() && len(c.Errs) > 0:
-		return unheard
+		return noResponse
 	case len(c.Commits) == 0 || f.NetworkAt.Before(f.Since):
-		return beginning
-	case f.silence(c.HeardAt) >= old:
+		return loading
+	case f.unrefreshedFor(c.HeardAt) >= staleAfter:
 		return stale
 	case c.HeardAt.Before(f.Since):
-		return beginning
+		return loading
 	case c.Stands && !c.Idle:
 		return chainHalted
 	}
 	return producing
 }
 
-// silence is how long something was not read while the page had a viewer.
-func (f *Facts) silence(last time.Time) time.Duration {
+// unrefreshedFor returns the time since the last read, without the time before the first viewer connected.
+func (f *Facts) unrefreshedFor(last time.Time) time.Duration {
 	if last.Before(f.Since) {
 		last = f.Since
 	}
 	return f.Now.Sub(last)
 }
 
-// readAt is when the picture was last complete.
+// readAt returns the time of the older of the last reads from the cluster and from the chain.
 func (f *Facts) readAt() time.Time {
 	if f.Chain.HeardAt.IsZero() || f.NetworkAt.Before(f.Chain.HeardAt) {
 		return f.NetworkAt

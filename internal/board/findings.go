@@ -8,17 +8,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file renders the findings for validators as advice.
+// This file turns findings, which are the detected problems of validators, into advice.
 
-// render returns the advice for some validators, from the finding that explains most.
-func (f *Facts) render(what string, members []member) Advice {
+// adviceFor returns the advice for a group of validators, based on their most significant finding.
+func (f *Facts) adviceFor(what string, members []member) Advice {
 	findings := make([]census.Finding, len(members))
 	for i, m := range members {
 		findings[i] = m.Finding
 	}
 	found := census.Foremost(findings)
-	a := Advice{What: what, Why: capitalize(sentence(found.Message)), Run: plain(f.Caller.Line(found.Command))}
-	switch advice := capitalize(plain(f.Caller.Render(found.Remedy))); {
+	a := Advice{What: what, Why: capitalize(sentence(found.Message)), Run: sanitize(f.Caller.Line(found.Command))}
+	switch advice := capitalize(sanitize(f.Caller.Render(found.Remedy))); {
 	case advice == "":
 		a.Run = f.Caller.Line(remedy.Verify())
 	case a.Run == "":
@@ -29,7 +29,8 @@ func (f *Facts) render(what string, members []member) Advice {
 	return a
 }
 
-// adviseProblems returns one advice for the validators of each reason, on a running chain.
+// adviseProblems returns the advice for a chain that produces blocks. Validators with the same problem share an
+// entry.
 func (r *signers) adviseProblems(f *Facts) (all []Advice) {
 	type problem struct {
 		standing verdict.Standing
@@ -38,7 +39,7 @@ func (r *signers) adviseProblems(f *Facts) (all []Advice) {
 	groups := map[problem][]member{}
 	var failures, warnings []problem
 	for _, m := range r.members {
-		// A run brings back the validators that it restarts, and an unreadable cluster has its own advice.
+		// A validator that an operation is restarting needs no advice, and an unreadable cluster has its own advice.
 		covered := r.run.restarts(m.Ordinal) || !m.Failing() && m.Finding.Reason == census.ReasonClusterUnknown
 		if !m.HasProblem() || covered {
 			continue
@@ -53,15 +54,15 @@ func (r *signers) adviseProblems(f *Facts) (all []Advice) {
 		}
 		groups[p] = append(groups[p], m)
 	}
-	const most = 4 // more would not be read
+	const maxEntries = 4 // a longer list would bury the urgent entries
 	problems := slices.Concat(failures, warnings)
-	for _, p := range problems[:min(len(problems), most)] {
+	for _, p := range problems[:min(len(problems), maxEntries)] {
 		members := groups[p]
 		state := byNumber(len(members), " needs", " need") + " attention"
 		if members[0].Failing() {
 			state = byNumber(len(members), " is ", " are ") + members[0].Failure()
 		}
-		all = append(all, f.render(list(namesOf(members), "and")+state, members))
+		all = append(all, f.adviceFor(joinNames(namesOf(members), "and")+state, members))
 	}
 	return all
 }

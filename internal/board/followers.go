@@ -20,7 +20,8 @@ import (
 // followersEvery is how often the followers are queried, and how long each may take.
 const followersEvery = 5 * time.Second
 
-// followerRoute reaches the followers of one spec.
+// followerRoute has the client and the endpoints for the followers, which are the nodes without a stake: sentries,
+// RPC nodes and seeds. It is rebuilt when the spec changes.
 type followerRoute struct {
 	spec      *v1alpha1.ValidatorNetworkSpec
 	nodes     chain.Observer
@@ -30,20 +31,20 @@ type followerRoute struct {
 // checkFollowers compares each follower with the chain's height. It has a loop of its own, so that an overloaded
 // RPC node does not delay the signatures.
 func (b *Board) checkFollowers(ctx context.Context) time.Duration {
-	f := b.now()
+	f := b.snapshot()
 	n, followers := f.Network, roster.FollowersOf(f.Network)
 	if len(followers) == 0 || f.Chain.Height == 0 {
 		return time.Second
 	}
 	if !reflect.DeepEqual(b.followers.spec, &n.Spec) {
-		nodes, endpoints, unasked, err := b.source.Nodes(n, followers)
-		if err != nil || unasked != "" { // the page shows the recorded status
-			b.note(func(f *Facts) { f.Followers = nil })
+		nodes, endpoints, unsupported, err := b.source.Nodes(n, followers)
+		if err != nil || unsupported != "" { // the page shows the recorded status
+			b.update(func(f *Facts) { f.Followers = nil })
 			return followersEvery
 		}
 		b.followers = followerRoute{&n.Spec, nodes, endpoints[:len(followers)]}
 	}
-	problems := concurrent.Map(b.followers.endpoints, abreast, func(e chain.Endpoint) string {
+	problems := concurrent.Map(b.followers.endpoints, concurrentQueries, func(e chain.Endpoint) string {
 		ctx, cancel := context.WithTimeout(ctx, followersEvery)
 		defer cancel()
 		node, err := statusOf(ctx, b.followers.nodes, e)
@@ -59,11 +60,11 @@ func (b *Board) checkFollowers(ctx context.Context) time.Duration {
 	for i, o := range followers {
 		byName[roster.FollowerName(n, o)] = problems[i]
 	}
-	b.note(func(f *Facts) { f.Followers = byName })
+	b.update(func(f *Facts) { f.Followers = byName })
 	return followersEvery
 }
 
-// followersOf returns Facts.Followers for a census.
+// followersOf derives Facts.Followers from a full census, which has already queried the followers.
 func followersOf(c *census.Census) map[string]string {
 	problems := map[string]string{}
 	for _, v := range c.Followers() {
@@ -72,12 +73,14 @@ func followersOf(c *census.Census) map[string]string {
 	return problems
 }
 
-// addFollowers lists the followers. Their failure does not change the severity, which is the risk of a halt by voting power.
+// addFollowers adds a row for each follower. A failed follower does not change the view's severity, because
+// followers have no voting power.
 func (p *Picture) addFollowers(f *Facts, s state) {
 	var failed []string
 	for _, o := range roster.FollowersOf(f.Network) {
-		row := Follower{Name: plain(roster.FollowerName(f.Network, o)), Cluster: plain(f.clusterOf(o))}
-		if row.Note, row.Wrong = f.followerNote(o, s); row.Wrong {
+		row := Follower{Name: sanitize(roster.FollowerName(f.Network, o)), Cluster: sanitize(f.clusterOf(o))}
+		row.Note, row.Wrong = f.followerNote(o, s)
+		if row.Wrong {
 			failed = append(failed, row.Name)
 		}
 		p.Followers = append(p.Followers, row)
@@ -87,10 +90,11 @@ func (p *Picture) addFollowers(f *Facts, s state) {
 	}
 	what := "Follower " + failed[0] + " does not follow the chain"
 	if len(failed) > 1 {
-		what = "Followers " + list(failed, "and") + " do not follow the chain"
+		what = "Followers " + joinNames(failed, "and") + " do not follow the chain"
 	}
 	p.Detail += " " + what + "."
-	p.Advice = append(p.Advice, Advice{what, "A validator cannot sign once all of its sentries have failed.", f.Caller.Line(remedy.Status())})
+	p.Advice = append(p.Advice,
+		Advice{what, "A validator cannot sign once all of its sentries have failed.", f.Caller.Line(remedy.Status())})
 }
 
 func (f *Facts) followerNote(ordinal int, s state) (note string, wrong bool) {

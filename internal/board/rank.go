@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// largeSet is the number of external validators from which a share alone no longer shows where a
-// validator stands.
+// largeSet is the number of external validators at which the page starts to show ranks. In a large set, a share of
+// the voting power does not indicate a validator's rank.
 const largeSet = 20
 
-// ranks states where the managed validators stand in a large set. The weakest member is the first
-// to be displaced from a full set.
+// ranks describes the ranks of the managed validators in a large set. The rank matters because a full active set
+// drops its weakest validator first.
 func (r *signers) ranks() string {
 	var ranks []int
-	var each []string
+	var phrases []string
 	set := r.census.Set.Members
 	for _, m := range r.members {
 		if m.Power == 0 {
@@ -26,14 +26,16 @@ func (r *signers) ranks() string {
 				rank++
 			}
 		}
-		ranks, each = append(ranks, rank), append(each, fmt.Sprintf("%s ranks %d", m.Name, rank))
+		ranks = append(ranks, rank)
+		phrases = append(phrases, fmt.Sprintf("%s ranks %d", m.Name, rank))
 	}
-	const few = 3
+	const maxNamed = 3
 	switch {
 	case r.External < largeSet || len(ranks) == 0:
 		return ""
-	case len(ranks) > few:
-		return fmt.Sprintf(" By voting power, the managed validators rank from %d to %d of %d.", slices.Min(ranks), slices.Max(ranks), len(set))
+	case len(ranks) > maxNamed:
+		return fmt.Sprintf(" By voting power, the managed validators rank from %d to %d of %d.",
+			slices.Min(ranks), slices.Max(ranks), len(set))
 	}
-	return fmt.Sprintf(" By voting power among %d, %s.", len(set), strings.Join(each, ", "))
+	return fmt.Sprintf(" By voting power among %d, %s.", len(set), strings.Join(phrases, ", "))
 }

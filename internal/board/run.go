@@ -6,24 +6,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/plan"
 )
 
-// running is the operation at work now, with what it has planned to do.
-type running struct {
+// activeRun is the operation in progress, with its plan.
+type activeRun struct {
 	*v1alpha1.Operation // nil when there is none
 	plan                plan.Plan
 }
 
-// currentRun returns the operation at work. Of one whose run is gone the lock tells.
-func (f *Facts) currentRun() running {
+// currentRun returns the operation in progress. The status still lists an operation whose process has died, so the
+// operation counts only while the lock is busy or unreadable.
+func (f *Facts) currentRun() activeRun {
 	op := f.Network.Status.LastOperation
-	if op == nil || op.Phase != v1alpha1.OperationRunning || f.Lock != nil && !f.Lock.Busy() {
-		return running{}
+	lockFree := f.Lock != nil && !f.Lock.Busy()
+	if op == nil || op.Phase != v1alpha1.OperationRunning || lockFree {
+		return activeRun{}
 	}
-	p, _ := plan.Recorded(op) // one that can't be read tells nothing
-	return running{Operation: op, plan: p}
+	p, _ := plan.Recorded(op) // an unreadable plan counts as empty
+	return activeRun{Operation: op, plan: p}
 }
 
-// change is what the operation does to a validator; nil when it doesn't touch it.
-func (r running) change(ordinal int) *plan.Change {
+// change returns the planned change of a validator, or nil if the operation does not affect that validator.
+func (r activeRun) change(ordinal int) *plan.Change {
 	for i := range r.plan.Changes {
 		if r.plan.Changes[i].Ordinal == ordinal {
 			return &r.plan.Changes[i]
@@ -32,13 +34,13 @@ func (r running) change(ordinal int) *plan.Change {
 	return nil
 }
 
-// takes reports whether the operation is to take a validator out of the set.
-func (r running) takes(ordinal int) bool {
+// unstakes reports whether the operation will remove a validator from the active set.
+func (r activeRun) unstakes(ordinal int) bool {
 	c := r.change(ordinal)
 	return c != nil && c.Transaction == "unstake"
 }
 
-// restarts reports whether the operation stops and starts a validator that stays, or its signer.
-func (r running) restarts(ordinal int) bool {
+// restarts reports whether the operation restarts a validator's node or its remote signer.
+func (r activeRun) restarts(ordinal int) bool {
 	return r.Operation != nil && operation.Of(r.Type).Restarts && r.change(ordinal) != nil
 }

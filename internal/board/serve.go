@@ -24,16 +24,16 @@ import (
 //go:embed page
 var embedded embed.FS
 
-// files are the page's, by their address.
-var files, pageVersion = load()
+// files has the content of the page's files, by URL path.
+var files, pageVersion = loadPage()
 
-// load reads the page. Its version has a hash of it, so that a page which an older program
-// has served notices that it is old.
-func load() (map[string][]byte, string) {
+// loadPage reads the embedded files. The version includes their hash, so that a page that an older binary has served
+// detects the change and reloads.
+func loadPage() (map[string][]byte, string) {
 	all, sum := map[string][]byte{}, sha256.New()
 	entries, err := fs.ReadDir(embedded, "page")
 	if err != nil {
-		panic(err) // the program was built without it
+		panic(err) // the binary was built without the page
 	}
 	for _, e := range entries {
 		b, err := embedded.ReadFile("page/" + e.Name())
@@ -48,12 +48,11 @@ func load() (map[string][]byte, string) {
 	return all, version.Version + "-" + hex.EncodeToString(sum.Sum(nil))[:8]
 }
 
-// policy lets the page load from where it came and from nowhere else, and nobody frame it.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+// contentSecurityPolicy allows only resources from the page's own origin, and forbids framing.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Beside serves the board of a session's network on an address until ctx ends, beside what
-// the process does otherwise.
+// Beside serves the board of a session's network in the background, until ctx ends.
 func Beside(ctx context.Context, s *step.Session, address string) error {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
@@ -74,28 +73,32 @@ func Beside(ctx context.Context, s *step.Session, address string) error {
 // Serve serves the board on a listener until ctx ends.
 func (b *Board) Serve(ctx context.Context, l net.Listener) error {
 	at, _ := l.Addr().(*net.TCPAddr)
-	s := &http.Server{Handler: b.Handler(at != nil && at.IP.IsLoopback()), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second}
+	s := &http.Server{
+		Handler:           b.Handler(at != nil && at.IP.IsLoopback()),
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       10 * time.Second,
+		WriteTimeout:      10 * time.Second,
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go b.Run(ctx)
-	context.AfterFunc(ctx, func() { _ = s.Close() }) // whoever still reads asks again
+	context.AfterFunc(ctx, func() { _ = s.Close() }) // an interrupted browser repeats its request
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fault.New(fault.Unexpected, "serve the board: %w", err)
 	}
 	return nil
 }
 
-// Handler serves the page and its data. On an address that only this machine reaches,
-// local is true and only its own names are answered to: a website that lets its name
-// point here reads nothing.
+// Handler serves the page and its data. Set local if the listener has a loopback address. The handler then accepts
+// only localhost in the Host header, which prevents DNS rebinding attacks.
 func (b *Board) Handler(local bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy)
+		h.Set("Content-Security-Policy", contentSecurityPolicy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		switch {
-		case local && !localName(r.Host):
+		case local && !isLocalhost(r.Host):
 			http.Error(w, "the board accepts only requests for localhost", http.StatusForbidden)
 			return
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
@@ -105,9 +108,10 @@ func (b *Board) Handler(local bool) http.Handler {
 		}
 		body, ok := files[r.URL.Path]
 		if r.URL.Path == "/data.json" {
-			b.viewers.note()
+			b.viewers.recordRequest()
 			var err error
-			if body, err = json.Marshal(Say(b.now())); err != nil {
+			body, err = json.Marshal(Say(b.snapshot()))
+			if err != nil {
 				http.Error(w, "failed to encode the board data", http.StatusInternalServerError)
 				return
 			}
@@ -121,19 +125,19 @@ func (b *Board) Handler(local bool) http.Handler {
 	})
 }
 
-// send writes a body, unless the browser has it already.
+// send writes a response body, or 304 Not Modified if the browser has cached it.
 func send(w http.ResponseWriter, r *http.Request, body []byte) {
 	h, sum := w.Header(), sha256.Sum256(body)
-	h.Set("Cache-Control", "no-cache") // ask each time; the answer is mostly that nothing is new
+	h.Set("Cache-Control", "no-cache") // the browser revalidates with the ETag on each request
 	h.Set("Vary", "Accept-Encoding")
 	h.Set("ETag", `W/"`+hex.EncodeToString(sum[:8])+`"`)
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-		var packed bytes.Buffer
-		z := gzip.NewWriter(&packed)
-		_, _ = z.Write(body) // a buffer takes everything
+		var compressed bytes.Buffer
+		z := gzip.NewWriter(&compressed)
+		_, _ = z.Write(body) // a write to a buffer cannot fail
 		_ = z.Close()
 		h.Set("Content-Encoding", "gzip")
-		body = packed.Bytes()
+		body = compressed.Bytes()
 	}
 	name := path.Base(r.URL.Path)
 	if name == "/" {
@@ -142,7 +146,7 @@ func send(w http.ResponseWriter, r *http.Request, body []byte) {
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(body))
 }
 
-func localName(host string) bool {
+func isLocalhost(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
 		name = strings.Trim(host, "[]")

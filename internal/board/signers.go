@@ -13,27 +13,30 @@ import (
 // member is a validator that has a row on the page.
 type member struct {
 	verdict.Validator
-	votes string // a letter for each block
+	votes string // a letter for each block; see voteLetters
 }
 
-// signers is the verdict on a network, with what the page shows beside it.
+// signers evaluates which validators are signing. It extends the verdict on the network's health with the data that
+// the page needs.
 type signers struct {
 	verdict.Verdict
 	members []member
-	run     running
-	census  *census.Census
+	run     activeRun
+	census  *census.Census // the snapshot of the validators on which the verdict is based
 }
 
-// signersOf returns the verdict on the caller's census, or else on the blocks that the board has read.
+// signersOf evaluates the caller's census if there is one, and otherwise the blocks that the board has read.
 func signersOf(f *Facts) *signers {
 	r := &signers{run: f.currentRun(), census: f.census}
 	options := verdict.Options{RunEnded: r.run.Operation == nil}
 	if r.census == nil {
-		r.census, options.PodsUnread, options.Explain = f.censusOfBlocks(), f.Pods == nil, f.explain
+		r.census = f.censusOfBlocks()
+		options.PodsUnread = f.Pods == nil
+		options.Explain = f.explain
 	}
 	r.Verdict = network.Verdict(f.Network, r.census, options)
 	for _, v := range r.Validators {
-		m := member{v, letters(f.Chain.Commits, v.Address)}
+		m := member{v, voteLetters(f.Chain.Commits, v.Address)}
 		leftLongAgo := v.Standing == verdict.Released && strings.Trim(m.votes, "-") == ""
 		nothingKnown := v.Address == "" && !r.Observed
 		if !leftLongAgo && !nothingKnown {
@@ -43,8 +46,8 @@ func signersOf(f *Facts) *signers {
 	return r
 }
 
-// vital returns the members that can halt the chain by failing alone.
-func (r *signers) vital() []chain.Member {
+// critical returns the signing validators whose failure alone would halt the chain.
+func (r *signers) critical() []chain.Member {
 	power := r.ReliablePower()
 	i := slices.IndexFunc(r.Reliable, func(m chain.Member) bool { return !power.MayStop(m.Power) })
 	if i < 0 {
@@ -53,8 +56,8 @@ func (r *signers) vital() []chain.Member {
 	return r.Reliable[i:]
 }
 
-// noneMayFail reports whether each signing member is vital.
-func (r *signers) noneMayFail() bool { return len(r.vital()) == len(r.Reliable) }
+// noneMayFail reports whether the failure of any signing validator would halt the chain.
+func (r *signers) noneMayFail() bool { return len(r.critical()) == len(r.Reliable) }
 
 // complete reports whether every member of the set signs reliably, and no validator is missing from it.
 func (r *signers) complete() bool {
@@ -66,7 +69,7 @@ func (r *signers) needsPods() bool {
 	return r.State != verdict.Healthy || r.Count(verdict.Joining) > 0 || verdict.BlockOverdue(r.census)
 }
 
-// warned returns the validators that have a finding, although they do not fail.
+// warned returns the names of the validators that have a warning but no failure.
 func (r *signers) warned() (names []string) {
 	for _, v := range r.Problems() {
 		if v.Failure() == "" && v.Finding.Reason != census.ReasonClusterUnknown {
@@ -76,14 +79,13 @@ func (r *signers) warned() (names []string) {
 	return names
 }
 
-// letters describes what a validator did in each block: S signed, N voted for none, A was
-// absent, - was not in the set.
-func letters(commits []chain.Commit, address string) string {
+// voteLetters returns a validator's vote in each block: S signed, N voted nil, A absent, - not in the set.
+func voteLetters(commits []chain.Commit, address string) string {
 	b := make([]byte, len(commits))
-	for i, k := range commits {
-		v, in := k.Votes[address]
+	for i, commit := range commits {
+		v, inSet := commit.Votes[address]
 		switch {
-		case !in:
+		case !inSet:
 			b[i] = '-'
 		case v == chain.ForBlock:
 			b[i] = 'S'

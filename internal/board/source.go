@@ -23,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Source is where a board's facts come from.
+// Source has the functions with which a board reads the cluster and the chain.
 type Source struct {
 	Network func(context.Context) (*v1alpha1.ValidatorNetwork, error)
 	Lock    func(context.Context, *v1alpha1.ValidatorNetwork) (lock.Standing, error)
@@ -31,37 +31,40 @@ type Source struct {
 	Pods func(context.Context, *v1alpha1.ValidatorNetwork) (map[int]*corev1.Pod, roster.Ordinals, error)
 	// Zones returns the zones of the pods' Kubernetes nodes. Without it no failure domains are shown.
 	Zones func(context.Context, map[int]*corev1.Pod) domains.Zones
-	// Nodes returns a client for the nodes of the ordinals, whose endpoints come first, or why this process cannot reach them.
-	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (nodes chain.Observer, endpoints []chain.Endpoint, unasked string, err error)
+	// Nodes returns a client for the nodes with the given ordinals (indexes in the network). The endpoints of those
+	// nodes come first. If this process cannot query the nodes, unsupported has the reason.
+	Nodes func(n *v1alpha1.ValidatorNetwork, ordinals []int) (
+		nodes chain.Observer, endpoints []chain.Endpoint, unsupported string, err error,
+	)
 	// Diagnose finds the cause of a halt. It may be nil, or return no diagnosis.
 	Diagnose func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Diagnosis, error)
-	// Census takes a full census. It may be nil, or return no census.
+	// Census queries the pod, node and stake of every validator. It may be nil, or return no census.
 	Census func(context.Context, *v1alpha1.ValidatorNetwork) (*census.Census, error)
 }
 
-// Inside is the source of a process in the cluster, which reaches the nodes themselves.
+// Inside returns the source for a process in the cluster, which connects to the nodes directly.
 func Inside(s *step.Session) Source {
-	all := from(s)
-	all.queryWith(s, takerInside)
-	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
-		var es []chain.Endpoint
+	source := clusterSource(s)
+	source.queryWith(s, takerInside)
+	source.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+		var endpoints []chain.Endpoint
 		for _, o := range ordinals {
-			es = append(es, census.Endpoint(n, o))
+			endpoints = append(endpoints, census.Endpoint(n, o))
 		}
 		_, witnesses := census.WitnessesOf(n)
-		es = append(es, witnesses...)
-		a, err := adapters.New(n.Spec.Chain, es, append(census.AcrossClusters(s.Clients, n), comet.Witnesses(witnesses...))...)
-		return a, es, "", err
+		endpoints = append(endpoints, witnesses...)
+		a, err := adapters.New(n.Spec.Chain, endpoints, append(census.AcrossClusters(s.Clients, n), comet.Witnesses(witnesses...))...)
+		return a, endpoints, "", err
 	}
-	return all
+	return source
 }
 
-// Outside is the source of a person's process. It reaches the nodes only through the API
-// server's proxy to their pods, and the witnesses only as kube.FromOutside allows.
+// Outside returns the source for the kubectl plugin. It reaches the nodes only through the API server's pod proxy.
+// It reaches the witnesses (the RPC nodes in spec.chain.witnesses) only as kube.FromOutside allows.
 func Outside(s *step.Session) Source {
-	all := from(s)
-	all.queryWith(s, takerOutside)
-	all.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
+	source := clusterSource(s)
+	source.queryWith(s, takerOutside)
+	source.Nodes = func(n *v1alpha1.ValidatorNetwork, ordinals []int) (chain.Observer, []chain.Endpoint, string, error) {
 		if kind := n.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 			return nil, nil, "With adapter " + kind + ", the chain nodes can be queried only from inside the cluster.", nil
 		}
@@ -71,47 +74,49 @@ func Outside(s *step.Session) Source {
 		}
 		return t.Adapter, t.Adapter.Endpoints(), "", nil
 	}
-	return all
+	return source
 }
 
 // ThroughAPIServer returns a census taker that reaches the nodes of a chain on CometBFT only
 // through the API server's proxy to their pods. Its adapter queries the nodes of the ordinals,
 // and the witnesses.
 func ThroughAPIServer(c *kube.Clients, n *v1alpha1.ValidatorNetwork, ordinals []int) (*census.Taker, error) {
-	var es []chain.Endpoint
+	var endpoints []chain.Endpoint
 	for _, o := range ordinals {
-		e, err := throughPod(n, o)
+		e, err := podEndpoint(n, o)
 		if err != nil {
 			return nil, err
 		}
-		es = append(es, e)
+		endpoints = append(endpoints, e)
 	}
 	witnesses, usable := census.WitnessesOf(n)
 	for _, o := range roster.FollowersOf(n) { // a witness that is a follower is reached like any node of the network
 		if i := slices.IndexFunc(witnesses, func(w census.Witness) bool { return w.Endpoint == census.Endpoint(n, o) }); i >= 0 {
-			witnesses[i].Endpoint, witnesses[i].Err = throughPod(n, o)
+			witnesses[i].Endpoint, witnesses[i].Err = podEndpoint(n, o)
 		}
 	}
-	way := outsideWay{nodes: workload.ToNodes(c, n), others: kube.FromOutside{Clients: c}, witnesses: usable}
-	a, err := adapters.New(n.Spec.Chain, append(es, usable...), comet.Through(way), comet.Witnesses(usable...))
+	transport := splitTransport{nodes: workload.ToNodes(c, n), others: kube.FromOutside{Clients: c}, witnesses: usable}
+	a, err := adapters.New(n.Spec.Chain, append(endpoints, usable...), comet.Through(transport), comet.Witnesses(usable...))
 	if err != nil {
 		return nil, err
 	}
 	route := func(ordinal int) chain.Endpoint {
-		e, _ := throughPod(n, ordinal) // the template is the one that was just parsed
+		e, _ := podEndpoint(n, ordinal) // the template is the one that was just parsed
 		return e
 	}
-	return &census.Taker{Clients: c, Network: n, Workload: workload.NewPartial(c, n), Order: roster.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
+	return &census.Taker{Clients: c, Network: n, Workload: workload.NewPartial(c, n),
+		Order: roster.OrderOf(n), Adapter: a, Route: route, Witnesses: witnesses}, nil
 }
 
-// outsideWay separates the requests to witnesses from those to the validators' nodes.
-type outsideWay struct {
+// splitTransport sends the requests for witnesses through one transport, and all other requests through the pod
+// proxy.
+type splitTransport struct {
 	nodes, others http.RoundTripper
 	witnesses     []chain.Endpoint
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w outsideWay) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	for _, e := range w.witnesses {
 		if u, err := comet.URL(e); err == nil && u.Host == r.URL.Host {
 			return w.others.RoundTrip(r)
@@ -120,20 +125,22 @@ func (w outsideWay) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.nodes.RoundTrip(r)
 }
 
-// throughPod is a validator's RPC as workload.ToNodes takes it. A password is for a proxy in
-// front of the node, where this doesn't lead.
-func throughPod(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, error) {
+// podEndpoint returns a node's RPC endpoint with its pod's name as the host, as workload.ToNodes requires. It drops
+// the password, which is meant for a proxy in front of the node that this route bypasses.
+func podEndpoint(n *v1alpha1.ValidatorNetwork, ordinal int) (chain.Endpoint, error) {
 	u, err := comet.URL(chain.Endpoint(strings.ReplaceAll(string(census.Endpoint(n, ordinal)), chain.Password, "")))
 	if err != nil {
 		return "", err
 	}
 	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	there := url.URL{Scheme: u.Scheme, Host: roster.OrderOf(n).Pod(ordinal) + ":" + port, Path: u.Path}
-	return chain.Endpoint(there.String()), nil
+	podURL := url.URL{Scheme: u.Scheme, Host: roster.OrderOf(n).Pod(ordinal) + ":" + port, Path: u.Path}
+	return chain.Endpoint(podURL.String()), nil
 }
 
-func from(s *step.Session) Source {
-	var of string // the lock that is open: it remembers what it has seen
+// clusterSource returns a Source with the functions that read from the API server.
+func clusterSource(s *step.Session) Source {
+	// The lock is reused between polls, because it keeps state from its earlier reads.
+	var lockName string
 	var l *lock.Lock
 	var nodes domains.NodeReader
 	return Source{
@@ -142,12 +149,13 @@ func from(s *step.Session) Source {
 		},
 		Network: s.Store.Get,
 		Lock: func(ctx context.Context, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
-			if l == nil || of != n.Spec.Lock.Name {
+			if l == nil || lockName != n.Spec.Lock.Name {
 				var err error
-				if l, err = s.LockView(n); err != nil {
+				l, err = s.LockView(n)
+				if err != nil {
 					return lock.Standing{}, err
 				}
-				of = n.Spec.Lock.Name
+				lockName = n.Spec.Lock.Name
 			}
 			return l.Look(ctx)
 		},

@@ -11,15 +11,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// longest is how much of a foreign text is shown. A message of the ValidatorNetwork's status fits.
-const longest = 1024
+// maxTextLength limits text from an external source. It is large enough for a message of the ValidatorNetwork's
+// status.
+const maxTextLength = 1024
 
-// text is an error for the page.
-func text(err error) string { return sentence(step.Line(err)) }
+// errorSentence formats an error for the page.
+func errorSentence(err error) string { return sentence(step.Line(err)) }
 
-// sentence makes one of a foreign text.
+// sentence sanitizes and shortens external text, and ends it with a period.
 func sentence(s string) string {
-	s = fault.Shorten(plain(s), longest)
+	s = fault.Shorten(sanitize(s), maxTextLength)
 	if s == "" || strings.HasSuffix(s, ".") {
 		return s
 	}
@@ -34,18 +35,19 @@ func capitalize(s string) string {
 	return string(unicode.ToUpper(first)) + s[size:]
 }
 
-// plain is a foreign text without the characters that nobody sees, some of which turn the
-// text behind them around.
-func plain(s string) string {
+// sanitize removes invisible control and format characters from external text. Some of them reverse the direction of
+// the text that follows.
+func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.In(r, unicode.Cf, unicode.Cc) && r != '\u200d' && r != '\u200c' { // these two join letters
+		isJoiner := r == '\u200d' || r == '\u200c' // some scripts need the zero-width joiner and non-joiner
+		if unicode.In(r, unicode.Cf, unicode.Cc) && !isJoiner {
 			return -1
 		}
 		return r
 	}, s)
 }
 
-// share says what part of a whole something is.
+// share formats a fraction as a percentage. It returns an empty string for zero.
 func share(part, whole int64) string {
 	switch p := 100 * float64(part) / float64(max(whole, 1)); {
 	case p == 0:
@@ -59,7 +61,7 @@ func share(part, whole int64) string {
 	}
 }
 
-// age is how long ago something was, in one number.
+// age formats a duration with a single unit.
 func age(d time.Duration) string {
 	d = max(d, 0)
 	switch {
@@ -73,8 +75,8 @@ func age(d time.Duration) string {
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
 
-// pace is how long a block takes.
-func pace(d time.Duration) string {
+// formatBlockInterval formats the time between blocks.
+func formatBlockInterval(d time.Duration) string {
 	if d < 100*time.Second {
 		return fmt.Sprintf("%.1f s", d.Seconds())
 	}
@@ -89,8 +91,8 @@ func byNumber(subjects int, singular, plural string) string {
 	return plural
 }
 
-// list joins names: of many the first three, and how many more there are.
-func list(names []string, word string) string {
+// joinNames joins names with a conjunction. It shortens five or more names to the first three and a count.
+func joinNames(names []string, conjunction string) string {
 	if more := len(names) - 3; more > 1 {
 		return strings.Join(names[:3], ", ") + fmt.Sprintf(" and %d more", more)
 	}
@@ -98,5 +100,5 @@ func list(names []string, word string) string {
 		return strings.Join(names, "")
 	}
 	last := len(names) - 1
-	return strings.Join(names[:last], ", ") + " " + word + " " + names[last]
+	return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
 }

@@ -151,7 +151,7 @@ func requirePageAgrees(t *testing.T, want truth, page board.Picture, about strin
 	if len(want.failures) > 0 || len(want.signing) == 0 {
 		require.NotEqual(t, board.Fine, page.Severity, about)
 		require.NotEmpty(t, page.Advice, about)
-		require.Equal(t, "Not ready", page.Conditions[0].Is, about)
+		require.Equal(t, "Not ready", page.Conditions[0].Label, about)
 	}
 	if strings.Contains(page.Headline, "may fail") {
 		require.NotContains(t, page.Power.Spare, "%", about)

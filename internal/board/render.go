@@ -18,58 +18,58 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Say makes the picture of the facts. It is pure: every sentence about a network comes
-// from here, whether a page or a terminal shows it.
+// Say builds the view of a network from its observed state. It has no side effects. The page and the status command
+// both use it, so they describe a network in the same words.
 func Say(f *Facts) Picture {
 	n, r := f.Network, signersOf(f)
 	s := r.refine(f.state())
 	v := r.Verdict
-	if s != producing && s != chainHalted && s != undecided {
+	if s != producing && s != chainHalted && s != signersUnknown {
 		v = network.Verdict(n, nil, verdict.Options{})
 	}
 	p := Picture{
-		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, plain(n.Spec.Chain.ChainID)),
-		Verdict: v, State: v.State, Severity: Unsure, Block: block(f, s),
-		Advice: advise(f, r, s), Work: work(f, r), Conditions: conditions(f, v), History: history(f),
+		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, sanitize(n.Spec.Chain.ChainID)),
+		Verdict: v, State: v.State, Severity: Unsure, Block: describeBlock(f, s),
+		Advice: advise(f, r, s), Work: describeWork(f, r), Conditions: conditions(f, v), History: history(f),
 	}
 	p.showFailureOnce(f)
 	switch s {
-	case beginning:
+	case loading:
 		p.Headline, p.Detail = "Loading", "Querying the chain nodes for signatures."
-	case empty:
+	case noValidators:
 		p.Headline, p.Detail = "No validators recorded yet", "Rollcall has not run on this network yet."
-	case unasked:
+	case unsupported:
 		p.Headline, p.Detail = "Signing status unknown", f.Chain.Unasked+" The last recorded status is shown below."
-	case unheard:
+	case noResponse:
 		p.Headline, p.Detail = "Signing status unknown", "No chain node returned a valid response. The last recorded status is shown below."
 		if slices.ContainsFunc(f.Chain.Errs, apierrors.IsForbidden) {
 			p.Detail = "The board lacks permission to query the chain nodes. The last recorded status is shown below."
 		}
-	case undecided:
+	case signersUnknown:
 		p.Headline, p.Detail = "Signing status unknown", capitalize(sentence(v.WhyUnknown()))
 	case stale:
-		p.Headline, p.Detail = "This data is "+age(f.Now.Sub(f.readAt()))+" old", f.lost(r)
+		p.Headline, p.Detail = "This data is "+age(f.Now.Sub(f.readAt()))+" old", f.describeStale(r)
 		p.Aloud = "This data is stale"
 	case chainHalted:
-		p.Severity, p.Headline, p.Detail = Bad, "The chain is halted", r.halt(f)
+		p.Severity, p.Headline, p.Detail = Bad, "The chain is halted", r.describeHalt(f)
 	case producing:
 		p.Severity, p.Headline, p.Detail = r.severity(), r.signing(present)+r.caveat(), r.detail(f)
 	}
 	if found, halted := census.UpgradeFinding(n, f.Chain.Height); halted && s == chainHalted {
-		p.Headline = capitalize(plain(found.Message))
+		p.Headline = capitalize(sanitize(found.Message))
 		p.Detail = "It resumes once more than two thirds of the voting power run the new binary."
 	}
 	if p.Aloud == "" {
 		p.Aloud = p.Headline
 	}
 	p.Title = p.Headline + " · " + n.Name
-	p.Power, p.Domains = r.bar(f, s), failureDomains(f, r, s)
-	register(&p, f, r, s)
+	p.Power, p.Domains = r.powerBar(f, s), failureDomains(f, r, s)
+	addValidators(&p, f, r, s)
 	p.addFollowers(f, s)
 	return p
 }
 
-// refine applies the verdict to a board that reads new blocks.
+// refine corrects the state producing if the signatures show a halt, or do not show which validators are signing.
 func (r *signers) refine(s state) state {
 	switch {
 	case s != producing:
@@ -77,12 +77,13 @@ func (r *signers) refine(s state) state {
 	case r.State == verdict.Halted:
 		return chainHalted
 	case !r.Observed:
-		return undecided
+		return signersUnknown
 	}
 	return s
 }
 
-// Of makes the picture of a census, for a caller that shows more of the same census beside it.
+// Of builds the view from a full census (a snapshot of all validators), for a caller that also prints other parts of
+// that census.
 func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
 	return Say(&Facts{
 		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(),
@@ -94,8 +95,8 @@ func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Pictur
 	})
 }
 
-// Incomplete returns the picture for a caller whose own census has failed. The signatures remain, but they are
-// no all-clear: a census also fails if the nodes disagree.
+// Incomplete returns the view for a caller whose own census has failed. It keeps the signatures, but does not report
+// the network as healthy, because a census also fails if the nodes disagree.
 func (p Picture) Incomplete() Picture {
 	if p.State == verdict.Healthy {
 		p.Verdict.State, p.Verdict.Reason = verdict.Unknown, verdict.ReasonNoCensus
@@ -104,26 +105,26 @@ func (p Picture) Incomplete() Picture {
 	return p
 }
 
-// block describes where the chain is.
-func block(f *Facts, s state) string {
+// describeBlock describes the latest block.
+func describeBlock(f *Facts, s state) string {
 	c, at := f.Chain, fmt.Sprintf("block %d", f.Chain.Height)
 	switch {
 	case c.Height == 0 && f.Network.Status.Height > 0:
 		return fmt.Sprintf("recorded at block %d", f.Network.Status.Height)
 	case c.Height == 0:
 		return ""
-	case s == chainHalted || s == stale || s == undecided:
+	case s == chainHalted || s == stale || s == signersUnknown:
 		return at + ", " + age(f.Now.Sub(c.GrewAt)) + " ago"
 	case c.Idle:
 		return at + ", waiting for a transaction"
 	case c.Interval > 0:
-		return at + ", one every " + pace(c.Interval)
+		return at + ", one every " + formatBlockInterval(c.Interval)
 	}
 	return at
 }
 
-// tense is a verb's form.
-type tense struct{ many, one, was string }
+// tense has the forms of "to sign" in one grammatical tense.
+type tense struct{ plural, singular, negative string }
 
 var (
 	present = tense{"are signing", "is signing", "is not signing"}
@@ -131,27 +132,31 @@ var (
 )
 
 // signing describes how many of the validators that should sign do so.
-func (r *signers) signing(v tense) string {
-	k, n := r.Count(verdict.Signing), r.Expected()
-	only, all, of := "The only validator", fmt.Sprintf("All %d validators", n), fmt.Sprintf("%d validators", n)
+func (r *signers) signing(verb tense) string {
+	signing, expected := r.Count(verdict.Signing), r.Expected()
+	only := "The only validator"
+	all := fmt.Sprintf("All %d validators", expected)
+	counted := fmt.Sprintf("%d validators", expected)
 	if r.External > 0 {
-		only, all, of = "The only managed validator", fmt.Sprintf("All %d managed validators", n), fmt.Sprintf("%d managed validators", n)
+		only = "The only managed validator"
+		all = fmt.Sprintf("All %d managed validators", expected)
+		counted = fmt.Sprintf("%d managed validators", expected)
 	}
 	switch {
-	case n == 0:
+	case expected == 0:
 		return "No validator is in the set"
-	case n == 1 && k == 1:
-		return only + " " + v.one
-	case n == 1:
-		return only + " " + v.was
-	case k == n:
-		return all + " " + v.many
-	case k == 0:
-		return "None of the " + of + " " + v.one
-	case k == 1:
-		return "1 of " + of + " " + v.one
+	case expected == 1 && signing == 1:
+		return only + " " + verb.singular
+	case expected == 1:
+		return only + " " + verb.negative
+	case signing == expected:
+		return all + " " + verb.plural
+	case signing == 0:
+		return "None of the " + counted + " " + verb.singular
+	case signing == 1:
+		return "1 of " + counted + " " + verb.singular
 	}
-	return fmt.Sprintf("%d of %s %s", k, of, v.many)
+	return fmt.Sprintf("%d of %s %s", signing, counted, verb.plural)
 }
 
 func (r *signers) severity() Severity {
@@ -166,7 +171,8 @@ func (r *signers) severity() Severity {
 
 // caveat ends the headline with the most important fact that the number of signers does not show.
 func (r *signers) caveat() string {
-	joining, unverified, warned, vital := r.Count(verdict.Joining), len(r.unverified()), len(r.warned()), len(r.vital())
+	joining, unverified := r.Count(verdict.Joining), len(r.unverified())
+	warned, critical := len(r.warned()), len(r.critical())
 	hasMargin := r.Faults > 0 || len(r.Reliable) < 2
 	switch {
 	case joining > 0:
@@ -177,10 +183,10 @@ func (r *signers) caveat() string {
 		return fmt.Sprintf(", but %d %s attention", warned, byNumber(warned, "needs", "need"))
 	case hasMargin:
 		return ""
-	case vital == 1:
+	case critical == 1:
 		return ", but one must not fail"
 	case !r.noneMayFail():
-		return fmt.Sprintf(", but %d must not fail", vital)
+		return fmt.Sprintf(", but %d must not fail", critical)
 	case !r.complete():
 		return ", and no other may fail"
 	}
@@ -194,45 +200,47 @@ func (r *signers) detail(f *Facts) string {
 		sentences = append(sentences, sentence(summary))
 	}
 	if names := r.warned(); len(names) > 0 {
-		sentences = append(sentences, sentence(list(names, "and")+byNumber(len(names), " needs", " need")+" attention"))
+		sentences = append(sentences, sentence(joinNames(names, "and")+byNumber(len(names), " needs", " need")+" attention"))
 	}
 	if len(f.Unknown) > 0 {
 		sentences = append(sentences, f.unknownPods())
 	}
-	margin := r.spare() + " can fail without halting the chain."
+	margin := r.describeTolerance() + " can fail without halting the chain."
 	if r.Faults == 0 {
-		margin = r.danger()
+		margin = r.describeRisk()
 	}
 	return strings.Join(append(sentences, margin), " ")
 }
 
-// spare describes how many may fail.
-func (r *signers) spare() string {
-	all, faults, set := r.complete(), r.Faults, ""
+// describeTolerance returns the subject of a sentence on how many validators can fail, such as "Any one of them".
+func (r *signers) describeTolerance() string {
+	complete, faults, ofSet := r.complete(), r.Faults, ""
 	if r.External > 0 {
-		set = fmt.Sprintf(" of the %d in the set", len(r.census.Set.Members))
+		ofSet = fmt.Sprintf(" of the %d in the set", len(r.census.Set.Members))
 	}
 	switch {
-	case all && set == "" && len(r.Problems()) > 0: // "them" would refer to the validators just named
+	case complete && ofSet == "" && len(r.Problems()) > 0: // "them" would refer to the validators just named
 		return "Any " + byNumber(faults, "one validator", fmt.Sprintf("%d validators", faults))
-	case all && faults == 1 && set == "":
+	case complete && faults == 1 && ofSet == "":
 		return "Any one of them"
-	case all && set == "":
+	case complete && ofSet == "":
 		return fmt.Sprintf("Any %d of them", faults)
-	case all && faults == 1:
-		return "Any one" + set
-	case all:
-		return fmt.Sprintf("Any %d%s", faults, set)
+	case complete && faults == 1:
+		return "Any one" + ofSet
+	case complete:
+		return fmt.Sprintf("Any %d%s", faults, ofSet)
 	case faults == 1:
-		return "One more" + set
+		return "One more" + ofSet
 	}
-	return fmt.Sprintf("Any %d more%s", faults, set)
+	return fmt.Sprintf("Any %d more%s", faults, ofSet)
 }
 
-// danger describes what must not happen while no validator may fail, or only some.
-func (r *signers) danger() string {
+// describeRisk describes which failure would halt the chain, for a network that cannot tolerate the failure of an
+// arbitrary validator.
+func (r *signers) describeRisk() string {
 	if names := r.newcomers(); len(names) > 0 {
-		return "Until " + list(names, "and") + byNumber(len(names), " is", " are") + " verified to be signing, no other validator may fail."
+		return "Until " + joinNames(names, "and") + byNumber(len(names), " is", " are") +
+			" verified to be signing, no other validator may fail."
 	}
 	switch {
 	case len(r.Reliable) == 1 && r.ExternalSigning == 1:
@@ -244,15 +252,16 @@ func (r *signers) danger() string {
 	case r.noneMayFail():
 		return "If any validator fails, the chain halts."
 	}
-	return r.strong() + " Any one of the others can fail without halting the chain."
+	return r.describeCritical() + " Any one of the others can fail without halting the chain."
 }
 
-// unverified returns the new members whose signatures do not count for the margin yet.
+// unverified returns the new validators that have not signed enough blocks yet to count toward the fault tolerance.
 func (r *signers) unverified() []member {
 	return slices.DeleteFunc(slices.Clone(r.members), func(m member) bool { return !m.Unverified })
 }
 
-// newcomers returns the unverified members, if their power is all that the margin lacks.
+// newcomers returns the names of the unverified validators, if the chain will tolerate a failure once they are
+// verified.
 func (r *signers) newcomers() []string {
 	power, unverified := r.ReliablePower(), r.unverified()
 	for _, m := range unverified {
@@ -264,68 +273,70 @@ func (r *signers) newcomers() []string {
 	return namesOf(unverified)
 }
 
-// strong names those who can stop the chain alone.
-func (r *signers) strong() string {
+// describeCritical names the validators whose failure alone would halt the chain.
+func (r *signers) describeCritical() string {
 	var names []string
-	vital := r.vital()
-	for _, v := range vital {
+	critical := r.critical()
+	for _, v := range critical {
 		for _, m := range r.members {
 			if m.Address == v.Address {
 				names = append(names, m.Name)
 			}
 		}
 	}
-	theirs := fmt.Sprintf("%d external validators", len(vital)-len(names))
-	if len(vital)-len(names) == 1 {
-		theirs = "An external validator"
+	external := fmt.Sprintf("%d external validators", len(critical)-len(names))
+	if len(critical)-len(names) == 1 {
+		external = "An external validator"
 	}
-	if len(vital) > len(names) {
-		names = append(names, theirs)
+	if len(critical) > len(names) {
+		names = append(names, external)
 	}
-	if len(vital) == 1 {
-		return names[0] + " has " + share(vital[0].Power, r.Power.Total) + " of the voting power."
+	if len(critical) == 1 {
+		return names[0] + " has " + share(critical[0].Power, r.Power.Total) + " of the voting power."
 	}
 	return "Each of these can halt the chain alone: " + strings.Join(names[:min(len(names), 3)], ", ") + "."
 }
 
-// halt describes why no block comes, as far as the pods show.
-func (r *signers) halt(f *Facts) string {
-	said := "No new block for " + age(f.Now.Sub(f.Chain.GrewAt)) + "."
+// describeHalt describes the cause of a halt, as far as the pods show it.
+func (r *signers) describeHalt(f *Facts) string {
+	message := "No new block for " + age(f.Now.Sub(f.Chain.GrewAt)) + "."
 	switch {
 	case f.Pods == nil:
-		return said + " More than a third of the voting power is offline, or the nodes cannot reach each other."
+		return message + " More than a third of the voting power is offline, or the nodes cannot reach each other."
 	case r.ReadyPower.OK():
-		return said + " The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."
+		return message + " The ready pods have enough voting power, so either the nodes cannot reach each other or the chain’s application has stopped."
 	case len(f.Unknown) > 0:
-		return said + " " + f.unknownPods()
+		return message + " " + f.unknownPods()
 	case r.ReadyPower.Live == 0:
-		return said + " No validator pod is ready."
+		return message + " No validator pod is ready."
 	}
-	return said + " The ready pods have only " + share(r.ReadyPower.Live, r.ReadyPower.Total) + " of the voting power."
+	return message + " The ready pods have only " + share(r.ReadyPower.Live, r.ReadyPower.Total) + " of the voting power."
 }
 
-// lost describes what can't be read any more, and how it was before.
-func (f *Facts) lost(r *signers) string {
-	said := "The chain nodes are not responding."
-	if f.silence(f.NetworkAt) >= old {
-		said = "The API server is not responding."
+// describeStale describes which source can no longer be read, and the last known state.
+func (f *Facts) describeStale(r *signers) string {
+	message := "The chain nodes are not responding."
+	if f.unrefreshedFor(f.NetworkAt) >= staleAfter {
+		message = "The API server is not responding."
 		if fault.Is(f.NetworkErr, fault.Config) {
-			said = "The ValidatorNetwork can no longer be read."
+			message = "The ValidatorNetwork can no longer be read."
 		}
 	}
 	switch {
 	case !r.Observed:
-		return said
+		return message
 	case r.State == verdict.Halted:
-		return said + " At the last update, the chain was halted."
+		return message + " At the last update, the chain was halted."
 	}
 	signing := r.signing(past)
-	return said + " At the last update, " + strings.ToLower(signing[:1]) + signing[1:] + "."
+	return message + " At the last update, " + strings.ToLower(signing[:1]) + signing[1:] + "."
 }
 
-// bar returns the voting power: that of the signing members, or of the ready pods of a halted chain.
-func (r *signers) bar(f *Facts, s state) *Power {
-	lacksPods := s == chainHalted && f.Pods != nil && len(f.Unknown) == 0 && !r.ReadyPower.OK()
+// powerBar returns the data for the bar of voting power. It counts the signing validators as live or, on a halted
+// chain, the validators with ready pods.
+func (r *signers) powerBar(f *Facts, s state) *Power {
+	podsKnown := f.Pods != nil && len(f.Unknown) == 0
+	lacksPods := s == chainHalted && podsKnown && !r.ReadyPower.OK()
 	if s != producing && !lacksPods || r.Power.Total == 0 {
 		return nil
 	}
@@ -333,7 +344,7 @@ func (r *signers) bar(f *Facts, s state) *Power {
 	if lacksPods {
 		live, power = r.Ready, r.ReadyPower
 	}
-	p := &Power{Live: []int64{}, Faults: r.Faults, Needed: "blocks need over ⅔ of the voting power", Spare: room(power)}
+	p := &Power{Live: []int64{}, Faults: r.Faults, Needed: "blocks need over ⅔ of the voting power", Spare: describeMargin(power)}
 	if power.OK() && r.noneMayFail() {
 		p.Spare = "no validator to spare"
 	}
@@ -349,8 +360,8 @@ func (r *signers) bar(f *Facts, s state) *Power {
 	return p
 }
 
-// room describes how much power may fail, or is missing.
-func room(p quorum.Power) string {
+// describeMargin describes how far the live voting power is above or below two thirds.
+func describeMargin(p quorum.Power) string {
 	if p.OK() {
 		return fmt.Sprintf("%d %% to spare", 100*p.Margin()/p.Total)
 	}

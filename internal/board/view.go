@@ -2,33 +2,33 @@ package board
 
 import "github.com/rollcall-dev/rollcall/internal/census/verdict"
 
-// Picture is all that the page shows. Whatever is a sentence in it was made here, so that
-// a test can hold it without a browser.
+// Picture is everything that the page shows. The server composes all sentences, so that tests can check them without
+// a browser.
 type Picture struct {
-	Version  string   `json:"version"` // of the page that can draw it
-	Title    string   `json:"title"`   // of the browser's tab
+	Version  string   `json:"version"` // the version of the page that can display this view
+	Title    string   `json:"title"`   // the title of the browser tab
 	Where    string   `json:"where"`   // network, namespace and chain
 	Block    string   `json:"block"`
 	Severity Severity `json:"mood"`
-	// Verdict is what the picture presents. The page gets only its State.
+	// Verdict is the evaluation of the network's health. Only its State is sent to the page.
 	Verdict verdict.Verdict `json:"-"`
 	State   verdict.State   `json:"state"`
-	// Headline is read across a room, so it has no names. Aloud is the same for a screen
-	// reader, which says it whenever it changes: without an age that does so all the time.
+	// Headline is shown in large type, so it contains no names.
 	Headline string `json:"headline"`
-	Aloud    string `json:"aloud"`
-	Detail   string `json:"detail"`
+	// Aloud is the headline for screen readers, which announce every change. It therefore omits the data's age.
+	Aloud  string `json:"aloud"`
+	Detail string `json:"detail"`
 
 	Power  *Power   `json:"power,omitempty"`
 	Advice []Advice `json:"advice,omitempty"`
 
-	Register   string      `json:"register"` // heading of the validators
-	First      int64       `json:"first,omitempty"`
-	Last       int64       `json:"last,omitempty"`
+	Register   string      `json:"register"`        // the heading of the table of validators
+	First      int64       `json:"first,omitempty"` // the first height in that table
+	Last       int64       `json:"last,omitempty"`  // the last height in that table
 	Validators []Validator `json:"validators,omitempty"`
-	// More is what leads to the validators without news, when there are many.
+	// More is the label of the button that shows the validators without a note, which a long table hides.
 	More   string `json:"more,omitempty"`
-	Others string `json:"others,omitempty"`
+	Others string `json:"others,omitempty"` // a summary of the validators that Rollcall does not manage
 
 	Followers []Follower `json:"followers,omitempty"`
 	Domains   []Domains  `json:"domains,omitempty"`
@@ -49,14 +49,14 @@ const (
 	Unsure Severity = "unsure" // the state is unknown
 )
 
-// Power is the voting power, a number for each validator of the chain.
+// Power is the voting power of each validator of the chain, split into live and silent (not signing) validators.
 type Power struct {
 	Live   []int64 `json:"live"` // the weakest first
 	Silent []int64 `json:"silent,omitempty"`
-	// Faults is how many of the strongest live ones may fail.
+	// Faults is the number of live validators that can fail without halting the chain, counted from the strongest.
 	Faults int    `json:"faults"`
-	Needed string `json:"needed"`
-	Spare  string `json:"spare"`
+	Needed string `json:"needed"` // the label of the two-thirds threshold
+	Spare  string `json:"spare"`  // the label of the margin above that threshold
 }
 
 // Domains are the failure domains of one kind.
@@ -73,23 +73,22 @@ type Domain struct {
 	Halts bool   `json:"halts,omitempty"` // its loss would halt the chain
 }
 
-// Advice is something to do, why, and a command for it.
+// Advice is a recommended action, with its reason and its command.
 type Advice struct {
 	What string `json:"what"`
 	Why  string `json:"why,omitempty"`
 	Run  string `json:"run,omitempty"`
 }
 
-// Validator is one of this deployment's.
+// Validator is the table row of a validator that Rollcall manages.
 type Validator struct {
 	Name    string `json:"name"`
 	Cluster string `json:"cluster,omitempty"`
 	Share   string `json:"share,omitempty"`
-	// Votes has a letter for each block, the newest last: S signed, N voted for none, A
-	// absent, - not in the set. Told says the same in words.
+	// Votes has a letter for each block, the newest last: S signed, N voted nil, A absent, - not in the set.
 	Votes string `json:"votes,omitempty"`
-	Told  string `json:"told,omitempty"`
-	Note  string `json:"note,omitempty"` // the news of it; without any it signs
+	Told  string `json:"told,omitempty"` // Votes in words, for screen readers
+	Note  string `json:"note,omitempty"` // empty if the validator has signed every block
 	Wrong bool   `json:"wrong,omitempty"`
 }
 
@@ -101,24 +100,24 @@ type Follower struct {
 	Wrong   bool   `json:"wrong,omitempty"`
 }
 
-// Work is what is being done to the network. Without a Who there is only Said.
+// Work describes the operation in progress. If no user holds the lock, only Message is set.
 type Work struct {
 	Said  string   `json:"said"`
 	Who   string   `json:"who,omitempty"`
 	Does  string   `json:"does,omitempty"`
 	Why   string   `json:"why,omitempty"`
 	Steps []string `json:"steps,omitempty"`
-	At    int      `json:"at"` // index of the present step, or -1
-	Now   string   `json:"now,omitempty"`
+	At    int      `json:"at"`            // the index of the current step, or -1
+	Now   string   `json:"now,omitempty"` // the summary of the current step
 }
 
-// Condition is what the record says.
+// Condition is a condition of the ValidatorNetwork's status, worded for the page.
 type Condition struct {
-	Is   string `json:"is"`
-	Said string `json:"said"`
+	Label string `json:"is"`
+	Said  string `json:"said"`
 }
 
-// Past is an operation that has ended.
+// PastOperation is an operation that has ended.
 type Past struct {
 	What   string `json:"what"`
 	Who    string `json:"who,omitempty"`

@@ -7,14 +7,14 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 )
 
-// showFailureOnce leaves the error of the last operation only in the most prominent place that has
-// it: the advice, or else a condition.
+// showFailureOnce removes repetitions of the last operation's error. The error stays in the most prominent section
+// that has it: the advice, then the conditions, then the history.
 func (p *Picture) showFailureOnce(f *Facts) {
 	op := f.Network.Status.LastOperation
 	if op == nil || op.Phase != v1alpha1.OperationFailed || op.Message == "" {
 		return
 	}
-	failure := f.stored(op.Message)
+	failure := f.storedMessage(op.Message)
 	shown := slices.ContainsFunc(p.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
 	for i := range p.Conditions {
 		switch c := &p.Conditions[i]; {

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// register writes the row of each validator.
-func register(p *Picture, f *Facts, r *signers, s state) {
+// addValidators adds the table of validators and their signatures to a view.
+func addValidators(p *Picture, f *Facts, r *signers, s state) {
 	blocks := len(f.Chain.Commits)
 	p.Register = "Last recorded signing status"
 	if blocks > 0 {
@@ -20,35 +20,35 @@ func register(p *Picture, f *Facts, r *signers, s state) {
 		p.First, p.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
 	for _, m := range r.members {
-		v := Validator{Name: m.Name, Cluster: plain(f.clusterOf(m.Ordinal)), Share: share(m.Power, r.Power.Total), Votes: m.votes}
+		v := Validator{Name: m.Name, Cluster: sanitize(f.clusterOf(m.Ordinal)), Share: share(m.Power, r.Power.Total), Votes: m.votes}
 		if blocks > 0 {
-			v.Told = told(m.votes, p.First)
+			v.Told = describeVotes(m.votes, p.First)
 		}
 		v.Note, v.Wrong = r.note(f, m, s)
-		if f.Unknown.Has(m.Ordinal) && s != chainHalted && s != undecided {
+		if f.Unknown.Has(m.Ordinal) && s != chainHalted && s != signersUnknown {
 			v.Note = cmp.Or(v.Note, "signing") + ", pod unknown"
 		}
 		p.Validators = append(p.Validators, v)
 	}
-	news := 0
+	withNote := 0
 	for _, v := range p.Validators {
 		if v.Note != "" {
-			news++
+			withNote++
 		}
 	}
-	switch rest := len(p.Validators) - news; {
-	case news == 0 && rest > 0:
+	switch rest := len(p.Validators) - withNote; {
+	case withNote == 0 && rest > 0:
 		p.More = fmt.Sprintf("Show all %d validators, which signed every block", rest)
 	case rest > 0:
 		p.More = fmt.Sprintf("Show %d more, which signed every block", rest)
 	}
 	if r.External > 0 && len(r.members) > 0 && s == producing {
-		p.Others = r.strangers() + r.ranks()
+		p.Others = r.describeExternal() + r.ranks()
 	}
 }
 
-// strangers tells of the validators that aren't ours.
-func (r *signers) strangers() string {
+// describeExternal summarizes the validators that Rollcall does not manage.
+func (r *signers) describeExternal() string {
 	switch {
 	case r.External == 1 && r.ExternalSigning == 1:
 		return "1 external validator is in the set and is signing."
@@ -60,7 +60,8 @@ func (r *signers) strangers() string {
 	return fmt.Sprintf("%d external validators are in the set; %d of them are signing.", r.External, r.ExternalSigning)
 }
 
-// note returns the text beside a validator's blocks. It is empty only for one that signs every block now.
+// note returns the text beside a validator's blocks, and whether that text reports a problem. The text is empty only
+// if the validator has signed every block.
 func (r *signers) note(f *Facts, m member, s state) (note string, wrong bool) {
 	switch {
 	case m.votes == "":
@@ -68,7 +69,7 @@ func (r *signers) note(f *Facts, m member, s state) (note string, wrong bool) {
 		return pastNote(entry != nil && entry.Signing), false
 	case m.Standing == verdict.Released:
 		return fmt.Sprintf("left after block %d", f.Chain.Commits[0].Height+int64(strings.LastIndexAny(m.votes, "SAN"))), false
-	case s != producing && s != chainHalted && s != undecided:
+	case s != producing && s != chainHalted && s != signersUnknown:
 		return pastNote(m.Signs()), false
 	case m.Standing == verdict.Missing:
 		return m.Failure(), true
@@ -76,7 +77,7 @@ func (r *signers) note(f *Facts, m member, s state) (note string, wrong bool) {
 		return "joining", false
 	case s != producing:
 		return f.podNote(m)
-	case m.Signs() && r.run.takes(m.Ordinal):
+	case m.Signs() && r.run.unstakes(m.Ordinal):
 		return "leaving", false
 	case m.Unverified:
 		progress := fmt.Sprintf("%d of %d signed", r.census.Streak(m.Address), census.ProofBlocks(f.Network))
@@ -95,18 +96,18 @@ func pastNote(signed bool) string {
 	return "was not signing"
 }
 
-// votesNote describes the votes of a member since the first height on the page.
+// votesNote summarizes a validator's votes. first is the height of the first vote.
 func votesNote(m member, first int64) string {
 	blocks := len(m.votes) - strings.Count(m.votes, "-")
 	missed := blocks - strings.Count(m.votes, "S")
-	quiet := len(m.votes) - len(strings.TrimRight(m.votes, "AN"))
+	missedInARow := len(m.votes) - len(strings.TrimRight(m.votes, "AN"))
 	switch {
-	case m.Failing() && quiet == len(m.votes):
-		return fmt.Sprintf("missed last %d+ blocks", quiet)
-	case m.Failing() && quiet == 1:
+	case m.Failing() && missedInARow == len(m.votes):
+		return fmt.Sprintf("missed last %d+ blocks", missedInARow)
+	case m.Failing() && missedInARow == 1:
 		return "missed the last block"
-	case m.Failing() && quiet > 0:
-		return fmt.Sprintf("missed last %d blocks", quiet)
+	case m.Failing() && missedInARow > 0:
+		return fmt.Sprintf("missed last %d blocks", missedInARow)
 	case missed > 0:
 		return fmt.Sprintf("missed %d of %d", missed, blocks)
 	case m.HasProblem() && m.Finding.Reason != census.ReasonClusterUnknown:
@@ -117,7 +118,7 @@ func votesNote(m member, first int64) string {
 	return ""
 }
 
-// podNote describes a member while no block shows who would sign.
+// podNote describes a validator by its pod, for use when no new block shows whether it signs.
 func (f *Facts) podNote(m member) (note string, wrong bool) {
 	switch {
 	case f.Pods == nil:
@@ -130,25 +131,25 @@ func (f *Facts) podNote(m member) (note string, wrong bool) {
 	return "pod not ready", true
 }
 
-// told reads a strip of blocks aloud.
-func told(votes string, first int64) string {
+// describeVotes puts a validator's vote letters into words, for screen readers.
+func describeVotes(votes string, first int64) string {
 	var missed []string
 	for i, v := range votes {
 		if v == 'A' || v == 'N' {
 			missed = append(missed, strconv.FormatInt(first+int64(i), 10))
 		}
 	}
-	out := strings.Count(votes, "-")
-	said := fmt.Sprintf("signed %d of %d blocks", len(votes)-out-len(missed), len(votes)-out)
-	const few = 5
+	outsideSet := strings.Count(votes, "-")
+	description := fmt.Sprintf("signed %d of %d blocks", len(votes)-outsideSet-len(missed), len(votes)-outsideSet)
+	const maxListed = 5
 	switch {
-	case len(missed) > few:
-		said += ", missed " + strings.Join(missed[len(missed)-few:], ", ") + " and earlier blocks"
+	case len(missed) > maxListed:
+		description += ", missed " + strings.Join(missed[len(missed)-maxListed:], ", ") + " and earlier blocks"
 	case len(missed) > 0:
-		said += ", missed " + strings.Join(missed, ", ")
+		description += ", missed " + strings.Join(missed, ", ")
 	}
-	if out > 0 {
-		said += fmt.Sprintf(", was not in the set for %d", out)
+	if outsideSet > 0 {
+		description += fmt.Sprintf(", was not in the set for %d", outsideSet)
 	}
-	return said
+	return description
 }
