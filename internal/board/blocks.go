@@ -72,8 +72,8 @@ func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
 	if n.Height > before {
 		when := b.arrival(n, now)
 		b.haltDetector.Observe(n.Height, when)
-		b.observed.Height, b.observed.GrewAt = n.Height, when
-		b.observed.Stands, b.observed.Idle = false, false
+		b.observed.Height, b.observed.LastBlockAt = n.Height, when
+		b.observed.Stopped, b.observed.Idle = false, false
 	}
 	if err := b.readCommits(ctx); err != nil {
 		b.errs[b.current] = err
@@ -81,11 +81,11 @@ func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
 		return b.failed()
 	}
 	b.errs[b.current], b.observed.Errs = nil, nil
-	b.observed.HeardAt = now
+	b.observed.RespondedAt = now
 	if n.Height <= before || b.haltDetector.Waited(now) > staleAfter {
 		suspected := b.haltDetector.Halted(ctx, b.nodes, b.endpoints[b.current], 0)
 		b.observed.Idle = b.haltDetector.Idle()
-		b.observed.Stands = suspected && (b.observed.Idle || b.haltConfirmed(now))
+		b.observed.Stopped = suspected && (b.observed.Idle || b.haltConfirmed(now))
 	}
 	return b.observed, b.pollDelay(n.Height > before)
 }
@@ -93,7 +93,7 @@ func (b *blockPoller) poll(ctx context.Context) (Chain, time.Duration) {
 // arrival estimates when a node's latest block came. If the board has not been polling, that may be long ago,
 // and only the block's own time shows it.
 func (b *blockPoller) arrival(n chain.Node, now time.Time) time.Time {
-	lastPoll := b.observed.HeardAt
+	lastPoll := b.observed.RespondedAt
 	switch {
 	case now.Sub(lastPoll) <= staleAfter, n.BlockTime.IsZero(), n.BlockTime.After(now):
 		return now
@@ -114,7 +114,7 @@ func (b *blockPoller) haltConfirmed(now time.Time) bool {
 // failed returns the result of a poll without a valid response. If no node has ever responded, the errors are
 // reported only after every node has been tried.
 func (b *blockPoller) failed() (Chain, time.Duration) {
-	if slices.Contains(b.errs, nil) && b.observed.HeardAt.IsZero() {
+	if slices.Contains(b.errs, nil) && b.observed.RespondedAt.IsZero() {
 		return b.observed, minPollDelay
 	}
 	b.observed.Errs = slices.DeleteFunc(slices.Clone(b.errs), func(err error) bool { return err == nil })

@@ -78,9 +78,9 @@ func (b *Board) Run(ctx context.Context) {
 	wg.Wait()
 }
 
-// Look polls until it has enough data for one view, and returns that view. If ctx ends first, the view reports that
+// PollOnce polls until it has enough data for one view, and returns that view. If ctx ends first, the view reports that
 // no chain node has responded.
-func (b *Board) Look(ctx context.Context) Picture {
+func (b *Board) PollOnce(ctx context.Context) View {
 	b.viewers.recordRequest()
 	b.pollCluster(ctx)
 	for pause := b.pollChain(ctx); b.snapshot().state() == loading && sleep(ctx, pause); {
@@ -92,7 +92,7 @@ func (b *Board) Look(ctx context.Context) Picture {
 	if b.snapshot().needsPods() {
 		b.pollCluster(ctx) // this time it also reads the pods
 	}
-	return Say(b.snapshot())
+	return Render(b.snapshot())
 }
 
 var errSlow = fault.New(fault.Transient, "timed out waiting for a chain node to report signatures")
@@ -180,7 +180,7 @@ func (b *Board) pollChain(ctx context.Context) time.Duration {
 	n := b.snapshot().Network
 	if err := b.updatePoller(n); err != nil || b.poller == nil {
 		b.update(func(f *Facts) {
-			f.Chain = Chain{Unasked: b.unsupported}
+			f.Chain = Chain{Unsupported: b.unsupported}
 			if err != nil {
 				f.Chain.Errs = []error{err}
 			}

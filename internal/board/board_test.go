@@ -185,9 +185,9 @@ func TestHowOftenIsAsked(t *testing.T) {
 		w := newWorld(5)
 		w.watch(t, func(b *Board, leave func()) {
 			time.Sleep(10 * time.Second)
-			p := Say(b.snapshot())
+			p := Render(b.snapshot())
 			require.Equal(t, "All 5 validators are signing", p.Headline)
-			require.Equal(t, "Signatures in the last 60 blocks", p.Register, "the older blocks came, too")
+			require.Equal(t, "Signatures in the last 60 blocks", p.TableTitle, "the older blocks came, too")
 			require.Empty(t, p.Advice)
 
 			w.taken()
@@ -207,9 +207,9 @@ func TestHowOftenIsAsked(t *testing.T) {
 			require.Empty(t, w.taken(), "nobody looks")
 
 			b.viewers.recordRequest()
-			require.Equal(t, "Loading", Say(b.snapshot()).Headline, "an hour ago is not now")
+			require.Equal(t, "Loading", Render(b.snapshot()).Headline, "an hour ago is not now")
 			time.Sleep(time.Second)
-			require.Equal(t, "All 5 validators are signing", Say(b.snapshot()).Headline)
+			require.Equal(t, "All 5 validators are signing", Render(b.snapshot()).Headline)
 		})
 	})
 }
@@ -222,11 +222,11 @@ func TestAHaltIsSeen(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(9 * time.Second)
-			require.Equal(t, Fine, Say(b.snapshot()).Severity, "a pause is no halt")
+			require.Equal(t, Fine, Render(b.snapshot()).Severity, "a pause is no halt")
 			time.Sleep(19 * time.Second)
-			require.NotEqual(t, Bad, Say(b.snapshot()).Severity, "the status reports no halt yet")
+			require.NotEqual(t, Bad, Render(b.snapshot()).Severity, "the status reports no halt yet")
 			time.Sleep(7 * time.Second)
-			p := Say(b.snapshot())
+			p := Render(b.snapshot())
 			require.Equal(t, "The chain is halted", p.Headline)
 			require.Equal(t, "Recover 2 of validator-2, validator-3 and validator-4", p.Advice[0].What)
 			w.taken()
@@ -238,7 +238,7 @@ func TestAHaltIsSeen(t *testing.T) {
 		time.Sleep(time.Minute)
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
 		defer stop()
-		require.Equal(t, "The chain is halted", New(w.source(), w.network, Options{}).Look(ctx).Headline)
+		require.Equal(t, "The chain is halted", New(w.source(), w.network, Options{}).PollOnce(ctx).Headline)
 	})
 }
 
@@ -265,7 +265,7 @@ func TestNodesThatTellNothing(t *testing.T) {
 				c.change(w)
 				w.watch(t, func(b *Board, _ func()) {
 					time.Sleep(20 * time.Second)
-					p := Say(b.snapshot())
+					p := Render(b.snapshot())
 					require.Equal(t, c.headline, p.Headline)
 					if c.headline != "Signing status unknown" {
 						require.GreaterOrEqual(t, p.Last, w.height()-2, "the head of the chain")
@@ -284,10 +284,10 @@ func TestAClusterThatGoesAndComesBack(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			w.change(func() { w.broken = fault.New(fault.Config, "get: it %w", network.ErrNotFound) })
 			time.Sleep(15 * time.Second)
-			require.Regexp(t, `^This data is 1\d s old$`, Say(b.snapshot()).Headline)
+			require.Regexp(t, `^This data is 1\d s old$`, Render(b.snapshot()).Headline)
 			w.change(func() { w.broken = nil })
 			time.Sleep(3 * time.Second)
-			require.Equal(t, "All 5 validators are signing", Say(b.snapshot()).Headline)
+			require.Equal(t, "All 5 validators are signing", Render(b.snapshot()).Headline)
 		})
 	})
 }
@@ -314,7 +314,7 @@ func TestAnotherKindOfChain(t *testing.T) {
 		w.wrap = func(w *world) chain.Observer { return program{w} }
 		w.watch(t, func(b *Board, _ func()) {
 			time.Sleep(30*time.Second + time.Second/2) // between two looks: those of this instant would count or not
-			p := Say(b.snapshot())
+			p := Render(b.snapshot())
 			require.Equal(t, "All 5 validators are signing", p.Headline)
 			require.EqualValues(t, 59, p.Last-p.First)
 			w.taken()
@@ -337,7 +337,7 @@ func TestANetworkWhoseRecordIsForgotten(t *testing.T) {
 			}{{whole, "All 5 validators are signing"}, {none, "No validators recorded yet"}, {whole, "All 5 validators are signing"}} {
 				w.change(func() { w.network = c.network })
 				time.Sleep(5 * time.Second)
-				require.Equal(t, c.headline, Say(b.snapshot()).Headline)
+				require.Equal(t, c.headline, Render(b.snapshot()).Headline)
 			}
 		})
 	})
@@ -350,13 +350,13 @@ func TestOneLookEnds(t *testing.T) {
 		ctx, stop := context.WithTimeout(t.Context(), 3*time.Second)
 		defer stop()
 		b := New(w.source(), w.network, Options{})
-		require.Equal(t, "All 5 validators are signing", b.Look(ctx).Headline)
+		require.Equal(t, "All 5 validators are signing", b.PollOnce(ctx).Headline)
 		require.LessOrEqual(t, w.taken()["node"], 12, "a status, ten commits and the set")
-		require.Equal(t, "All 5 validators are signing", b.Look(ctx).Headline)
+		require.Equal(t, "All 5 validators are signing", b.PollOnce(ctx).Headline)
 		require.LessOrEqual(t, w.taken()["node"], 12, "of the same board")
 
 		w.change(func() { w.hang = true })
-		p := New(w.source(), w.network, Options{}).Look(ctx)
+		p := New(w.source(), w.network, Options{}).PollOnce(ctx)
 		require.Equal(t, "Signing status unknown", p.Headline)
 		require.Equal(t, "timed out waiting for a chain node to report signatures.", p.Advice[0].Why)
 	})
@@ -431,7 +431,7 @@ func TestAHaltThatBeganWithoutViewersIsShownAtOnce(t *testing.T) {
 			time.Sleep(71 * time.Second)
 			b.viewers.recordRequest()
 			synctest.Wait()
-			require.Equal(t, "The chain is halted", Say(b.snapshot()).Headline)
+			require.Equal(t, "The chain is halted", Render(b.snapshot()).Headline)
 		})
 	})
 }
@@ -441,7 +441,7 @@ func TestTheFirstPictureJudgesLateVotesByTheWholeHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(4)
 		w.absent = func(member int, height int64) bool { return member == 3 && height%6 >= 2 && height%6 <= 3 }
-		require.Equal(t, "All 4 validators are signing", New(w.source(), w.network, Options{}).Look(t.Context()).Headline)
+		require.Equal(t, "All 4 validators are signing", New(w.source(), w.network, Options{}).PollOnce(t.Context()).Headline)
 	})
 }
 
@@ -453,7 +453,7 @@ func TestAnOverdueBlockWithoutAQuorumOfPodsIsNoAllClear(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			w.change(func() { w.halted = time.Now() })
 			time.Sleep(15 * time.Second)
-			p := Say(b.snapshot())
+			p := Render(b.snapshot())
 			require.Equal(t, "Signing status unknown", p.Headline)
 			require.Equal(t, Unsure, p.Severity)
 		})

@@ -21,12 +21,12 @@ func (f *Facts) censusOfBlocks() *census.Census {
 		order = order.StartingAt(int(entries[0].Ordinal))
 	}
 	c := &census.Census{
-		Units: &workload.Units{Order: order}, Height: f.Chain.Height, BlockTime: f.Chain.GrewAt, Taken: f.Chain.HeardAt, Set: f.Chain.Set,
+		Units: &workload.Units{Order: order}, Height: f.Chain.Height, BlockTime: f.Chain.LastBlockAt, Taken: f.Chain.RespondedAt, Set: f.Chain.Set,
 	}
 	switch {
-	case f.Chain.Stands && f.Chain.Idle:
+	case f.Chain.Stopped && f.Chain.Idle:
 		c.Progress = census.AwaitingTx
-	case f.Chain.Stands:
+	case f.Chain.Stopped:
 		c.Progress = census.Stopped
 	}
 	for _, e := range entries {

@@ -25,19 +25,19 @@ func (f *Facts) withLostCluster() *Facts {
 
 func TestAPodInAnUnreadableClusterIsUnknown(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, Say(facts(many(4))).Validators[0].Cluster)
+	require.Empty(t, Render(facts(many(4))).Validators[0].Cluster)
 	for note, f := range map[string]*Facts{
 		"signing, pod unknown":               facts(many(4)),
 		"missed last 12 blocks, pod unknown": facts(many(4, gone)),
 		"pod unknown":                        facts(many(4)).halted(),
 	} {
-		p := Say(f.withLostCluster())
+		p := Render(f.withLostCluster())
 		require.Equal(t, note, p.Validators[3].Note)
 		require.Equal(t, "d", p.Validators[3].Cluster)
 		require.Contains(t, fmt.Sprint(p.Advice), "Cluster d cannot be read")
 		require.NotContains(t, fmt.Sprint(p.Advice), "does not exist")
 	}
-	halted := Say(facts(many(4)).halted().withLostCluster())
+	halted := Render(facts(many(4)).halted().withLostCluster())
 	require.Contains(t, halted.Detail, "The pods in cluster d are unknown.")
 	require.Equal(t, "kubectl -n ns --context c describe pod carol-0", halted.Advice[0].Run)
 }

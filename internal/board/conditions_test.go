@@ -22,7 +22,7 @@ func TestNoConditionContradictsTheHeadline(t *testing.T) {
 		return f.withCondition(v1alpha1.ConditionReady, "True", v1alpha1.ReasonAllSigning, "all sign")
 	}
 	stale := facts(many(5))
-	stale.Chain.HeardAt = noon.Add(-40 * time.Second)
+	stale.Chain.RespondedAt = noon.Add(-40 * time.Second)
 	paused := facts(many(5)).withCondition(v1alpha1.ConditionReady, "False", v1alpha1.ReasonTransitionPending, "in progress: restart of validator-0")
 	paused.Network.Status.Roster[0].Transition = &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}
 	died := facts(many(5)).at("stake", "scale-up", 4, 5).withCondition(v1alpha1.ConditionReconciling, "True", v1alpha1.ReasonOperation, "scale-up is running")
@@ -42,15 +42,15 @@ func TestNoConditionContradictsTheHeadline(t *testing.T) {
 		"a transition without a run": {paused, []Condition{{"Not ready", "unfinished: restart of validator-0."}}},
 		"a run has died":             {died, []Condition{{"Interrupted", "the last run ended without a result."}}},
 	} {
-		require.Equal(t, c.want, Say(c.facts).Conditions, name)
+		require.Equal(t, c.want, Render(c.facts).Conditions, name)
 	}
 }
 
 func TestStaleDataHasNoStatementInThePresentTense(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5, gone))
-	f.Chain.HeardAt = noon.Add(-40 * time.Second)
-	p := Say(f)
+	f.Chain.RespondedAt = noon.Add(-40 * time.Second)
+	p := Render(f)
 	require.Equal(t, []string{"was signing", "was not signing"}, []string{p.Validators[0].Note, p.Validators[4].Note})
 	require.Nil(t, p.Power)
 	require.EqualValues(t, "Unknown", p.State)
@@ -60,13 +60,13 @@ func TestAFailureThatWasFollowedByAnotherRunIsSuperseded(t *testing.T) {
 	t.Parallel()
 	f := afterFailure("no node responded")
 	f.Network.Status.History = []v1alpha1.Operation{*f.Network.Status.LastOperation}
-	history := Say(f).History
+	history := Render(f).History
 	require.Equal(t, []bool{false, true}, []bool{history[0].Superseded, history[1].Superseded})
 }
 
 func TestAHaltWithoutAReadyPodHasABarThatThePageCanDraw(t *testing.T) {
 	t.Parallel()
-	bar, err := json.Marshal(Say(facts(many(4)).halted()).Power)
+	bar, err := json.Marshal(Render(facts(many(4)).halted()).Power)
 	require.NoError(t, err)
 	require.Contains(t, string(bar), `"live":[]`)
 }
@@ -75,12 +75,12 @@ func TestANetworkWithoutARosterHasNoRows(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
 	f.Network.Status, f.Chain = v1alpha1.ValidatorNetworkStatus{}, Chain{}
-	require.Empty(t, Say(f).Validators)
+	require.Empty(t, Render(f).Validators)
 }
 
 func TestTheOperationIsUnknownWithoutTheAPIServer(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
 	f.NetworkAt = noon.Add(-40 * time.Second)
-	require.Equal(t, "The lock cannot be read.", Say(f).Work.Said)
+	require.Equal(t, "The lock cannot be read.", Render(f).Work.Message)
 }

@@ -11,10 +11,10 @@ import (
 func TestTheBoardShowsWhichLossHaltsTheChain(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	require.Empty(t, Say(f).Domains, "the pods cannot be read")
+	require.Empty(t, Render(f).Domains, "the pods cannot be read")
 
 	f.Locations = map[int]domains.Location{0: {Node: "n0", Zone: "a"}, 1: {Node: "n1", Zone: "a"}, 2: {Node: "n2", Zone: "b"}, 3: {Node: "n3", Zone: "c"}, 4: {Node: "n4"}}
-	shown := Say(f).Domains
+	shown := Render(f).Domains
 	require.Equal(t, "The chain survives the loss of any one Kubernetes node.", shown[0].Verdict)
 	require.Equal(t, Domains{
 		Title: "Zones", Verdict: "Losing zone a would halt the chain: 300 of 500 voting power would sign, and more than 333 is required.",

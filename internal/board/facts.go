@@ -60,17 +60,17 @@ type Facts struct {
 // Chain is what the nodes have reported.
 type Chain struct {
 	// Unsupported is the reason why this process cannot query the nodes at all; empty if it can.
-	Unasked string
+	Unsupported string
 	// RespondedAt is the time of the last valid response from a node; zero before the first.
-	HeardAt time.Time
+	RespondedAt time.Time
 	// Errs are the nodes' errors, if the last poll has failed.
 	Errs []error
 
-	Height   int64
-	GrewAt   time.Time     // when the latest block arrived
-	Interval time.Duration // the time between blocks
-	Stands   bool          // the chain produces no blocks
-	Idle     bool          // the chain has stopped only because it waits for a transaction
+	Height      int64
+	LastBlockAt time.Time     // when the latest block arrived
+	Interval    time.Duration // the time between blocks
+	Stopped     bool          // the chain produces no blocks
+	Idle        bool          // the chain has stopped only because it waits for a transaction
 
 	Set     chain.Set      // at Height, or a little before
 	Commits []chain.Commit // the latest commits, oldest first, without a gap
@@ -99,17 +99,17 @@ func (f *Facts) state() state {
 		return stale
 	case len(f.Network.Status.Roster) == 0:
 		return noValidators
-	case c.Unasked != "":
+	case c.Unsupported != "":
 		return unsupported
-	case c.HeardAt.IsZero() && len(c.Errs) > 0:
+	case c.RespondedAt.IsZero() && len(c.Errs) > 0:
 		return noResponse
 	case len(c.Commits) == 0 || f.NetworkAt.Before(f.Since):
 		return loading
-	case f.unrefreshedFor(c.HeardAt) >= staleAfter:
+	case f.unrefreshedFor(c.RespondedAt) >= staleAfter:
 		return stale
-	case c.HeardAt.Before(f.Since):
+	case c.RespondedAt.Before(f.Since):
 		return loading
-	case c.Stands && !c.Idle:
+	case c.Stopped && !c.Idle:
 		return chainHalted
 	}
 	return producing
@@ -125,8 +125,8 @@ func (f *Facts) unrefreshedFor(last time.Time) time.Duration {
 
 // readAt returns the time of the older of the last reads from the cluster and from the chain.
 func (f *Facts) readAt() time.Time {
-	if f.Chain.HeardAt.IsZero() || f.NetworkAt.Before(f.Chain.HeardAt) {
+	if f.Chain.RespondedAt.IsZero() || f.NetworkAt.Before(f.Chain.RespondedAt) {
 		return f.NetworkAt
 	}
-	return f.Chain.HeardAt
+	return f.Chain.RespondedAt
 }

@@ -17,7 +17,7 @@ func TestTheBoardDoesNotAdviseRepeatingAFailedRestart(t *testing.T) {
 		Plan: `{"rolling": {"ordinals": [0, 1, 2, 3, 4], "fresh": true, "noRollback": true}}`,
 	}
 	f.Network.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionStalled, Status: "True", Reason: "TimedOut"}}
-	advice := Say(f).Advice[0]
+	advice := Render(f).Advice[0]
 	require.NotContains(t, advice.Why, "again")
 	require.Equal(t, "kubectl rollcall -n ns history", advice.Run)
 }
@@ -26,21 +26,21 @@ func TestTheHeadlineNamesTheHaltForAnUpgrade(t *testing.T) {
 	t.Parallel()
 	f := facts(many(4, gone))
 	f.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: f.Chain.Height}}
-	require.Equal(t, `The chain is halted at height 187 for upgrade "v2"`, Say(f).Headline)
+	require.Equal(t, `The chain is halted at height 187 for upgrade "v2"`, Render(f).Headline)
 	f.Chain.Height++
-	require.Contains(t, Say(f).Headline, "3 of 4 validators are signing")
+	require.Contains(t, Render(f).Headline, "3 of 4 validators are signing")
 }
 
 func TestASilentValidatorIsNoRiskBesideAStrongExternalOne(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "validator-0 is not signing. The chain continues unless its external validator fails.", Say(facts(many(1, gone), 10).others(1, all)).Detail)
+	require.Equal(t, "validator-0 is not signing. The chain continues unless its external validator fails.", Render(facts(many(1, gone), 10).others(1, all)).Detail)
 }
 
 func TestARecordedForeignKeyIsShownWithoutAFullCensus(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
 	f.Network.Status.Roster[2].SecretKey = "OTHER"
-	p := Say(f)
+	p := Render(f)
 	require.Equal(t, "All 5 validators are signing, but 1 needs attention", p.Headline)
 	require.Contains(t, p.Advice[0].Why, "holds consensus key OTHER")
 }

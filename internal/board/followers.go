@@ -75,7 +75,7 @@ func followersOf(c *census.Census) map[string]string {
 
 // addFollowers adds a row for each follower. A failed follower does not change the view's severity, because
 // followers have no voting power.
-func (p *Picture) addFollowers(f *Facts, s state) {
+func (p *View) addFollowers(f *Facts, s state) {
 	var failed []string
 	for _, o := range roster.FollowersOf(f.Network) {
 		row := Follower{Name: sanitize(roster.FollowerName(f.Network, o)), Cluster: sanitize(f.clusterOf(o))}

@@ -37,7 +37,7 @@ func TestTheBoardShowsFollowers(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5)).withFollowers("a", "b", "c", "d")
 	f.Network.Status.Followers = []v1alpha1.FollowerStatus{{Name: "a", Following: true}, {Name: "d", Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart}}}
-	require.Equal(t, []Follower{{Name: "a", Note: "was following"}, {Name: "b", Note: "not checked yet"}}, Say(f).Followers[:2])
+	require.Equal(t, []Follower{{Name: "a", Note: "was following"}, {Name: "b", Note: "not checked yet"}}, Render(f).Followers[:2])
 
 	id := f.Network.Spec.Chain.ChainID
 	nodes := fixedNodes{nodes: map[chain.Endpoint]chain.Node{"a": {ChainID: id, Height: f.Chain.Height}, "b": {ChainID: id}}}
@@ -45,7 +45,7 @@ func TestTheBoardShowsFollowers(t *testing.T) {
 		return nodes, []chain.Endpoint{"a", "b", "c", "d", "witness"}, "", nil
 	}}}
 	b.checkFollowers(t.Context())
-	p := Say(&b.facts)
+	p := Render(&b.facts)
 	require.Equal(t, []Follower{
 		{Name: "a", Note: "following"}, {Name: "b", Note: "has no block yet", Wrong: true}, {Name: "c", Note: "does not respond", Wrong: true}, {Name: "d", Note: "restart in progress"},
 	}, p.Followers)
@@ -53,7 +53,7 @@ func TestTheBoardShowsFollowers(t *testing.T) {
 	require.Equal(t, "Followers b and c do not follow the chain", p.Advice[0].What)
 
 	b.facts.Diagnosis = &census.Diagnosis{FailedFollowers: []string{"a"}}
-	require.Equal(t, Follower{Name: "a", Note: "is stuck", Wrong: true}, Say(b.facts.halted()).Followers[0])
+	require.Equal(t, Follower{Name: "a", Note: "is stuck", Wrong: true}, Render(b.facts.halted()).Followers[0])
 }
 
 func TestAWitnessThatIsAFollowerIsReachedThroughItsPod(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 // showFailureOnce removes repetitions of the last operation's error. The error stays in the most prominent section
 // that has it: the advice, then the conditions, then the history.
-func (p *Picture) showFailureOnce(f *Facts) {
+func (p *View) showFailureOnce(f *Facts) {
 	op := f.Network.Status.LastOperation
 	if op == nil || op.Phase != v1alpha1.OperationFailed || op.Message == "" {
 		return
@@ -18,14 +18,14 @@ func (p *Picture) showFailureOnce(f *Facts) {
 	shown := slices.ContainsFunc(p.Advice, func(a Advice) bool { return strings.HasPrefix(a.Why, failure) })
 	for i := range p.Conditions {
 		switch c := &p.Conditions[i]; {
-		case c.Said != failure:
+		case c.Message != failure:
 		case shown:
-			c.Said = "The last operation failed."
+			c.Message = "The last operation failed."
 		default:
 			shown = true
 		}
 	}
 	if shown && len(p.History) > 0 && p.History[0].Failed {
-		p.History[0].Said = failedIn(op) + "."
+		p.History[0].Message = failedIn(op) + "."
 	}
 }

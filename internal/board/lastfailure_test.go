@@ -24,7 +24,7 @@ func TestALongErrorIsShownOnceWithItsAdvice(t *testing.T) {
 	t.Parallel()
 	const advice = "check the pods and spec.chain.rpc of the ValidatorNetwork"
 	for _, nodes := range []int{20, 200} {
-		page, err := json.Marshal(Say(afterFailure("no node responded: " + strings.Repeat("connection refused; ", nodes) + advice)))
+		page, err := json.Marshal(Render(afterFailure("no node responded: " + strings.Repeat("connection refused; ", nodes) + advice)))
 		require.NoError(t, err)
 		require.Equal(t, 1, strings.Count(string(page), "no node responded"))
 		require.Equal(t, 1, strings.Count(string(page), advice))
@@ -35,7 +35,7 @@ func TestAnAttemptThatIsRetriedIsNoFailure(t *testing.T) {
 	t.Parallel()
 	f := afterFailure("no node responded")
 	network.ExpectRetry(f.Network)
-	p := Say(f)
+	p := Render(f)
 	require.Empty(t, p.Advice)
 	require.Empty(t, p.History)
 	require.Contains(t, p.Conditions, Condition{"Reconciling", "Workflow down retries scale-down after a transient failure: no node responded."})

@@ -20,30 +20,30 @@ import (
 func describeWork(f *Facts, r *signers) Work {
 	switch {
 	case f.Lock == nil && f.LockErr == nil:
-		return Work{Said: "Loading.", At: -1}
+		return Work{Message: "Loading.", StepIndex: -1}
 	case f.Lock == nil || f.unrefreshedFor(f.NetworkAt) >= staleAfter:
-		return Work{Said: "The lock cannot be read.", At: -1}
+		return Work{Message: "The lock cannot be read.", StepIndex: -1}
 	case !f.Lock.Info.Held:
-		return Work{Said: "No operation is in progress.", At: -1}
+		return Work{Message: "No operation is in progress.", StepIndex: -1}
 	}
 	info, holder, run := f.Lock.Info, f.Lock.Info.Holder, r.run
 	w := Work{
-		Who:  cmp.Or(sanitize(holder.User), "An unknown user"),
-		Why:  sanitize(holder.Reason),
-		Does: "holds the lock",
-		Said: describeLock(f, info),
-		At:   -1,
+		Who:       cmp.Or(sanitize(holder.User), "An unknown user"),
+		Why:       sanitize(holder.Reason),
+		Activity:  "holds the lock",
+		Message:   describeLock(f, info),
+		StepIndex: -1,
 	}
 	if run.Operation == nil || run.Run.UID != holder.Run.UID {
 		return w
 	}
-	w.Does = r.describeGoal()
+	w.Activity = r.describeGoal()
 	for index, s := range operation.Of(run.Type).Steps {
 		w.Steps = append(w.Steps, s.Name)
 		// An operation that adds validators and then removes others runs some steps twice. The second occurrence applies
 		// once a validator has left the set.
-		if s.Name == cmp.Or(run.Step, holder.Step) && (w.At < 0 || r.departed()) {
-			w.At, w.Now = index, s.Summary
+		if s.Name == cmp.Or(run.Step, holder.Step) && (w.StepIndex < 0 || r.departed()) {
+			w.StepIndex, w.StepSummary = index, s.Summary
 		}
 	}
 	return w
@@ -105,7 +105,7 @@ func (f *Facts) storedMessage(message string) string {
 const maxHistory = 8
 
 // history returns the operations that have ended, newest first.
-func history(f *Facts) (all []Past) {
+func history(f *Facts) (all []PastOperation) {
 	ops := slices.Clone(f.Network.Status.History)
 	if op := f.Network.Status.LastOperation; op != nil && !network.Retrying(f.Network) {
 		ops = slices.Insert(ops, 0, *op)
@@ -114,17 +114,17 @@ func history(f *Facts) (all []Past) {
 		if op.FinishedAt == nil || len(all) == maxHistory {
 			continue
 		}
-		p := Past{What: plan.Title(&op), Who: sanitize(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
+		p := PastOperation{What: plan.Title(&op), Who: sanitize(op.User), When: age(f.Now.Sub(op.FinishedAt.Time)) + " ago"}
 		if op.Phase == v1alpha1.OperationFailed {
-			p.Failed, p.Said = true, failedIn(&op)+": "+f.storedMessage(op.Message)
+			p.Failed, p.Message = true, failedIn(&op)+": "+f.storedMessage(op.Message)
 			p.Superseded = len(all) > 0 || !meta.IsStatusConditionTrue(f.Network.Status.Conditions, v1alpha1.ConditionStalled)
 			all = append(all, p)
 			continue
 		}
 		if op.StartedAt != nil {
-			p.Said = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
+			p.Message = "Took " + age(op.FinishedAt.Sub(op.StartedAt.Time)) + ". "
 		}
-		p.Said += sentence(withoutTitle(&op))
+		p.Message += sentence(withoutTitle(&op))
 		all = append(all, p)
 	}
 	return all

@@ -40,8 +40,8 @@ func TestTheNewsOfAValidator(t *testing.T) {
 			if c.run {
 				f.at("verify-consensus", "scale-up", 4, 5)
 			}
-			v := Say(f).Validators[4]
-			require.Equal(t, Validator{Name: "validator-4", Share: v.Share, Votes: c.line, Told: c.told, Note: c.note, Wrong: c.wrong}, v)
+			v := Render(f).Validators[4]
+			require.Equal(t, Validator{Name: "validator-4", Share: v.Share, Votes: c.line, VotesText: c.told, Note: c.note, Wrong: c.wrong}, v)
 		})
 	}
 }
@@ -51,7 +51,7 @@ func TestWhoLeftIsForgotten(t *testing.T) {
 	f := facts(many(6, "SSSSSSSSSSSSSS------", ahead))
 	f.Network.Status.Roster[4].LeftHeight = 181
 	f.accept(4)
-	p := Say(f)
+	p := Render(f)
 	require.Equal(t, "All 4 validators are signing", p.Headline)
 	require.Len(t, p.Validators, 5, "the one that left longer ago isn't shown")
 	require.Equal(t, "left after block 180", p.Validators[4].Note)
@@ -84,10 +84,10 @@ func TestWhatToDoAboutSilence(t *testing.T) {
 			if c.change != nil {
 				c.change(f)
 			}
-			require.Equal(t, c.want, Say(f).Advice[0])
+			require.Equal(t, c.want, Render(f).Advice[0])
 		})
 	}
-	p := Say(facts(many(150, gone, gone, gone, gone, gone, gone)))
+	p := Render(facts(many(150, gone, gone, gone, gone, gone, gone)))
 	require.Equal(t, "validator-144, validator-145, validator-146 and 3 more are not signing", p.Advice[0].What)
 }
 
@@ -105,7 +105,7 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, Say(c.facts).Advice[0].What)
+			require.Equal(t, c.want, Render(c.facts).Advice[0].What)
 		})
 	}
 }
@@ -113,28 +113,28 @@ func TestWhatToDoAboutAHalt(t *testing.T) {
 func TestWorkAndHistory(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	require.Equal(t, "No operation is in progress.", Say(f).Work.Said)
+	require.Equal(t, "No operation is in progress.", Render(f).Work.Message)
 	begun, ended := metav1.NewTime(noon.Add(-150*time.Second)), metav1.NewTime(noon.Add(-2*time.Minute))
 	f.Network.Status.LastOperation = &v1alpha1.Operation{Type: "scale-up", Validators: 5, Phase: v1alpha1.OperationFailed, Step: "wait-ready", User: "b\u202een", StartedAt: &begun, FinishedAt: &ended, Message: "not after 10m"}
 	f.Network.Status.History = []v1alpha1.Operation{{Type: "scale-up", Validators: 4, Phase: v1alpha1.OperationSucceeded, User: "ana", StartedAt: &begun, FinishedAt: &ended, Message: "scale-up to 4 validators done at height 98: 4 bonded, 4 signing"}}
 	meta.SetStatusCondition(&f.Network.Status.Conditions, metav1.Condition{Type: v1alpha1.ConditionStalled, Status: "True", Reason: "TimedOut", Message: "not after 10m"})
-	p := Say(f)
-	require.Equal(t, []Past{
-		{What: "scale-up to 5", Who: "ben", When: "2 min ago", Said: "Failed in step wait-ready.", Failed: true},
-		{What: "scale-up to 4", Who: "ana", When: "2 min ago", Said: "Took 30 s. Done at height 98: 4 bonded, 4 signing."},
+	p := Render(f)
+	require.Equal(t, []PastOperation{
+		{What: "scale-up to 5", Who: "ben", When: "2 min ago", Message: "Failed in step wait-ready.", Failed: true},
+		{What: "scale-up to 4", Who: "ana", When: "2 min ago", Message: "Took 30 s. Done at height 98: 4 bonded, 4 signing."},
 	}, p.History)
 	require.Equal(t, []Advice{{"The scale-up to 5 failed", "not after 10m. Run it again to resume.", "kubectl rollcall -n ns scale 5"}}, p.Advice)
 	require.Equal(t, []Condition{{"Stalled", "The last operation failed."}}, p.Conditions)
 
-	w := Say(f.at("stake", "scale-up", 4, 5)).Work
+	w := Render(f.at("stake", "scale-up", 4, 5)).Work
 	require.Equal(t, "ana", w.Who)
-	require.Equal(t, "scales the network from 4 to 5 validators", w.Does)
-	require.Equal(t, "Held for 21 s by workflow up-1. Other runs wait for lock demo-5.", w.Said)
-	require.Equal(t, "leaving", Say(facts(many(5)).at("unstake", "scale-down", 5, 4)).Validators[4].Note)
-	require.Equal(t, "stake", w.Steps[w.At])
-	require.NotEmpty(t, w.Now)
+	require.Equal(t, "scales the network from 4 to 5 validators", w.Activity)
+	require.Equal(t, "Held for 21 s by workflow up-1. Other runs wait for lock demo-5.", w.Message)
+	require.Equal(t, "leaving", Render(facts(many(5)).at("unstake", "scale-down", 5, 4)).Validators[4].Note)
+	require.Equal(t, "stake", w.Steps[w.StepIndex])
+	require.NotEmpty(t, w.StepSummary)
 	f.Lock.Over = "Workflow up-1 is gone"
-	require.Contains(t, Say(f).Work.Said, "which has ended. The next run takes over lock demo-5.")
+	require.Contains(t, Render(f).Work.Message, "which has ended. The next run takes over lock demo-5.")
 }
 
 func TestAReplacementHasSomeStepsTwice(t *testing.T) {
@@ -144,8 +144,8 @@ func TestAReplacementHasSomeStepsTwice(t *testing.T) {
 		f.Network.Status.LastOperation.Type = "replace"
 		f.Network.Spec.Retired = []string{"validator-1"}
 		f.Network.Status.LastOperation.Plan = `{"replicas":4,"changes":[{"ordinal":4,"transaction":"stake"},{"ordinal":1,"transaction":"unstake"}]}`
-		w := Say(f).Work
-		require.Equal(t, "replaces validator-1", w.Does)
-		require.Equal(t, c.at, w.At, w.Steps)
+		w := Render(f).Work
+		require.Equal(t, "replaces validator-1", w.Activity)
+		require.Equal(t, c.at, w.StepIndex, w.Steps)
 	}
 }

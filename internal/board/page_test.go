@@ -68,7 +68,7 @@ func scenes() map[string]*Facts {
 	halted := facts(many(5)).halted(0, 1, 2).lived()
 	halted.Pods[3] = pod(3, false, "CrashLoopBackOff")
 	away := facts(many(5)).lived()
-	away.NetworkAt, away.Chain.HeardAt, away.Chain.GrewAt = noon.Add(-40*time.Second), noon.Add(-40*time.Second), noon.Add(-40*time.Second)
+	away.NetworkAt, away.Chain.RespondedAt, away.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-40*time.Second), noon.Add(-40*time.Second)
 	away.NetworkErr = fault.New(fault.Transient, "get validatornetworks.rollcall.dev ns/demo: no answer within 5s")
 	silent := facts(many(5, gone)).lived()
 	silent.Pods = map[int]*corev1.Pod{4: pod(4, false, "CrashLoopBackOff")}
@@ -86,9 +86,9 @@ func scenes() map[string]*Facts {
 	jailed.Network.Status.History[1].Message = pullError
 	jailed.withCondition(v1alpha1.ConditionDrifted, "True", "PodStuck", "PodStuck: validator-4 "+pullError)
 	overdue := facts(many(5)).halted(0, 1, 2).lived()
-	overdue.Chain.Stands, overdue.Chain.GrewAt = false, noon.Add(-15*time.Second)
+	overdue.Chain.Stopped, overdue.Chain.LastBlockAt = false, noon.Add(-15*time.Second)
 	warned := facts(many(5)).halted(0, 1, 2, 3).lived()
-	warned.Chain.Stands, warned.Chain.GrewAt = false, noon
+	warned.Chain.Stopped, warned.Chain.LastBlockAt = false, noon
 	upgrading := facts(many(5)).halted().lived()
 	upgrading.Network.Status.Upgrades = []v1alpha1.UpgradeStatus{{Name: "v2", Height: upgrading.Chain.Height}}
 	return map[string]*Facts{
@@ -104,7 +104,7 @@ func scenes() map[string]*Facts {
 // serve is the page as the program serves it, with one picture.
 func serve(t *testing.T, f *Facts) string {
 	t.Helper()
-	body, err := json.Marshal(Say(f))
+	body, err := json.Marshal(Render(f))
 	require.NoError(t, err)
 	page := New(Source{}, f.Network, Options{}).Handler(true)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -18,16 +18,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Say builds the view of a network from its observed state. It has no side effects. The page and the status command
+// Render builds the view of a network from its observed state. It has no side effects. The page and the status command
 // both use it, so they describe a network in the same words.
-func Say(f *Facts) Picture {
+func Render(f *Facts) View {
 	n, r := f.Network, signersOf(f)
 	s := r.refine(f.state())
 	v := r.Verdict
 	if s != producing && s != chainHalted && s != signersUnknown {
 		v = network.Verdict(n, nil, verdict.Options{})
 	}
-	p := Picture{
+	p := View{
 		Version: pageVersion, Where: fmt.Sprintf("%s in %s, chain %s", n.Name, n.Namespace, sanitize(n.Spec.Chain.ChainID)),
 		Verdict: v, State: v.State, Severity: Unsure, Block: describeBlock(f, s),
 		Advice: advise(f, r, s), Work: describeWork(f, r), Conditions: conditions(f, v), History: history(f),
@@ -39,7 +39,7 @@ func Say(f *Facts) Picture {
 	case noValidators:
 		p.Headline, p.Detail = "No validators recorded yet", "Rollcall has not run on this network yet."
 	case unsupported:
-		p.Headline, p.Detail = "Signing status unknown", f.Chain.Unasked+" The last recorded status is shown below."
+		p.Headline, p.Detail = "Signing status unknown", f.Chain.Unsupported+" The last recorded status is shown below."
 	case noResponse:
 		p.Headline, p.Detail = "Signing status unknown", "No chain node returned a valid response. The last recorded status is shown below."
 		if slices.ContainsFunc(f.Chain.Errs, apierrors.IsForbidden) {
@@ -82,22 +82,22 @@ func (r *signers) refine(s state) state {
 	return s
 }
 
-// Of builds the view from a full census (a snapshot of all validators), for a caller that also prints other parts of
+// RenderCensus builds the view from a full census (a snapshot of all validators), for a caller that also prints other parts of
 // that census.
-func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) Picture {
-	return Say(&Facts{
+func RenderCensus(n *v1alpha1.ValidatorNetwork, c *census.Census, l *lock.Standing) View {
+	return Render(&Facts{
 		Now: c.Taken, Since: c.Taken, Network: n, NetworkAt: c.Taken, Lock: l, Pods: c.Units.Pods(), Unknown: c.Units.Unknown(),
 		Followers: followersOf(c), census: c,
 		Chain: Chain{
-			HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Interval: c.Interval,
-			Stands: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,
+			RespondedAt: c.Taken, Height: c.Height, LastBlockAt: c.BlockTime, Interval: c.Interval,
+			Stopped: c.Progress != census.Producing, Idle: c.Progress == census.AwaitingTx, Set: c.Set, Commits: c.Commits,
 		},
 	})
 }
 
 // Incomplete returns the view for a caller whose own census has failed. It keeps the signatures, but does not report
 // the network as healthy, because a census also fails if the nodes disagree.
-func (p Picture) Incomplete() Picture {
+func (p View) Incomplete() View {
 	if p.State == verdict.Healthy {
 		p.Verdict.State, p.Verdict.Reason = verdict.Unknown, verdict.ReasonNoCensus
 		p.State, p.Severity, p.Detail = verdict.Unknown, Unsure, "The network's health is unknown, because the other checks have failed."
@@ -114,7 +114,7 @@ func describeBlock(f *Facts, s state) string {
 	case c.Height == 0:
 		return ""
 	case s == chainHalted || s == stale || s == signersUnknown:
-		return at + ", " + age(f.Now.Sub(c.GrewAt)) + " ago"
+		return at + ", " + age(f.Now.Sub(c.LastBlockAt)) + " ago"
 	case c.Idle:
 		return at + ", waiting for a transaction"
 	case c.Interval > 0:
@@ -299,7 +299,7 @@ func (r *signers) describeCritical() string {
 
 // describeHalt describes the cause of a halt, as far as the pods show it.
 func (r *signers) describeHalt(f *Facts) string {
-	message := "No new block for " + age(f.Now.Sub(f.Chain.GrewAt)) + "."
+	message := "No new block for " + age(f.Now.Sub(f.Chain.LastBlockAt)) + "."
 	switch {
 	case f.Pods == nil:
 		return message + " More than a third of the voting power is offline, or the nodes cannot reach each other."

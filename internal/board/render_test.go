@@ -39,7 +39,7 @@ func facts(lines []string, powers ...int64) *Facts {
 	f := &Facts{
 		Now: noon, Since: noon.Add(-time.Minute), Network: n, NetworkAt: noon, Caller: remedy.Caller{Namespace: "ns", FlagsFirst: true},
 		Lock:  &lock.Standing{Info: lock.Info{ID: "demo-5", Token: 5}},
-		Chain: Chain{HeardAt: noon, Height: 187, GrewAt: noon, Interval: 1200 * time.Millisecond},
+		Chain: Chain{RespondedAt: noon, Height: 187, LastBlockAt: noon, Interval: 1200 * time.Millisecond},
 	}
 	for i := range len(all) {
 		f.Chain.Commits = append(f.Chain.Commits, chain.Commit{Height: 167 + int64(i), Votes: map[string]chain.Vote{}})
@@ -134,7 +134,7 @@ func (f *Facts) others(n int, line string) *Facts {
 
 // halted is a chain without a block for four minutes; of these ordinals the pods are ready.
 func (f *Facts) halted(ready ...int) *Facts {
-	f.Chain.Stands, f.Chain.GrewAt, f.Pods = true, noon.Add(-4*time.Minute), map[int]*corev1.Pod{}
+	f.Chain.Stopped, f.Chain.LastBlockAt, f.Pods = true, noon.Add(-4*time.Minute), map[int]*corev1.Pod{}
 	for _, e := range f.Network.Status.Roster {
 		f.Pods[int(e.Ordinal)] = pod(int(e.Ordinal), false, "")
 	}
@@ -192,7 +192,7 @@ func TestHeadlines(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := Say(c.facts)
+			p := Render(c.facts)
 			require.Equal(t, c.headline, p.Headline)
 			require.Equal(t, c.detail, p.Detail)
 			require.Equal(t, c.mood, p.Severity)
@@ -217,7 +217,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 		"the first moment": {change: func(f *Facts) { quiet(f) }, headline: "Loading", detail: "Querying the chain nodes for signatures.", block: "recorded at block 180"},
 		"no roster": {change: func(f *Facts) { f.Network.Status.Roster = nil; quiet(f); f.Network.Status.Height = 0 }, headline: "No validators recorded yet",
 			detail: "Rollcall has not run on this network yet.", do: "Set the validator count", why: "Rollcall starts, stakes and records the validators, and verifies that they sign.", run: "kubectl rollcall -n ns scale 4"},
-		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.Unasked = "They are elsewhere." }, headline: "Signing status unknown",
+		"another kind of chain": {change: func(f *Facts) { quiet(f).Chain.Unsupported = "They are elsewhere." }, headline: "Signing status unknown",
 			detail: "They are elsewhere. The last recorded status is shown below.", block: "recorded at block 180"},
 		"HTML": {change: func(f *Facts) {
 			quiet(f).Chain.Errs = []error{fault.New(fault.Chain, "http://validator-0:8080 %w", comet.ErrInvalidResponse), errors.New("x"), errors.New("x")}
@@ -233,7 +233,7 @@ func TestWhatCanNotBeTold(t *testing.T) {
 			do: "The chain nodes cannot be queried", why: "The board needs permission to create pods/proxy in namespace ns.",
 			run: "kubectl -n ns auth can-i create pods --subresource=proxy", block: "recorded at block 180"},
 		"the cluster is away": {change: func(f *Facts) {
-			f.NetworkAt, f.Chain.HeardAt, f.Chain.GrewAt = noon.Add(-40*time.Second), noon.Add(-39*time.Second), noon.Add(-39*time.Second)
+			f.NetworkAt, f.Chain.RespondedAt, f.Chain.LastBlockAt = noon.Add(-40*time.Second), noon.Add(-39*time.Second), noon.Add(-39*time.Second)
 			f.NetworkErr = fault.New(fault.Transient, "get network: no route")
 		}, headline: "This data is 40 s old", detail: "The API server is not responding. At the last update, all 5 validators were signing.",
 			do: "Check your connection to the cluster", why: "get network: no route. The page recovers automatically.", run: "kubectl -n ns get --raw /readyz", block: "block 187, 39 s ago"},
@@ -247,24 +247,24 @@ func TestWhatCanNotBeTold(t *testing.T) {
 			do: "The ValidatorNetwork cannot be read", why: "The board needs permission to get validatornetworks.rollcall.dev in namespace ns.",
 			run: "kubectl -n ns auth can-i get validatornetworks.rollcall.dev", block: "block 187, 0 s ago"},
 		"all nodes are down": {change: func(f *Facts) {
-			f.Chain.HeardAt, f.Chain.GrewAt, f.Chain.Errs = noon.Add(-20*time.Second), noon.Add(-20*time.Second), []error{errors.New("refused")}
+			f.Chain.RespondedAt, f.Chain.LastBlockAt, f.Chain.Errs = noon.Add(-20*time.Second), noon.Add(-20*time.Second), []error{errors.New("refused")}
 		}, headline: "This data is 20 s old", detail: "The chain nodes are not responding. At the last update, all 5 validators were signing.",
 			do: "Check the chain nodes", why: "refused.", run: "kubectl rollcall -n ns doctor", block: "block 187, 20 s ago"},
 		"somebody has only just come back": {change: func(f *Facts) {
-			f.Since, f.NetworkAt, f.Chain.HeardAt = noon.Add(-time.Second), noon, noon.Add(-time.Hour)
+			f.Since, f.NetworkAt, f.Chain.RespondedAt = noon.Add(-time.Second), noon, noon.Add(-time.Hour)
 		}, headline: "Loading", detail: "Querying the chain nodes for signatures.", block: "block 187, one every 1.2 s"},
 		"no right to the lock": {change: func(f *Facts) {
 			f.Lock, f.LockErr = nil, fault.New(fault.Config, "get: %w", forbidden("deploymentlocks", "demo"))
 		}, headline: "All 5 validators are signing", detail: "Any one of them can fail without halting the chain.", do: "The lock holder cannot be shown",
 			why: "The board needs permission to get deploymentlocks.rollcall.dev in namespace ns.", run: "kubectl -n ns auth can-i get deploymentlocks.rollcall.dev", block: "block 187, one every 1.2 s"},
-		"a chain that waits for transactions": {change: func(f *Facts) { f.Chain.Stands, f.Chain.Idle = true, true },
+		"a chain that waits for transactions": {change: func(f *Facts) { f.Chain.Stopped, f.Chain.Idle = true, true },
 			headline: "All 5 validators are signing", detail: "Any one of them can fail without halting the chain.", block: "block 187, waiting for a transaction"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := facts(many(5))
 			c.change(f)
-			p := Say(f)
+			p := Render(f)
 			require.Equal(t, c.headline, p.Headline)
 			require.Equal(t, c.detail, p.Detail)
 			require.Equal(t, c.block, p.Block)

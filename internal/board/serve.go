@@ -52,8 +52,8 @@ func loadPage() (map[string][]byte, string) {
 const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Beside serves the board of a session's network in the background, until ctx ends.
-func Beside(ctx context.Context, s *step.Session, address string) error {
+// ServeInBackground serves the board of a session's network in the background, until ctx ends.
+func ServeInBackground(ctx context.Context, s *step.Session, address string) error {
 	n, err := s.Store.Get(ctx)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (b *Board) Handler(local bool) http.Handler {
 		if r.URL.Path == "/data.json" {
 			b.viewers.recordRequest()
 			var err error
-			body, err = json.Marshal(Say(b.snapshot()))
+			body, err = json.Marshal(Render(b.snapshot()))
 			if err != nil {
 				http.Error(w, "failed to encode the board data", http.StatusInternalServerError)
 				return

@@ -12,17 +12,17 @@ import (
 )
 
 // addValidators adds the table of validators and their signatures to a view.
-func addValidators(p *Picture, f *Facts, r *signers, s state) {
+func addValidators(p *View, f *Facts, r *signers, s state) {
 	blocks := len(f.Chain.Commits)
-	p.Register = "Last recorded signing status"
+	p.TableTitle = "Last recorded signing status"
 	if blocks > 0 {
-		p.Register = fmt.Sprintf("Signatures in the last %d blocks", blocks)
+		p.TableTitle = fmt.Sprintf("Signatures in the last %d blocks", blocks)
 		p.First, p.Last = f.Chain.Commits[0].Height, f.Chain.Commits[blocks-1].Height
 	}
 	for _, m := range r.members {
 		v := Validator{Name: m.Name, Cluster: sanitize(f.clusterOf(m.Ordinal)), Share: share(m.Power, r.Power.Total), Votes: m.votes}
 		if blocks > 0 {
-			v.Told = describeVotes(m.votes, p.First)
+			v.VotesText = describeVotes(m.votes, p.First)
 		}
 		v.Note, v.Wrong = r.note(f, m, s)
 		if f.Unknown.Has(m.Ordinal) && s != chainHalted && s != signersUnknown {

@@ -2,9 +2,9 @@ package board
 
 import "github.com/rollcall-dev/rollcall/internal/census/verdict"
 
-// Picture is everything that the page shows. The server composes all sentences, so that tests can check them without
+// View is everything that the page shows. The server composes all sentences, so that tests can check them without
 // a browser.
-type Picture struct {
+type View struct {
 	Version  string   `json:"version"` // the version of the page that can display this view
 	Title    string   `json:"title"`   // the title of the browser tab
 	Where    string   `json:"where"`   // network, namespace and chain
@@ -22,7 +22,7 @@ type Picture struct {
 	Power  *Power   `json:"power,omitempty"`
 	Advice []Advice `json:"advice,omitempty"`
 
-	Register   string      `json:"register"`        // the heading of the table of validators
+	TableTitle string      `json:"register"`        // the heading of the table of validators
 	First      int64       `json:"first,omitempty"` // the first height in that table
 	Last       int64       `json:"last,omitempty"`  // the last height in that table
 	Validators []Validator `json:"validators,omitempty"`
@@ -33,9 +33,9 @@ type Picture struct {
 	Followers []Follower `json:"followers,omitempty"`
 	Domains   []Domains  `json:"domains,omitempty"`
 
-	Work       Work        `json:"work"`
-	Conditions []Condition `json:"conditions,omitempty"`
-	History    []Past      `json:"history,omitempty"`
+	Work       Work            `json:"work"`
+	Conditions []Condition     `json:"conditions,omitempty"`
+	History    []PastOperation `json:"history,omitempty"`
 }
 
 // Severity is how urgently a network needs attention. It selects the page's color.
@@ -86,10 +86,10 @@ type Validator struct {
 	Cluster string `json:"cluster,omitempty"`
 	Share   string `json:"share,omitempty"`
 	// Votes has a letter for each block, the newest last: S signed, N voted nil, A absent, - not in the set.
-	Votes string `json:"votes,omitempty"`
-	Told  string `json:"told,omitempty"` // Votes in words, for screen readers
-	Note  string `json:"note,omitempty"` // empty if the validator has signed every block
-	Wrong bool   `json:"wrong,omitempty"`
+	Votes     string `json:"votes,omitempty"`
+	VotesText string `json:"told,omitempty"` // Votes in words, for screen readers
+	Note      string `json:"note,omitempty"` // empty if the validator has signed every block
+	Wrong     bool   `json:"wrong,omitempty"`
 }
 
 // Follower is a sentry, an RPC node or a seed.
@@ -102,28 +102,28 @@ type Follower struct {
 
 // Work describes the operation in progress. If no user holds the lock, only Message is set.
 type Work struct {
-	Said  string   `json:"said"`
-	Who   string   `json:"who,omitempty"`
-	Does  string   `json:"does,omitempty"`
-	Why   string   `json:"why,omitempty"`
-	Steps []string `json:"steps,omitempty"`
-	At    int      `json:"at"`            // the index of the current step, or -1
-	Now   string   `json:"now,omitempty"` // the summary of the current step
+	Message     string   `json:"said"`
+	Who         string   `json:"who,omitempty"`
+	Activity    string   `json:"does,omitempty"`
+	Why         string   `json:"why,omitempty"`
+	Steps       []string `json:"steps,omitempty"`
+	StepIndex   int      `json:"at"`            // the index of the current step, or -1
+	StepSummary string   `json:"now,omitempty"` // the summary of the current step
 }
 
 // Condition is a condition of the ValidatorNetwork's status, worded for the page.
 type Condition struct {
-	Label string `json:"is"`
-	Said  string `json:"said"`
+	Label   string `json:"is"`
+	Message string `json:"said"`
 }
 
 // PastOperation is an operation that has ended.
-type Past struct {
-	What   string `json:"what"`
-	Who    string `json:"who,omitempty"`
-	When   string `json:"when"`
-	Said   string `json:"said"`
-	Failed bool   `json:"failed,omitempty"`
+type PastOperation struct {
+	What    string `json:"what"`
+	Who     string `json:"who,omitempty"`
+	When    string `json:"when"`
+	Message string `json:"said"`
+	Failed  bool   `json:"failed,omitempty"`
 	// Superseded is true for a failure that no longer stalls the network.
 	Superseded bool `json:"superseded,omitempty"`
 }

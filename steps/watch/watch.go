@@ -74,7 +74,7 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	}
 	w.metrics.found(s.Store.Name())
 	if c.Board != "" {
-		if err := board.Beside(ctx, s, c.Board); err != nil {
+		if err := board.ServeInBackground(ctx, s, c.Board); err != nil {
 			return step.Result{}, err
 		}
 	}

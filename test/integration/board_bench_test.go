@@ -116,9 +116,9 @@ func boardMemory(t *testing.T, n int) float64 {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	b := board.New(board.Outside(s), w.network(t), board.Options{})
-	var p board.Picture
+	var p board.View
 	for p.Last-p.First < 59 { // all the blocks that the page shows
-		p = b.Look(t.Context())
+		p = b.PollOnce(t.Context())
 	}
 	require.Equal(t, fmt.Sprintf("All %d validators are signing", n), p.Headline)
 	runtime.GC()

@@ -43,7 +43,7 @@ func TestANewReasonHasTheSameAdviceInEveryView(t *testing.T) {
 	for view, text := range map[string]string{
 		"status":  statusText(t, statusView{Network: n, census: c}),
 		"doctor":  check.Message + check.Fix,
-		"board":   fmt.Sprint(board.Of(n, c, nil).Advice),
+		"board":   fmt.Sprint(board.RenderCensus(n, c, nil).Advice),
 		"Drifted": drift.Find(n, c, drift.Options{}).Summary(),
 	} {
 		require.Regexp(t, "(?s)"+message+".*"+advice+": kubectl rollcall .*roll validator-1", text, view)

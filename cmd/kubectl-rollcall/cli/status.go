@@ -46,7 +46,7 @@ type statusView struct {
 	census    *census.Census
 	censusErr error
 	// withoutCensus is the fallback for a failed census: the dashboard's view, which is based on recent blocks.
-	withoutCensus board.Picture
+	withoutCensus board.View
 	// diagnosis is the source of Diagnosis.
 	diagnosis *census.Diagnosis
 	caller    remedy.Caller
@@ -104,7 +104,7 @@ and the diagnosis advise.`,
 					}
 					ctx, cancel := context.WithTimeout(ctx, fallbackTimeout)
 					defer cancel()
-					p.withoutCensus = fallback.Look(ctx)
+					p.withoutCensus = fallback.PollOnce(ctx)
 				}
 				if output.structured() {
 					return output.print(cmd.OutOrStdout(), p.withLiveValues())
@@ -127,7 +127,7 @@ and the diagnosis advise.`,
 const fallbackTimeout = 3 * time.Second
 
 // writeHeadline prints the same headline as the dashboard.
-func writeHeadline(w io.Writer, p board.Picture) {
+func writeHeadline(w io.Writer, p board.View) {
 	colour := cmp.Or(map[board.Severity]string{board.Fine: green, board.Bad: red}[p.Severity], yellow)
 	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, p.Headline), p.Detail)
 }

@@ -39,7 +39,7 @@ func (p statusView) liveNetwork() *v1alpha1.ValidatorNetwork {
 
 // headline returns the dashboard's view of the network. All parts of the output use its verdict on the network's
 // health, so that they cannot contradict each other.
-func (p statusView) headline() board.Picture {
+func (p statusView) headline() board.View {
 	if p.census == nil {
 		return p.withoutCensus.Incomplete()
 	}
@@ -47,7 +47,7 @@ func (p statusView) headline() board.Picture {
 	if p.Lock != nil {
 		standing = &lock.Standing{Info: *p.Lock, Alive: p.Lock.Held}
 	}
-	return board.Of(p.Network, p.census, standing)
+	return board.RenderCensus(p.Network, p.census, standing)
 }
 
 func (p statusView) verdict() verdict.Verdict { return p.headline().Verdict }

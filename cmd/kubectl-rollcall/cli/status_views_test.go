@@ -72,11 +72,11 @@ func (want truth) state() string {
 }
 
 // pageOf is the board of a process that reads the blocks and the pods itself, and has taken no census.
-func pageOf(s fake.Scene, p statusView) board.Picture {
+func pageOf(s fake.Scene, p statusView) board.View {
 	c := p.census
-	return board.Say(&board.Facts{
+	return board.Render(&board.Facts{
 		Now: c.Taken, Since: c.Taken, Network: p.Network, NetworkAt: c.Taken, Pods: c.Units.Pods(), Lock: &lock.Standing{Info: lock.Info{Held: s.ScalingUp}},
-		Chain: board.Chain{HeardAt: c.Taken, Height: c.Height, GrewAt: c.BlockTime, Stands: c.Halted(), Set: c.Set, Commits: s.Commits(c.BlockTime)},
+		Chain: board.Chain{RespondedAt: c.Taken, Height: c.Height, LastBlockAt: c.BlockTime, Stopped: c.Halted(), Set: c.Set, Commits: s.Commits(c.BlockTime)},
 	})
 }
 
@@ -133,7 +133,7 @@ func requireTextAgrees(t *testing.T, want truth, text, about string) {
 	}
 }
 
-func requirePageAgrees(t *testing.T, want truth, page board.Picture, about string) {
+func requirePageAgrees(t *testing.T, want truth, page board.View, about string) {
 	t.Helper()
 	rows := map[string]board.Validator{}
 	for _, row := range page.Validators {
