@@ -190,7 +190,7 @@ linters:
       - {linters: [gocyclo], path: internal/bootstrap/devnet/devnet\.go, text: '[`.]Complete`'}
       - {linters: [gocyclo], path: internal/bootstrap/node/node\.go, text: '[`.]start`'}
       - {linters: [gocyclo], path: internal/bootstrap/node/verification\.go, text: '[`.]observe`'}
-      - {linters: [gocyclo], path: internal/census/consensus\.go, text: '[`.]testify`'}
+      - {linters: [gocyclo], path: internal/census/consensus\.go, text: '[`.]readSetAndCommits`'}
       - {linters: [gocyclo], path: internal/chain/exec/run\.go, text: '[`.]call`'}
       - {linters: [gocyclo], path: internal/chain/pocket/standin/standin\.go, text: '[`.]serve`'}
       - {linters: [gocyclo], path: internal/plan/roll\.go, text: '[`.]nextValidators`'}

@@ -9,8 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// isCandidate reports whether the roster shows that a validator has never had a stake in this network.
-// A roster without any member was lost or is new, and shows nothing.
+// isCandidate reports whether a validator has never had a stake in this network, according to status.roster, the
+// recorded list of validators. If no entry has ever had a stake, the list is new or was lost, and the result is
+// false.
 func isCandidate(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	staked := func(e v1alpha1.RosterEntry) bool {
 		changesKey := e.Transition != nil && transition.Of(e.Transition).ChangesKey // a pod without a stake is restarted too
@@ -20,15 +21,18 @@ func isCandidate(n *v1alpha1.ValidatorNetwork, ordinal int) bool {
 	return slices.ContainsFunc(n.Status.Roster, staked) && !slices.ContainsFunc(n.Status.Roster, own)
 }
 
-// disown drops the record of a candidate whose operator has a stake under another consensus key. That
-// validator runs elsewhere, and this network would otherwise take it for its own and unstake it.
-func (v *Validator) disown(n *v1alpha1.ValidatorNetwork) {
-	if v.Record.Foreign && v.Member == nil && v.Staked() && isCandidate(n, v.Ordinal) && !control.Disabled("foreign-operator") {
+// dropForeignRecord discards the staking record of a never-staked validator whose operator account has a stake
+// under another consensus key. That stake belongs to a validator that runs elsewhere, which Rollcall would
+// otherwise unstake.
+func (v *Validator) dropForeignRecord(n *v1alpha1.ValidatorNetwork) {
+	stakedWithOtherKey := v.Record.Foreign && v.Member == nil && v.Staked()
+	if stakedWithOtherKey && isCandidate(n, v.Ordinal) && !control.Disabled("foreign-operator") {
 		v.Record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: v.Record.Height, Operator: v.Record.Operator, Foreign: true}
 	}
 }
 
-// OperatorStakedElsewhere reports whether a candidate's operator has a stake under another consensus key.
+// OperatorStakedElsewhere reports whether the operator account of a never-staked validator already has a stake
+// under another consensus key.
 func (v Validator) OperatorStakedElsewhere() bool {
 	return v.Record.Foreign && v.Record.Status == chain.Unstaked && v.Record.Address == ""
 }

@@ -1,11 +1,12 @@
-// Package census collects the observed state of a network at one height: the pods, the consensus
-// set, the signatures and the staking records. It also evaluates the health of each validator
-// and of the chain.
+// Package census takes a census: a snapshot of a network's pods, consensus set, signatures and staking records at
+// one height. It also evaluates the health of each validator and of the chain.
 //
-// All consensus data comes from one height of one chain. It is read from the most advanced
-// reachable node and cross-checked with a second node and with every witness. A census can become
-// outdated at any time, so a caller that acts on it must hold the lock and take a new census
-// after each change.
+// The consensus data is read from the most advanced reachable node. It is cross-checked with a second node and
+// with every witness, which is an RPC node in spec.chain.witnesses. A census can become outdated at any time. A
+// caller that acts on it must hold the network's lock, and take a new census after each change.
+//
+// An ordinal is the number that identifies a node within its network. A member is a validator in the consensus
+// set. The roster is the list of validators in the ValidatorNetwork's status.
 package census
 
 import (
@@ -32,33 +33,34 @@ import (
 )
 
 const (
-	// Window is the number of latest canonical commits that tell who is alive.
+	// Window is the number of latest canonical commits that are checked for signatures.
 	Window = 10
-	// nodeTimeout bounds the question to one node.
+	// nodeTimeout is the timeout of a request to one node.
 	nodeTimeout = 6 * time.Second
-	// parallel bounds the requests in flight.
+	// parallel is the maximum number of concurrent requests.
 	parallel = 16
 	// maxLag is how many blocks a node may be behind the head and count as synced.
 	maxLag = 2
-	// maxObservers is how many nodes of validators that sign are asked about
-	// themselves: they only tell of the others, and a few are enough for that.
+	// maxObservers is how many nodes of signing validators are queried for their status. They only serve as
+	// sources of consensus data, so a few are enough.
 	maxObservers = 16
 	// freshFor is how long the responses in a census may replace new requests.
 	freshFor = 2 * time.Second
 )
 
-// Validator is one validator of this deployment.
+// Validator is the observed state of one validator of this network. The type also describes the nodes in
+// Census.Further.
 type Validator struct {
 	Ordinal  int
 	Identity chain.Identity
 	Pod      *corev1.Pod   // nil when there is none
-	Node     *chain.Node   // nil when its RPC didn't answer, or wasn't asked: see Take
-	NodeErr  error         // why it didn't answer
+	Node     *chain.Node   // nil if the node did not respond, or was not queried; see Take
+	NodeErr  error         // why the node did not respond
 	Member   *chain.Member // nil when its key isn't in the consensus set
 	Record   chain.Record
-	Signed   int // of Census.Commits
-	// Retired is the address that the roster has, where the chain has swapped that key for
-	// Identity's since; else empty.
+	Signed   int // how many of Census.Commits it has signed
+	// Retired is the previous consensus address, if the chain has rotated the key since the roster was written.
+	// Otherwise it is empty.
 	Retired string
 	// Divergence describes an app hash that differs from the chain's. Only CompareAppHashes sets it.
 	Divergence string
@@ -67,13 +69,15 @@ type Validator struct {
 	Excluded bool
 	// SharesSigner is true if other nodes sign for the same validator.
 	SharesSigner bool
-	// KeySupplied is true if its stalled move waits for the private key, and its Secret now holds that key.
+	// KeySupplied is true if the validator's move to another cluster has stalled for lack of the private key, and
+	// its Secret now holds that key.
 	KeySupplied bool
-	// SecretKey is as in the roster: empty unless its Secret differs from its key. ReadSecretKeys updates it.
+	// SecretKey is empty if the validator's Secret holds the right key; see RosterEntry.SecretKey. It is copied
+	// from the roster, and ReadSecretKeys updates it.
 	SecretKey string
 }
 
-// Power in the consensus set; 0 when it isn't in it.
+// Power returns the validator's voting power; 0 outside the consensus set.
 func (v Validator) Power() int64 {
 	if v.Member == nil {
 		return 0
@@ -81,14 +85,14 @@ func (v Validator) Power() int64 {
 	return v.Member.Power
 }
 
-// Staked reports whether a validator has something to withdraw.
+// Staked reports whether a validator has a stake to withdraw.
 func (v Validator) Staked() bool { return v.Record.Status.Staked() }
 
-// Elsewhere reports whether another network has the validator's key, as the roster says: what
-// the chain tells of it isn't this network's business then.
+// Elsewhere reports whether the roster records that the validator's key has moved to another network. This network
+// then ignores the validator's state on the chain.
 func (v Validator) Elsewhere() bool { return v.Record.Status == chain.Moved }
 
-// Elsewhere are the validators of the roster whose key another network has.
+// Elsewhere returns the validators in the roster whose keys have moved to another network.
 func Elsewhere(n *v1alpha1.ValidatorNetwork) (away roster.Ordinals) {
 	for _, e := range n.Status.Roster { // by ordinal
 		if chain.Status(e.State) == chain.Moved {
@@ -98,7 +102,7 @@ func Elsewhere(n *v1alpha1.ValidatorNetwork) (away roster.Ordinals) {
 	return away
 }
 
-// Census is what was found.
+// Census is the observed state of a network at one height.
 type Census struct {
 	Units      *workload.Units
 	Height     int64 // the highest block seen
@@ -106,30 +110,35 @@ type Census struct {
 	Taken      time.Time      // when the nodes were queried, by the local clock
 	Progress   Progress       // see Halted
 	Interval   time.Duration  // average time between the last blocks
-	Set        chain.Set      // at the head of the source, or, with Next, after it
-	Next       bool           // as in Options
+	Set        chain.Set      // of the source node's latest block; with Next, of the block after it
+	Next       bool           // see Options.Next
 	Commits    []chain.Commit // the last canonical ones, oldest first
 	Power      quorum.Power
 	Validators []Validator // by ordinal
-	// Further has the validators' further nodes, each with its validator's identity and standing, and the followers.
+	// Further has the nodes besides each validator's first node. These are additional nodes that share a
+	// validator's remote signer, and followers: nodes without a stake, such as sentries. An additional node has
+	// its validator's identity and staking record.
 	Further []Validator
-	// Others are the addresses of members that aren't this deployment's.
+	// Others are the members of the consensus set that do not belong to this network.
 	Others []chain.Member
 	// Successors are the validators that wait for a place in the set, the strongest first; nil until ReadSuccessors.
 	Successors []chain.Member
-	// Witnesses are those of spec.chain.witnesses, with their responses.
+	// Witnesses are the RPC nodes of spec.chain.witnesses, with their responses.
 	Witnesses []Witness
 	// Mesh has the connections between the validators' nodes; nil until ReadMesh or readMeshIfNeeded sets it.
 	Mesh mesh.Mesh
-	// HaltIgnored has the cause for each node that does not confirm its pod's halt height; nil until ReadHaltHeights.
+	// HaltIgnored has the cause for each node that does not report the halt height that its pod sets. It is nil
+	// until ReadHaltHeights.
 	HaltIgnored map[int]string
-	// Slashing has the chain's Allowed and Window. It is read only if a validator keeps missing commits.
+	// Slashing has the chain's downtime limits, Allowed and Window. It is read only if a validator keeps missing
+	// commits.
 	Slashing chain.Downtime
 
 	zones  domains.Zones  // nil until ReadZones
-	source chain.Endpoint // of Commits
-	// history ends with Commits; nil until SetHistory. silences has, for each member that may be late, the number of
-	// commits without its vote after which it counts as stopped.
+	source chain.Endpoint // the node from which Commits were read
+	// history is a longer series of commits that ends with Commits; nil until SetHistory. silences has an entry
+	// for each member whose votes may arrive late: the number of missed commits in a row after which the member
+	// counts as stopped.
 	history  []chain.Commit
 	silences map[string]int
 }
@@ -137,18 +146,21 @@ type Census struct {
 // Fresh reports whether the census was taken a moment ago. It is false for nil.
 func (c *Census) Fresh() bool { return c != nil && time.Since(c.Taken) < freshFor }
 
-// Running is how many validators the network has now, those aside that are retired: the
-// pods that the one StatefulSet is to run. Where each has its own, a node that runs says
-// nothing, and those count that have a stake.
+// Running returns the number of validators that the network has now, without the retired ones. With a shared
+// StatefulSet, it is derived from the replicas. With a workload for each validator, a node may run as a spare, so
+// only validators with a stake count.
 func (c *Census) Running() (n int) {
 	if c.Units.Set != nil {
 		return c.Units.Order.Count(workload.Replicas(c.Units.Set))
 	}
 	for _, v := range c.Validators {
 		order := c.Units.Order
-		// A validator of another network has no stake to withdraw, so a scale-down ends with its pod.
-		hosted := v.Elsewhere() && (c.Units.Each[v.Ordinal].Asked || !order.HasMembers() || order.Members().Has(v.Ordinal))
-		if (v.Member != nil || v.Staked() || hosted) && !order.IsRetired(v.Ordinal) {
+		// A validator whose key has moved has no stake to withdraw, so it counts until a scale-down removes its
+		// pod.
+		hosted := v.Elsewhere() &&
+			(c.Units.Each[v.Ordinal].Asked || !order.HasMembers() || order.Members().Has(v.Ordinal))
+		counts := v.Member != nil || v.Staked() || hosted
+		if counts && !order.IsRetired(v.Ordinal) {
 			n++
 		}
 	}
@@ -170,7 +182,7 @@ func (c *Census) External() []chain.Member {
 	return external
 }
 
-// Title names a validator in a sentence.
+// Title returns the name of a validator for use in messages.
 func (c *Census) Title(ordinal int) string {
 	if c.Units == nil {
 		return roster.Order{}.Title(ordinal)
@@ -178,15 +190,15 @@ func (c *Census) Title(ordinal int) string {
 	return c.Units.Order.Title(ordinal)
 }
 
-// Unknown reports whether a node is needed, and its cluster could not be read.
+// Unknown reports whether a node should run, but its cluster could not be read.
 func (c *Census) Unknown(v Validator) bool {
 	return c.Units != nil && c.Units.Each[v.Ordinal].Unknown != nil && c.Units.Each[v.Ordinal].Asked
 }
 
-// MayRun reports whether a node has a pod, or may have one.
+// MayRun reports whether a node has a pod, or may have one in a cluster that could not be read.
 func (c *Census) MayRun(v Validator) bool { return v.Pod != nil || c.Unknown(v) }
 
-// Get returns the validator or the further node with the ordinal, or nil.
+// Get returns the node with an ordinal from Validators or Further, or nil.
 func (c *Census) Get(ordinal int) *Validator {
 	all := c.Validators
 	if roster.IsFurther(ordinal) {
@@ -220,9 +232,8 @@ type Taker struct {
 // ClientsOf returns the clients of the cluster that runs a node.
 func (t *Taker) ClientsOf(ordinal int) *kube.Clients { return t.Clients.In(t.Order.Cluster(ordinal)) }
 
-// askEach asks about every ordinal, at most parallel at a time, and returns for each the answer
-// or the error.
-func askEach[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T, map[int]error) {
+// queryByOrdinal wraps concurrent.Map for requests that can fail. It returns the results and the errors by ordinal.
+func queryByOrdinal[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T, map[int]error) {
 	type reply struct {
 		answer T
 		err    error
@@ -242,19 +253,19 @@ func askEach[T any](ordinals []int, ask func(ordinal int) (T, error)) (map[int]T
 	return answers, errs
 }
 
-// Options of a census.
+// Options configure a census.
 type Options struct {
-	// Wanted are counted too, besides those that run and those of the roster.
+	// Wanted are validators to include besides those that run or are in the roster.
 	Wanted roster.Ordinals
-	// Subjects are ordinals whose own nodes should not testify about consensus.
+	// Subjects are the nodes that the caller changes. Consensus data is read from other nodes if possible.
 	Subjects []int
-	// Next: the set is that of the next block, which counts while the chain waits for a
+	// Next selects the validator set of the next block. That set matters while an idle chain waits for a
 	// transaction.
 	Next bool
 }
 
-// Take takes a census. In a large network the nodes of most validators that are in
-// consensus aren't asked about themselves; those of all others are.
+// Take takes a census. In a large network it skips the status query for most members of the consensus set, but
+// queries all other nodes.
 func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 	units, err := t.Workload.List(ctx)
 	if err != nil {
@@ -262,8 +273,9 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 	}
 	known := map[int]bool{}
 	for ordinal, unit := range units.Each {
-		// Where each has a workload of its own, some are nodes for later, maybe without keys.
-		if !roster.IsFurther(ordinal) && units.AmongValidators(ordinal) && (unit.Asked || unit.Pod != nil) {
+		// A workload that is not requested and has no pod is a spare, and may have no keys yet.
+		if !roster.IsFurther(ordinal) &&
+			units.AmongValidators(ordinal) && (unit.Asked || unit.Pod != nil) {
 			known[ordinal] = true
 		}
 	}
@@ -293,12 +305,12 @@ func (t *Taker) Take(ctx context.Context, o Options) (*Census, error) {
 	if err := t.observe(ctx, c, o); err != nil {
 		return nil, noWitnessError{err}
 	}
-	err = t.records(ctx, c)
+	err = t.readRecords(ctx, c)
 	c.addRecordedKeys(t.Network)
 	return c, err
 }
 
-// ErrNoWitness is in the error of a census for which the nodes gave no usable view of consensus.
+// ErrNoWitness is wrapped by the error of a census for which no node provided usable consensus data.
 var ErrNoWitness = errors.New("no chain node reports the consensus state")
 
 // noWitnessError marks an error as ErrNoWitness, and keeps its text, hint and exit code.
@@ -309,18 +321,18 @@ func (e noWitnessError) Unwrap() error { return e.error }
 // Is makes the error an ErrNoWitness.
 func (noWitnessError) Is(target error) bool { return target == ErrNoWitness }
 
-// observe adds what the nodes report about themselves and about consensus.
+// observe adds the nodes' status and the consensus data to a census.
 func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
-	first, rest := t.interviewees(c.running(o.Subjects))
+	first, rest := t.splitForQuery(c.running(o.Subjects))
 	c.Taken = time.Now() // before the queries: a node that times out must not age the others' blocks
 	// The witnesses come first, so that their latency never makes a validator's node seem behind.
 	if c.Witnesses, err = t.AskWitnesses(ctx); err != nil {
 		return err
 	}
 	c.rejectOwnWitnesses()
-	answered, err := t.interview(ctx, c, first)
+	answered, err := t.queryNodes(ctx, c, first)
 	if err == nil && answered == 0 {
-		answered, err = t.interview(ctx, c, rest)
+		answered, err = t.queryNodes(ctx, c, rest)
 	}
 	if err != nil {
 		return err
@@ -328,20 +340,23 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 	if answered == 0 && !slices.ContainsFunc(c.Witnesses, func(w Witness) bool { return w.Node != nil }) {
 		return unreachable(c)
 	}
-	if err := t.sameChain(c); err != nil {
+	if err := t.checkChainHeight(c); err != nil {
 		return err
 	}
 	if err := t.refuseLeftoverHead(c); err != nil {
 		return err
 	}
-	if err := t.consensus(ctx, c, o); err != nil {
+	if err := t.readConsensus(ctx, c, o); err != nil {
 		return err
 	}
-	if err := t.sameHistory(ctx, c); err != nil {
+	if err := t.checkChainHistory(ctx, c); err != nil {
 		return err
 	}
-	rest = slices.DeleteFunc(rest, func(o int) bool { v := c.Get(o); return v.Member != nil && !v.SharesSigner || v.Node != nil })
-	if _, err := t.interview(ctx, c, rest); err != nil {
+	rest = slices.DeleteFunc(rest, func(o int) bool {
+		v := c.Get(o)
+		return v.Member != nil && !v.SharesSigner || v.Node != nil
+	})
+	if _, err := t.queryNodes(ctx, c, rest); err != nil {
 		return err
 	}
 	t.steer(c)
@@ -351,8 +366,9 @@ func (t *Taker) observe(ctx context.Context, c *Census, o Options) (err error) {
 	return err
 }
 
-// running returns the nodes to query: those with a pod. Across clusters, a subject whose pod is terminating
-// counts as not responding, because the pod proxy hangs for seconds once the pod's address is gone.
+// running returns the nodes to query: those with a pod. In a multi-cluster network, a subject whose pod is
+// terminating counts as not responding, because the API server's pod proxy hangs for seconds once the pod's
+// address is gone.
 func (c *Census) running(subjects []int) (all []int) {
 	for _, v := range c.Nodes() {
 		switch {
@@ -366,15 +382,16 @@ func (c *Census) running(subjects []int) (all []int) {
 	return all
 }
 
-func (t *Taker) records(ctx context.Context, c *Census) error {
+func (t *Taker) readRecords(ctx context.Context, c *Census) error {
 	here := map[int]chain.Identity{}
 	for _, v := range c.Validators {
 		if !v.Elsewhere() {
 			here[v.Ordinal] = v.Identity
 		}
 	}
-	records, errs := askEach(slices.Sorted(maps.Keys(here)), func(o int) (r chain.Record, err error) {
-		if r, err = t.Adapter.Record(ctx, here[o]); err != nil {
+	records, errs := queryByOrdinal(slices.Sorted(maps.Keys(here)), func(o int) (chain.Record, error) {
+		r, err := t.Adapter.Record(ctx, here[o])
+		if err != nil {
 			err = fmt.Errorf("read the staking record of %s: %w", c.Title(o), err)
 		}
 		return r, err
@@ -385,18 +402,19 @@ func (t *Taker) records(ctx context.Context, c *Census) error {
 			if v.Identity.Operator == "" { // the adapter has searched by the consensus key
 				v.Identity.Operator = v.Record.Operator
 			}
-			v.disown(t.Network)
-			c.rotated(v)
+			v.dropForeignRecord(t.Network)
+			c.adoptRotatedKey(v)
 		}
 	}
 	t.markExcluded(ctx, c)
-	c.shareStanding()
+	c.copyToFurtherNodes()
 	return fault.ByOrdinal(errs)
 }
 
-// rotated takes the key that a validator's record names for its own, if that one is in the
-// set and nobody else's: the chain has swapped it since the roster was written.
-func (c *Census) rotated(v *Validator) {
+// adoptRotatedKey handles a key that the chain has rotated since the roster was written. The validator gets the
+// consensus key in its staking record, if that key is in the set and belongs to no other validator of this
+// network.
+func (c *Census) adoptRotatedKey(v *Validator) {
 	i := slices.IndexFunc(c.Others, func(m chain.Member) bool { return m.Address == v.Record.Address })
 	if !v.Record.Foreign || i < 0 {
 		return

@@ -13,19 +13,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// interviewees are those of the ordinals whose nodes are asked first: all that aren't
-// known to sign, and some of the others.
-func (t *Taker) interviewees(ordinals []int) (first, rest []int) {
+// splitForQuery selects the nodes to query first: all that are not recorded as signing, and up to maxObservers of
+// the signing ones.
+func (t *Taker) splitForQuery(ordinals []int) (first, rest []int) {
 	signs := map[int]bool{}
 	for _, r := range t.Network.Status.Roster {
 		signs[int(r.Ordinal)] = r.Signing
 	}
-	others := 0
+	signing := 0
 	for _, o := range ordinals {
 		if signs[o] {
-			others++
+			signing++
 		}
-		if signs[o] && others > maxObservers {
+		if signs[o] && signing > maxObservers {
 			rest = append(rest, o)
 			continue
 		}
@@ -34,9 +34,9 @@ func (t *Taker) interviewees(ordinals []int) (first, rest []int) {
 	return first, rest
 }
 
-// consensus reads the set and the last commits from the most advanced node, and
-// has a second node confirm them.
-func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
+// readConsensus adds the chain's height, validator set and latest commits to a census. It reads them from the most
+// advanced node, and confirms them with a second node.
+func (t *Taker) readConsensus(ctx context.Context, c *Census, o Options) error {
 	for _, v := range c.Nodes() {
 		if v.Node != nil && v.Node.Height > c.Height {
 			c.Height, c.BlockTime = v.Node.Height, v.Node.BlockTime
@@ -48,13 +48,15 @@ func (t *Taker) consensus(ctx context.Context, c *Census, o Options) error {
 		}
 	}
 	if c.Height == 0 {
-		return fault.New(fault.Transient, "the chain has no block yet").Hint("if the chain has produced blocks, the nodes that have them are down; check them with: %s", remedy.Doctor())
+		return fault.New(fault.Transient, "the chain has no block yet").
+			Hint("if the chain has produced blocks, the nodes that have them are down; check them with: %s", remedy.Doctor())
 	}
 	sources := t.sourcesFor(ctx, c, o.Subjects)
 	if len(sources) == 0 {
-		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height).Hint("find the cause with: %s", remedy.Doctor())
+		return fault.New(fault.Transient, "no validator's node has caught up with the chain at height %d", c.Height).
+			Hint("find the cause with: %s", remedy.Doctor())
 	}
-	if err := t.testify(ctx, c, sources, o.Next); err != nil {
+	if err := t.readSetAndCommits(ctx, c, sources, o.Next); err != nil {
 		return err
 	}
 	c.Tally()
@@ -91,9 +93,9 @@ func (c *Census) Tally() {
 	}
 }
 
-// sourcesFor returns the nodes from which consensus is read, the best first. The subjects' own
-// nodes count only if no other node of the network does, and then after the witnesses. A validator
-// that decides blocks alone needs no peers, and is its own source.
+// sourcesFor returns the nodes from which consensus data is read, the best first. The subjects, which the caller
+// changes, are used only if no other node of the network is synced, and come after the witnesses. A validator that
+// has a quorum by itself needs no peers, and is its own source.
 func (t *Taker) sourcesFor(ctx context.Context, c *Census, subjects []int) []Source {
 	if len(c.Observers()) == 0 {
 		for _, v := range c.Nodes() {
@@ -111,20 +113,20 @@ func (t *Taker) sourcesFor(ctx context.Context, c *Census, subjects []int) []Sou
 	return sources
 }
 
-// testify reads the set and the last commits from the first source that has them all, and
-// has others confirm them. A node that was state-synced a moment ago has only the latest
-// commits; of a young chain no node has more.
-func (t *Taker) testify(ctx context.Context, c *Census, sources []Source, next bool) (err error) {
+// readSetAndCommits reads the validator set and the latest commits from the first source that has them all, and
+// confirms them with other sources. A node that was just state-synced has only the newest commits. On a young
+// chain, no node has a full Window.
+func (t *Taker) readSetAndCommits(ctx context.Context, c *Census, sources []Source, next bool) (err error) {
 	var best Source
 	for _, s := range sources {
 		commits, failed := t.last(ctx, s.Endpoint, s.Height-1, Window)
-		decides := s.Height
+		setHeight := s.Height
 		if next {
-			decides++
+			setHeight++
 		}
 		var set chain.Set
 		if failed == nil {
-			set, failed = t.Adapter.Set(ctx, s.Endpoint, decides)
+			set, failed = t.Adapter.Set(ctx, s.Endpoint, setHeight)
 		}
 		if s.Witness > 0 && fault.Is(failed, fault.Config) {
 			return misconfigured(c.Witnesses[s.Witness-1], failed)
@@ -175,12 +177,13 @@ func (t *Taker) Idle(ctx context.Context, c *Census) bool {
 	return err == nil && p == chain.Idle
 }
 
-// RecordedLead is how many blocks the recorded height may be ahead of a chain whose nodes lag.
+// RecordedLead is how many blocks the height in the status may be ahead of the nodes before a chain reset is
+// suspected.
 const RecordedLead = 10
 
-// sameChain checks that the chain is the one that the status describes. A chain that was
-// reset under its old ID has other keys and stakes.
-func (t *Taker) sameChain(c *Census) error {
+// checkChainHeight returns an error if the chain is far below the height in the ValidatorNetwork's status. The
+// chain may have been reset under its old ID, and then has other keys and stakes.
+func (t *Taker) checkChainHeight(c *Census) error {
 	var height int64
 	for _, v := range c.Nodes() {
 		if v.Node == nil || v.Follower() && v.Node.CatchingUp {
@@ -189,12 +192,13 @@ func (t *Taker) sameChain(c *Census) error {
 		if !v.Node.CatchingUp {
 			height = max(height, v.Node.Height)
 		} else if len(c.Witnesses) == 0 {
-			return nil // its height tells nothing, and others may follow it
+			return nil // the chain may be far ahead of a node that is catching up
 		}
 	}
-	complete := height > 0 && mostRespond(c) // it also needs every witness
+	complete := height > 0 && mostRespond(c) // every witness must respond too
 	for _, w := range c.Witnesses {
-		if complete = complete && w.Node != nil; w.Node != nil {
+		complete = complete && w.Node != nil
+		if w.Node != nil {
 			height = max(height, w.Node.Height)
 		}
 	}
@@ -209,8 +213,8 @@ func (t *Taker) sameChain(c *Census) error {
 	return ResetError(t.Network, height)
 }
 
-// mostRespond reports whether more than two thirds of the queried nodes have responded. A few alone may
-// be the nodes that have lost their peers.
+// mostRespond reports whether more than two thirds of the queried nodes have responded. A smaller group may be
+// behind only because it has lost its peers.
 func mostRespond(c *Census) bool {
 	var responding, failing int
 	for _, v := range c.OfValidators() {
@@ -223,13 +227,12 @@ func mostRespond(c *Census) bool {
 	return responding > 2*failing
 }
 
-// confirm checks that a second node tells the same about the newest canonical
-// commit that both have.
+// confirm checks that a second node reports the same votes for the newest canonical commit that both nodes have.
 func (t *Taker) confirm(ctx context.Context, c *Census, second Source) error {
 	h := min(c.Commits[len(c.Commits)-1].Height, second.Height-1)
 	i := slices.IndexFunc(c.Commits, func(k chain.Commit) bool { return k.Height == h })
 	if i < 0 {
-		return nil // too far behind to testify; Synced allows 2 blocks
+		return nil // too far behind to compare; Synced allows 2 blocks
 	}
 	got, err := t.Adapter.Commits(ctx, second.Endpoint, h, h)
 	if errors.Is(err, chain.ErrPruned) {

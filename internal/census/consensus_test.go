@@ -76,7 +76,7 @@ func TestWitnessesWithoutAllBlocks(t *testing.T) {
 			if c.lowest[0] == 1000 {
 				k, found = taker(a, c.height, c.height)
 			}
-			require.NoError(t, k.consensus(t.Context(), found, Options{}))
+			require.NoError(t, k.readConsensus(t.Context(), found, Options{}))
 			require.Len(t, found.Commits, int(c.n))
 			if c.n > 0 {
 				require.Equal(t, c.from, found.Commits[0].Height)
@@ -85,7 +85,7 @@ func TestWitnessesWithoutAllBlocks(t *testing.T) {
 		})
 	}
 	k, found := taker(histories{}, 10, 10)
-	require.True(t, fault.Is(k.consensus(t.Context(), found, Options{}), fault.Transient), "nobody answers")
+	require.True(t, fault.Is(k.readConsensus(t.Context(), found, Options{}), fault.Transient), "nobody answers")
 }
 
 func TestALoneValidatorIsItsOwnWitness(t *testing.T) {
@@ -93,13 +93,13 @@ func TestALoneValidatorIsItsOwnWitness(t *testing.T) {
 	a := histories{lowest: map[chain.Endpoint]int64{"http://v-0": 1, "http://v-1": 1}}
 	k, found := taker(a, 100)
 	found.Validators[0].Node.Peers = 0
-	require.NoError(t, k.consensus(t.Context(), found, Options{}))
+	require.NoError(t, k.readConsensus(t.Context(), found, Options{}))
 	require.Equal(t, []int{0}, found.Observers())
 
 	k, found = taker(a, 100, 100)
 	found = &Census{Validators: found.Validators[1:]} // it isn't the member
 	found.Validators[0].Node.Peers = 0
-	require.ErrorContains(t, k.consensus(t.Context(), found, Options{}), "no validator's node has caught up")
+	require.ErrorContains(t, k.readConsensus(t.Context(), found, Options{}), "no validator's node has caught up")
 }
 
 func TestAChainThatBeganAnewIsTold(t *testing.T) {
@@ -108,13 +108,13 @@ func TestAChainThatBeganAnewIsTold(t *testing.T) {
 	for _, height := range []int64{0, 40, 50, 51, 12000} {
 		ok := height <= 50
 		k.Network.Status.Height = height
-		err := k.sameChain(found)
+		err := k.checkChainHeight(found)
 		require.Equal(t, ok, err == nil, "%d: %v", height, err)
 		require.True(t, ok || fault.Is(err, fault.Refused))
 	}
-	require.ErrorContains(t, k.sameChain(found), "restarted with the same chain ID")
+	require.ErrorContains(t, k.checkChainHeight(found), "restarted with the same chain ID")
 	found.Validators[1].Node.CatchingUp = true
-	require.NoError(t, k.sameChain(found), "nodes that catch up tell no heights")
+	require.NoError(t, k.checkChainHeight(found), "nodes that catch up tell no heights")
 }
 
 func TestANodeThatLagsBesideNodesThatAreDownShowsNoReset(t *testing.T) {
@@ -123,7 +123,7 @@ func TestANodeThatLagsBesideNodesThatAreDownShowsNoReset(t *testing.T) {
 	k.Network.Status.Height = 100
 	down := &found.Validators[1]
 	down.Node, down.NodeErr, down.Pod = nil, errors.New("connection refused"), &corev1.Pod{}
-	require.Equal(t, fault.Transient, fault.CodeOf(k.sameChain(found)))
+	require.Equal(t, fault.Transient, fault.CodeOf(k.checkChainHeight(found)))
 }
 
 func TestARotatedKeyIsItsValidators(t *testing.T) {
@@ -144,7 +144,7 @@ func TestARotatedKeyIsItsValidators(t *testing.T) {
 			for _, a := range c.others {
 				found.Others = append(found.Others, chain.Member{Address: a, Power: 7})
 			}
-			found.rotated(&found.Validators[0])
+			found.adoptRotatedKey(&found.Validators[0])
 			require.Equal(t, c.want != "A", found.Validators[0].Retired == "A")
 			require.Equal(t, c.want, found.Validators[0].Identity.Address)
 			for _, m := range found.Others {

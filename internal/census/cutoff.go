@@ -14,10 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file finds the working validators that cannot reach a quorum, and the peers that are the cause. A node whose
-// consensus has failed keeps its connections and relays no votes, so the number of peers does not show it.
+// This file finds the working validators that cannot reach a quorum, and the peers that are the cause. A node
+// whose consensus has failed keeps its connections and relays no votes, so the number of peers does not show it. A
+// follower is a managed node without a stake, such as a sentry.
 
-// executionTime is how old a follower's last block must be until its missing execution counts as a failure.
+// executionTime is how long a node may take to execute a stored block before it counts as failed.
 const executionTime = 10 * time.Second
 
 // failedFollower is a follower that relays no votes.
@@ -27,18 +28,20 @@ type failedFollower struct {
 	detail string
 }
 
-// cutOff is the validators whose peers have failed.
+// cutOff describes the validators whose peers have failed, and those peers.
 type cutOff struct {
-	validators finding
+	validators affectedNodes
 	followers  []failedFollower
 	unmanaged  []chain.PeerState
-	// presumed is true if the followers are down, so that no connection shows them to be the validators' peers.
+	// presumed is true if the followers are only assumed to be the validators' peers. They are down, so no
+	// connection confirms it.
 	presumed bool
 }
 
 func (c cutOff) explained() bool { return len(c.followers)+len(c.unmanaged) > 0 }
 
-// DiagnoseCutOff names the failed peers that keep validators from a chain that continues. It returns nil if there are none.
+// DiagnoseCutOff identifies the failed peers that disconnect validators from a running chain. It returns nil if
+// there are none.
 func (t *Taker) DiagnoseCutOff(ctx context.Context) (*Diagnosis, error) {
 	s, err := t.survey(ctx)
 	if err != nil {
@@ -53,10 +56,11 @@ func (t *Taker) DiagnoseCutOff(ctx context.Context) (*Diagnosis, error) {
 	return d, nil
 }
 
-// addPeers blames the validators' peers for a halt that the validators' own nodes do not explain.
+// addPeers attributes a halt to the validators' peers if the validators' own nodes do not explain it.
 func (t *Taker) addPeers(ctx context.Context, d *Diagnosis, s *survey) {
 	failed := s.failedFollowers()
-	if d.FailedFollowers = namesOf(failed); len(d.blamed.names) > 0 && d.Cause != CauseNoPeers {
+	d.FailedFollowers = namesOf(failed)
+	if len(d.blamed.names) > 0 && d.Cause != CauseNoPeers {
 		return
 	}
 	if cut := t.findCutOff(ctx, s); cut.explained() && !s.quorum(s.workingPower()-cut.validators.power) {
@@ -71,7 +75,8 @@ func (s *survey) quorum(power int64) bool { return quorum.Power{Total: s.total, 
 // relays reports whether a node responds and takes part in consensus.
 func (r nodeReport) relays() bool {
 	cause, _ := r.symptom()
-	return r.node != nil && (cause == "" || cause == CauseBinaryFails && time.Since(r.node.BlockTime) < executionTime)
+	return r.node != nil &&
+		(cause == "" || cause == CauseBinaryFails && time.Since(r.node.BlockTime) < executionTime)
 }
 
 func (s *survey) workingPower() (power int64) {
@@ -118,8 +123,8 @@ func (t *Taker) findCutOff(ctx context.Context, s *survey) cutOff {
 	return s.cutOff(m, t.stuckPeers(ctx, m, heights))
 }
 
-// stuckPeers returns, by ID, the unmanaged peers that still work on a block which a connected node already has.
-// heights are those of the nodes to query.
+// stuckPeers returns, by node ID, the unmanaged peers that are still in consensus on a block which a connected
+// node has already committed. heights has the nodes to query, with their heights.
 func (t *Taker) stuckPeers(ctx context.Context, m mesh.Mesh, heights map[int]int64) map[string]chain.PeerState {
 	inspector, inspects := t.Adapter.(chain.PeerInspector)
 	if !inspects {
@@ -127,7 +132,7 @@ func (t *Taker) stuckPeers(ctx context.Context, m mesh.Mesh, heights map[int]int
 	}
 	managed := m.Identified()
 	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(heights)), func(o int) bool { return len(managed[o].Peers) == len(m[o].Peers) })
-	states, _ := askEach(ordinals, func(o int) ([]chain.PeerState, error) { // without a response, the peers count as working
+	states, _ := queryByOrdinal(ordinals, func(o int) ([]chain.PeerState, error) { // without a response, the peers count as working
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
 		defer cancel()
 		return inspector.PeerStates(ctx, t.endpoint(o))
@@ -162,7 +167,7 @@ func (s *survey) groups(m mesh.Mesh, stuck map[string]chain.PeerState) []mesh.Gr
 	return working.Groups(mesh.OutsideConnected, failed...)
 }
 
-func (s *survey) validatorsAmong(nodes []int) (f finding) {
+func (s *survey) validatorsAmong(nodes []int) (f affectedNodes) {
 	for _, r := range s.reports {
 		if r.power > 0 && slices.Contains(nodes, r.ordinal) {
 			f.names, f.power = append(f.names, r.name), f.power+r.power

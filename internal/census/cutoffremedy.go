@@ -15,7 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the message and the remedy for validators whose peers have failed.
+// This file builds the message and the advice for validators whose peers have failed. A follower is a managed node
+// without a stake, such as a sentry.
 
 func (d *Diagnosis) explainCutOff(n *v1alpha1.ValidatorNetwork, s *survey, cut cutOff) {
 	var causes []string
@@ -25,18 +26,21 @@ func (d *Diagnosis) explainCutOff(n *v1alpha1.ValidatorNetwork, s *survey, cut c
 	d.MayPass = needsOthers && (len(cut.unmanaged) > 0 || cut.validators.power < working)
 	if len(cut.unmanaged) > 0 {
 		causes = append(causes, describeUnmanaged(cut.unmanaged))
-		if d.Remedy, d.Command = unmanagedRemedy(n, cut.unmanaged); needsOthers {
+		d.Remedy, d.Command = unmanagedRemedy(n, cut.unmanaged)
+		if needsOthers {
 			d.Remedy = remedy.New("if other operators run those peers, wait for them or add working peers; otherwise %s", d.Remedy)
 		}
 	}
 	if len(cut.followers) > 0 {
 		causes = slices.Insert(causes, 0, describeFollowers(cut.followers))
 		d.MayPass = d.MayPass || cut.followers[0].cause == CauseStarting
-		if d.Remedy, d.Command = followerRemedy(n, s.units.Order, cut.followers); cut.presumed {
+		d.Remedy, d.Command = followerRemedy(n, s.units.Order, cut.followers)
+		if cut.presumed {
 			d.Remedy = remedy.New("if the validators do not connect through those followers, %s; otherwise %s", checkPeers, d.Remedy)
 		}
 	}
-	d.Message = fmt.Sprintf("no working peer connects %s (power %d of %d) to a quorum: %s", listNames(d.blamed.names), d.blamed.power, d.Total, strings.Join(causes, "; "))
+	d.Message = fmt.Sprintf("no working peer connects %s (power %d of %d) to a quorum: %s",
+		listNames(d.blamed.names), d.blamed.power, d.Total, strings.Join(causes, "; "))
 }
 
 func namesOf(followers []failedFollower) (names []string) {
@@ -70,7 +74,8 @@ func describeFollowers(followers []failedFollower) string {
 	return fault.Several(all)
 }
 
-// describeUnmanaged bounds and quotes each moniker, because the peer chooses it.
+// describeUnmanaged lists the stuck peers. It truncates and quotes each moniker, because the peer controls that
+// text.
 func describeUnmanaged(peers []chain.PeerState) string {
 	var all []string
 	for _, p := range peers {
@@ -94,9 +99,11 @@ func unmanagedRemedy(n *v1alpha1.ValidatorNetwork, peers []chain.PeerState) (rem
 	// A peer without a halt height executes that block with the previous binary, and rejects the next block.
 	height := lastUpgrade(n).Height
 	if height > 0 && slices.ContainsFunc(peers, func(p chain.PeerState) bool { return p.Deciding == height || p.Deciding == height+1 }) {
-		return remedy.New("give those peers the new binary, or add them as followers with %s; then finish the upgrade", remedy.Adopt()), remedy.Upgrade()
+		return remedy.New("give those peers the new binary, or add them as followers with %s; then finish the upgrade",
+			remedy.Adopt()), remedy.Upgrade()
 	}
-	return remedy.New("read the logs of those peers, and %s or give them the validators' binary", remedy.FixNode.As("repair them")), remedy.Command{}
+	return remedy.New("read the logs of those peers, and %s or give them the validators' binary",
+		remedy.FixNode.As("repair them")), remedy.Command{}
 }
 
 // followerRemedy returns the remedy for the first follower, and for the others with the same cause.
@@ -112,7 +119,8 @@ func followerRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, followers 
 	}[first.cause], "read the log, and correct the pod template or the data of ") + names
 	switch {
 	case first.cause == CauseStarting:
-		return remedy.New("wait for %s to start, and follow the log with %s", names, remedy.Kubectl("logs -f %s", first.pod.Name).InCluster(order.Cluster(first.ordinal))), remedy.Command{}
+		return remedy.New("wait for %s to start, and follow the log with %s",
+			names, remedy.Kubectl("logs -f %s", first.pod.Name).InCluster(order.Cluster(first.ordinal))), remedy.Command{}
 	case first.cause == CauseTooLittlePower:
 		return remedy.New("start %s, or %s", names, remedy.FixNode.As("fix what keeps the pod from starting")), remedy.Command{}
 	case !order.Editable(first.ordinal):
@@ -127,11 +135,12 @@ func followerRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, followers 
 	return remedy.New("%s, then run", fix), remedy.Roll(alike...)
 }
 
-// awaits reports whether another run of an upgrade would give the follower its image.
+// awaits reports whether running the upgrade again would deploy the new image to the follower.
 func (f failedFollower) awaits(u v1alpha1.UpgradeStatus) bool {
 	image := workload.NodeContainer(f.pod).Image
 	halted := f.cause == CauseMissedUpgrade || f.cause == CauseHaltHeight
-	return halted && u.Image != "" && image != u.Image &&
+	lacksImage := u.Image != "" && image != u.Image
+	return halted && lacksImage &&
 		(slices.Contains(u.PreviousImages, image) || !u.Applied && workload.Repository(image) == workload.Repository(u.Image))
 }
 

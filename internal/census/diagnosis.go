@@ -40,7 +40,8 @@ const (
 	CauseUnknown         Cause = "Unknown"
 )
 
-// causeKeyless takes a validator's power away, but is blamed last: the repair of the others lets its handover continue.
+// causeKeyless is a validator whose key an unfinished handover has removed. It is reported last, because the
+// handover can continue once the other validators are repaired.
 const causeKeyless Cause = "Keyless"
 
 // Diagnosis explains a halt.
@@ -48,7 +49,7 @@ type Diagnosis struct {
 	Cause Cause
 	// Message names the cause and the validators that it affects.
 	Message string
-	// Remedy is what a user must do. Command, unless it is empty, completes the remedy.
+	// Remedy is what a user must do. Command is an optional command to run as part of it.
 	Remedy  remedy.Advice
 	Command remedy.Command
 	// Groups are the nodes with equal state, the most voting power first.
@@ -56,15 +57,17 @@ type Diagnosis struct {
 	Total  int64 // voting power of the consensus set
 	// Stuck are the pods whose nodes cannot leave the current round; see chain.Inspection.
 	Stuck []types.UID `json:"-"`
-	// FailedFollowers are the followers that relay no votes. On a halted chain they may still have the last block.
+	// FailedFollowers are the nodes without a stake, such as sentries, that relay no votes. On a halted chain they
+	// may still have the last block.
 	FailedFollowers []string `json:"-"`
-	// MayPass is true if the validators lack peers that are starting, or that other operators may still repair.
+	// MayPass is true if the halt may end without action here: the validators lack peers that are starting, or
+	// that other operators may repair.
 	MayPass bool `json:"-"`
 
-	blamed finding // the validators in Message
+	blamed affectedNodes // the validators in Message
 }
 
-// Next is the remedy with its command.
+// Next returns Remedy followed by Command.
 func (d *Diagnosis) Next() remedy.Advice { return Fix{d.Remedy, d.Command}.Next() }
 
 // Group is the validators whose nodes report the same state.
@@ -79,7 +82,7 @@ type NodeState struct {
 	Height  int64
 	Round   int
 	AppHash string // empty if the node does not report its own
-	Version string // of the application and its image
+	Version string // of the application, with the image
 }
 
 // Describe returns a group in one line.
@@ -120,8 +123,8 @@ func missedUpgrade(log string) string {
 	return nodelog.Last(log, nodelog.UpgradeNeeded, nodelog.BinaryTooOld).Upgrade
 }
 
-// problem returns why a node cannot vote for the next block; no cause if it seems able to.
-// responding is how many nodes of validators respond.
+// problem returns why a node cannot vote for the next block. The cause is empty if no problem is visible.
+// responding is the number of validator nodes that respond to RPC requests.
 func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 	if cause, detail := r.symptom(); cause != "" {
 		return cause, detail
@@ -151,7 +154,7 @@ func (r nodeReport) problem(responding int) (cause Cause, detail string) {
 	return "", ""
 }
 
-// symptom returns the cause that a node's state or log shows; no cause if they show none.
+// symptom returns the cause that a node's state or log shows; empty if there is none.
 func (r nodeReport) symptom() (cause Cause, detail string) {
 	upgrade := missedUpgrade(r.log)
 	switch {
@@ -173,36 +176,50 @@ func (r nodeReport) symptom() (cause Cause, detail string) {
 	return "", ""
 }
 
-// finding is the validators that share a problem.
-type finding struct {
+// affectedNodes lists the validators that share a problem.
+type affectedNodes struct {
 	names  []string
 	power  int64
-	detail string // of the first one that has any
+	detail string // from the first validator that has a detail
 }
 
-// diagnose groups the nodes, and blames the problem that takes away the most voting power.
+// diagnose groups the nodes by state, and selects as the cause the problem that affects the most voting power.
 func diagnose(reports []nodeReport, total int64) *Diagnosis {
 	d := &Diagnosis{Total: total, Groups: groupByState(reports)}
 	responding := countResponding(reports)
-	findings, ours, able := map[Cause]finding{}, int64(0), quorum.Power{Total: total, Live: total}
+	findings := map[Cause]affectedNodes{}
+	able := quorum.Power{Total: total, Live: total} // Live is the power without a known problem
+	var ours int64                                  // the power of this network's validators
 	for _, r := range reports {
 		ours += r.power
 		cause, detail := r.problem(responding)
 		if f := findings[cause]; cause != "" && r.power > 0 {
-			findings[cause] = finding{append(f.names, r.name), f.power + r.power, cmp.Or(f.detail, detail)}
+			findings[cause] = affectedNodes{append(f.names, r.name), f.power + r.power, cmp.Or(f.detail, detail)}
 			able.Live -= r.power
 		}
 	}
 	starting := findings[CauseStarting]
 	able.Live += starting.power // these nodes need no remedy
-	causes := []Cause{CauseMissedUpgrade, CauseHaltHeight, CauseAppHash, CauseDoubleSignCheck, CauseKeyMismatch, CauseBinaryFails, CauseTooLittlePower, CauseNoPeers, CauseStuckRound}
-	// A restart ends the last two, and is no remedy while the other problems alone prevent a quorum.
+	causes := []Cause{
+		CauseMissedUpgrade,
+		CauseHaltHeight,
+		CauseAppHash,
+		CauseDoubleSignCheck,
+		CauseKeyMismatch,
+		CauseBinaryFails,
+		CauseTooLittlePower,
+		CauseNoPeers,
+		CauseStuckRound,
+	}
+	// A restart fixes the last two causes. Ignore them if the other problems would still prevent a quorum.
 	if restarted := (quorum.Power{Total: total, Live: able.Live + findings[CauseNoPeers].power + findings[CauseStuckRound].power}); !restarted.OK() {
 		causes = causes[:len(causes)-2]
 	}
 	worst := slices.MaxFunc(causes, func(a, b Cause) int { return cmp.Compare(findings[a].power, findings[b].power) })
-	// No restart repairs a diverged node, and the other nodes may have no peer but that one.
-	divergedRelay := findings[CauseAppHash].power > 0 && (worst == CauseNoPeers || able.OK() && starting.power == 0 && ours == total)
+	// A restart cannot repair a node with a wrong app hash, and that node may be the only peer of the others.
+	divergedRelay := findings[CauseAppHash].power > 0 &&
+		(worst == CauseNoPeers ||
+			able.OK() && starting.power == 0 && ours == total)
 	if divergedRelay {
 		worst = CauseAppHash
 	}
@@ -236,10 +253,11 @@ func groupByState(reports []nodeReport) (groups []Group) {
 	return groups
 }
 
-// blame explains the halt with one finding.
-func (d *Diagnosis) blame(cause Cause, findings map[Cause]finding, reports []nodeReport) {
+// blame sets the cause of the halt, and adds the advice that is specific to that cause.
+func (d *Diagnosis) blame(cause Cause, findings map[Cause]affectedNodes, reports []nodeReport) {
 	f := findings[cause]
-	switch d.explain(cause, f); cause {
+	d.explain(cause, f)
+	switch cause {
 	case CauseAppHash:
 		d.adviseCopy(reports, f.names)
 	case CauseBinaryFails:
@@ -258,11 +276,11 @@ func countResponding(reports []nodeReport) (count int) {
 	return count
 }
 
-// explainMinority is the diagnosis of working validators that need those of other operators for a quorum.
+// explainMinority handles a network whose validators work, but need external validators for a quorum.
 func (d *Diagnosis) explainMinority(reports []nodeReport, ours int64) {
 	const contact = "contact the operators of the other validators"
 	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.power > 0 && r.node != nil && r.node.Peers == 0 }); i >= 0 {
-		d.explain(CauseNoPeers, finding{names: []string{reports[i].name}, power: reports[i].power})
+		d.explain(CauseNoPeers, affectedNodes{names: []string{reports[i].name}, power: reports[i].power})
 		d.Remedy, d.Command, d.MayPass = remedy.Text(checkPeers+", or "+contact), remedy.Command{}, true
 		return
 	}
@@ -272,9 +290,10 @@ func (d *Diagnosis) explainMinority(reports []nodeReport, ours int64) {
 
 const checkPeers = "check the sentries (if any), the NetworkPolicies and the peer settings"
 
-func (d *Diagnosis) explain(cause Cause, f finding) {
+func (d *Diagnosis) explain(cause Cause, f affectedNodes) {
 	what, detail := "", fault.Clip(f.detail, 500)
-	switch d.Cause, d.blamed = cause, f; cause {
+	d.Cause, d.blamed = cause, f
+	switch cause {
 	case CauseMissedUpgrade:
 		what, detail = fmt.Sprintf("the binary for upgrade %q is missing", detail), ""
 		d.Remedy, d.Command = remedy.Text("deploy the upgrade's image"), remedy.UpgradeTo("IMAGE")
@@ -300,7 +319,8 @@ func (d *Diagnosis) explain(cause Cause, f finding) {
 		d.Remedy, d.Command = remedy.Text("expand the volumes or free space on them, then restart the nodes"), remedy.Recover()
 	case CauseTooLittlePower:
 		what = "too little voting power is online, because no node is running"
-		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods", remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
+		d.Remedy, d.Command = remedy.New("%s, and bring back the missing pods",
+			remedy.FixNode.As("fix the pods that cannot start")), remedy.Recover()
 	case causeKeyless:
 		d.Cause, what = CauseTooLittlePower, "too little voting power is online, because a handover has removed the key"
 		d.Remedy = remedy.Text("the handover cannot continue without blocks: make sure that no other process has the key, then start one signer with the key and the node's priv_validator_state.json")

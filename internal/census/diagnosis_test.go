@@ -91,7 +91,7 @@ func TestWithoutANextBlockTheWeakerAppHashHasDiverged(t *testing.T) {
 	t.Parallel()
 	a, b := chain.Inspection{Height: 50, AppHash: "AA"}, chain.Inspection{Height: 50, AppHash: "BB"}
 	inspected := map[int]chain.Inspection{0: a, 1: b, 2: {Height: 49, AppHash: "CC"}}
-	require.Equal(t, "AA", rivalAppHash(a, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
-	require.Equal(t, "AA", rivalAppHash(b, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
-	require.Equal(t, "BB", rivalAppHash(a, inspected, map[int]int64{0: 1, 1: 1}), "a tie")
+	require.Equal(t, "AA", competingAppHash(a, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
+	require.Equal(t, "AA", competingAppHash(b, inspected, map[int]int64{0: 2, 1: 1, 2: 9}))
+	require.Equal(t, "BB", competingAppHash(a, inspected, map[int]int64{0: 1, 1: 1}), "a tie")
 }

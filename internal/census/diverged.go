@@ -23,8 +23,8 @@ func ExitedDiverged(pod *corev1.Pod) bool {
 	return exit != nil && nodelog.WrongAppHash(exit.Message)
 }
 
-// CompareAppHashes sets the Divergence of a census' validators. A node that follows the chain has
-// its app hash, so only the nodes that are behind, or those of a halted chain, are queried.
+// CompareAppHashes sets Validator.Divergence for each node whose app hash differs from the chain's. A node that
+// keeps up with the chain has the right hash, so only lagging nodes and the nodes of a halted chain are queried.
 func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
 	nodes, power := map[int]chain.Node{}, map[int]int64{}
 	var suspects []int
@@ -32,7 +32,8 @@ func (t *Taker) CompareAppHashes(ctx context.Context, c *Census) {
 		if v.Node == nil {
 			continue
 		}
-		if nodes[v.Ordinal] = *v.Node; !roster.IsFurther(v.Ordinal) { // power counts once
+		nodes[v.Ordinal] = *v.Node
+		if !roster.IsFurther(v.Ordinal) { // power counts once
 			power[v.Ordinal] = v.Power()
 		}
 		if v.Node.Height > 0 && (c.Halted() || c.Height-v.Node.Height > maxLag) {
@@ -55,7 +56,7 @@ func (t *Taker) inspect(ctx context.Context, ordinals []int) map[int]chain.Inspe
 	if !ok {
 		return nil
 	}
-	found, _ := askEach(ordinals, func(o int) (chain.Inspection, error) {
+	found, _ := queryByOrdinal(ordinals, func(o int) (chain.Inspection, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		return inspector.Inspect(ctx, t.endpoint(o))
@@ -83,11 +84,13 @@ func (t *Taker) references(nodes map[int]chain.Node, witnesses []Witness) (all [
 	return all
 }
 
-// divergences describes the inspected nodes whose app hash differs from the next block's header or,
-// without such a block, from that of more voting power.
-func (t *Taker) divergences(ctx context.Context, references []reference, inspected map[int]chain.Inspection, power map[int]int64) map[int]string {
+// divergences describes, by ordinal, the inspected nodes with a wrong app hash. The right hash is the one in the
+// next block's header. If that block does not exist, it is the hash with the most voting power.
+func (t *Taker) divergences(
+	ctx context.Context, references []reference, inspected map[int]chain.Inspection, power map[int]int64,
+) map[int]string {
 	inspector, _ := t.Adapter.(chain.Inspector) // only an Inspector has inspected nodes
-	found, _ := askEach(slices.Sorted(maps.Keys(inspected)), func(o int) (string, error) {
+	found, _ := queryByOrdinal(slices.Sorted(maps.Keys(inspected)), func(o int) (string, error) {
 		in := inspected[o]
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
@@ -99,14 +102,14 @@ func (t *Taker) divergences(ctx context.Context, references []reference, inspect
 				return describeDivergence(in, agreed, "the chain has"), nil
 			}
 		}
-		return describeDivergence(in, rivalAppHash(in, inspected, power), "other nodes have"), nil
+		return describeDivergence(in, competingAppHash(in, inspected, power), "other nodes have"), nil
 	})
 	return found
 }
 
-// rivalAppHash returns another app hash for the same height that has at least as much voting power
-// as a node's own; the node's own if there is none. In a tie every side has a rival.
-func rivalAppHash(own chain.Inspection, inspected map[int]chain.Inspection, power map[int]int64) string {
+// competingAppHash returns a different app hash for the same height that has at least as much voting power as the
+// node's own. It returns the node's own hash if there is none. In a tie, all sides count as diverged.
+func competingAppHash(own chain.Inspection, inspected map[int]chain.Inspection, power map[int]int64) string {
 	support := map[string]int64{}
 	for o, in := range inspected {
 		if in.Height == own.Height {

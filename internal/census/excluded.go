@@ -6,8 +6,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// markExcluded finds the bonded validators that will not enter the consensus set, so that no run
-// waits for them. Without an answer a validator still counts as entering, which only delays changes.
+// markExcluded marks the bonded validators that will not enter the consensus set, so that no operation waits for
+// them. If the query fails, the validator still counts as entering, which only delays changes.
 func (t *Taker) markExcluded(ctx context.Context, c *Census) {
 	capped, ok := t.Adapter.(chain.Capped)
 	if !ok {
@@ -15,11 +15,13 @@ func (t *Taker) markExcluded(ctx context.Context, c *Census) {
 	}
 	var outside []int
 	for _, v := range c.Validators {
-		if r := v.Record; v.Member == nil && r.Status == chain.Bonded && !r.Foreign && !r.Stakeless {
+		r := v.Record
+		if v.Member == nil &&
+			r.Status == chain.Bonded && !r.Foreign && !r.Stakeless {
 			outside = append(outside, v.Ordinal)
 		}
 	}
-	answers, _ := askEach(outside, func(o int) (bool, error) {
+	answers, _ := queryByOrdinal(outside, func(o int) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		return capped.Excluded(ctx, c.Get(o).Identity)

@@ -27,7 +27,7 @@ func TestABondedValidatorOutsideTheConsensusSetIsExplained(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]chain.Status{"excluded": chain.Waiting, "entering": chain.Bonded, "unknown": chain.Bonded} {
 		c := &Census{Validators: []Validator{{Identity: chain.Identity{Address: address}}}}
-		require.NoError(t, (&Taker{Adapter: fakeCapped{}}).records(t.Context(), c))
+		require.NoError(t, (&Taker{Adapter: fakeCapped{}}).readRecords(t.Context(), c))
 		require.Equal(t, want, c.Get(0).Record.Status, address)
 		if want == chain.Waiting {
 			require.Contains(t, c.Health(*c.Get(0)).Message, "fewer places")

@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Finding is the verdict on a node or on the chain, with its remedy. status, doctor, the board and reconcile
-// render findings, and choose no advice of their own.
+// Finding is the health of a node or of the chain, with advice for the user. The status and doctor commands, the
+// board and reconcile all display findings, so they give the same advice.
 type Finding struct {
 	// Node is the node's name; empty for the chain.
 	Node string
@@ -26,19 +26,20 @@ type Finding struct {
 // Fix is what a user can do about a finding. The zero value means that nothing is to be done.
 type Fix struct {
 	Remedy remedy.Advice
-	// Command completes the remedy, and may be empty.
+	// Command is an optional command to run as part of Remedy.
 	Command remedy.Command
 }
 
-// Next returns the remedy with its command.
+// Next returns Remedy followed by Command.
 func (f Fix) Next() remedy.Advice { return remedy.Join(": ", f.Remedy, f.Command.Advice()) }
 
-// NeedsAttention reports whether a validator has stopped signing for a reason of its own.
+// NeedsAttention reports whether a validator has stopped signing for a reason other than a chain halt.
 func (v Verdict) NeedsAttention() bool {
-	return v.State == Down && v.Reason != ReasonHalted || v.Reason == ReasonJailed || v.Reason == ReasonTombstoned
+	return v.State == Down && v.Reason != ReasonHalted ||
+		v.Reason == ReasonJailed || v.Reason == ReasonTombstoned
 }
 
-// ruleIndex returns the place of a reason in Rules; its length for a reason without a rule.
+// ruleIndex returns the index of a reason in Rules, or len(Rules) if it has no rule.
 func ruleIndex(reason Reason) int {
 	if i := slices.IndexFunc(Rules, func(r Rule) bool { return r.Reason == reason }); i >= 0 {
 		return i
@@ -46,23 +47,23 @@ func ruleIndex(reason Reason) int {
 	return len(Rules)
 }
 
-// Foremost returns the finding that explains most. There must be one.
+// Foremost returns the finding whose reason comes first in Rules. The list must not be empty.
 func Foremost(all []Finding) Finding {
 	return slices.MinFunc(all, func(a, b Finding) int { return ruleIndex(a.Reason) - ruleIndex(b.Reason) })
 }
 
-// Subject is the node of a finding.
+// Subject is the node that a finding is about.
 type Subject struct {
 	Network *v1alpha1.ValidatorNetwork
 	Order   roster.Order
 	Ordinal int
 	Pod     *corev1.Pod // may be nil
-	Halted  bool        // the chain
+	Halted  bool        // whether the chain is halted
 
 	entry v1alpha1.RosterEntry // only for ReasonKeyMismatch
 }
 
-// Finding adds the remedy to a verdict.
+// Finding combines a health verdict with the advice for its reason.
 func (s Subject) Finding(v Verdict) Finding {
 	f := Finding{Node: s.name(), Verdict: v}
 	if i := ruleIndex(v.Reason); i < len(Rules) {
@@ -71,15 +72,15 @@ func (s Subject) Finding(v Verdict) Finding {
 	return f
 }
 
-// PodFinding is the finding for a node that does not work, as far as its pod shows. It needs no census.
+// PodFinding returns the finding for a failing node, based only on its pod.
 func (s Subject) PodFinding(now time.Time) Finding {
 	reason, message := PodProblem(s.Pod, now)
 	return s.Finding(Verdict{Down, cmp.Or(reason, ReasonSilent), cmp.Or(message, podIsReady)})
 }
 
-// StakeFinding is the finding for a validator outside the consensus set. It needs no census.
+// StakeFinding returns the finding for a validator outside the consensus set, based only on its staking status.
 func (s Subject) StakeFinding(status chain.Status) Finding {
-	reason, message := standing(Validator{Record: chain.Record{Status: status}})
+	reason, message := whyInactive(Validator{Record: chain.Record{Status: status}})
 	return s.Finding(Verdict{Inactive, reason, message})
 }
 
@@ -102,12 +103,13 @@ func (c *Census) Subject(n *v1alpha1.ValidatorNetwork, v Validator) Subject {
 	return Subject{Network: n, Order: c.Units.Order, Ordinal: v.Ordinal, Pod: v.Pod, Halted: c.Halted()}
 }
 
-// Finding is the finding for one node.
+// Finding returns the health of one node, with advice.
 func (c *Census) Finding(n *v1alpha1.ValidatorNetwork, v Validator) Finding {
 	return c.Subject(n, v).Finding(c.Health(v))
 }
 
-// Findings returns the finding for each validator, by ordinal. Of several nodes, the one that serves the signer counts.
+// Findings returns the finding for each validator, by ordinal. If several nodes share the validator's remote
+// signer, a working node is preferred.
 func (c *Census) Findings(n *v1alpha1.ValidatorNetwork) map[int]Finding {
 	all := make(map[int]Finding, len(c.Validators))
 	for _, v := range c.Validators {
@@ -116,7 +118,8 @@ func (c *Census) Findings(n *v1alpha1.ValidatorNetwork) map[int]Finding {
 	return all
 }
 
-// ChainFinding is the finding for the chain. Diagnose finds the cause of a halt, with further requests.
+// ChainFinding returns the health of the chain, with advice. It does not determine the cause of a halt; Diagnose
+// does.
 func (c *Census) ChainFinding(n *v1alpha1.ValidatorNetwork) Finding {
 	if f, halted := UpgradeFinding(n, c.Height); halted {
 		return f
@@ -130,8 +133,8 @@ func (c *Census) ChainFinding(n *v1alpha1.ValidatorNetwork) Finding {
 
 var diagnoseHalt = Fix{remedy.Text("find the cause, and the command that restarts the chain"), remedy.Doctor()}
 
-// UpgradeFinding is the finding for a chain that is at the height of a started upgrade. Its last commits still look
-// healthy, and the halt may be too short for Halted.
+// UpgradeFinding returns the finding for a chain that is at the height of a started upgrade. It needs its own
+// check, because the last commits still look healthy, and Halted may not detect so short a halt.
 func UpgradeFinding(n *v1alpha1.ValidatorNetwork, height int64) (_ Finding, halted bool) {
 	if len(n.Status.Upgrades) == 0 {
 		return Finding{}, false

@@ -11,7 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// followerTimeout is short, so that an overloaded RPC node does not age the facts about the validators.
+// followerTimeout is the request timeout for a follower: a managed node without a stake, such as a sentry or an
+// RPC node. It is short, so that an overloaded follower does not delay the data on the validators.
 const followerTimeout = 2 * time.Second
 
 func timeoutOf(ordinal int) time.Duration {
@@ -21,14 +22,14 @@ func timeoutOf(ordinal int) time.Duration {
 	return nodeTimeout
 }
 
-// The reasons of a follower's state, besides those of its pod and its node.
+// The health reasons that apply only to followers.
 const (
 	ReasonFollowing  Reason = "Following"
 	ReasonOtherChain Reason = "OtherChain"
 	ReasonHasStake   Reason = "HasStake"
 )
 
-// Follower reports whether a node is a follower. It then has no identity, member or record.
+// Follower reports whether a node is a follower. Its Identity, Member and Record are then empty.
 func (v Validator) Follower() bool { return roster.IsFollower(v.Ordinal) }
 
 // Followers returns the nodes of spec.workload.followers.
@@ -36,12 +37,13 @@ func (c *Census) Followers() []Validator {
 	return slices.DeleteFunc(slices.Clone(c.Further), func(v Validator) bool { return !v.Follower() })
 }
 
-// OfValidators is Nodes without the followers.
+// OfValidators returns all nodes except the followers.
 func (c *Census) OfValidators() []Validator {
 	return slices.Concat(c.Validators, slices.DeleteFunc(slices.Clone(c.Further), Validator.Follower))
 }
 
-// Misfit returns why a node that the spec lists as a follower is none; no reason otherwise.
+// Misfit returns why a node is wrongly listed as a follower: it serves another chain, or runs a validator's key.
+// The reason is empty otherwise.
 func (c *Census) Misfit(v Validator) (Reason, string) {
 	switch {
 	case !v.Follower():
@@ -55,7 +57,7 @@ func (c *Census) Misfit(v Validator) (Reason, string) {
 	return "", ""
 }
 
-// followerHealth is Down for a follower that lacks the chain's latest blocks.
+// followerHealth returns the health of a follower. A follower that lacks the chain's latest blocks is Down.
 func (c *Census) followerHealth(v Validator) Verdict {
 	unit := c.Units.Each[v.Ordinal]
 	synced, _ := c.Synced(&v)

@@ -8,6 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 	"github.com/rollcall-dev/rollcall/internal/chain/quorum"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
@@ -16,16 +17,16 @@ type Progress int
 
 // The kinds of progress.
 const (
-	// Producing: the last block is recent, or the nodes are in the pause between two blocks.
+	// Producing means that the last block is recent, or that the nodes are in the pause between two blocks.
 	Producing Progress = iota
-	// AwaitingTx: the chain produces blocks only for transactions, and has none.
+	// AwaitingTx means that the chain creates no empty blocks, and is waiting for a transaction.
 	AwaitingTx
-	// Stopped: the chain is halted.
+	// Stopped means that the chain is halted.
 	Stopped
 )
 
 const (
-	// haltSources is how many nodes must confirm a halt, where there are as many.
+	// haltSources is the maximum number of nodes that are queried to confirm a halt.
 	haltSources = 3
 	// The bounds of the pause before a suspected halt is checked again.
 	minRecheck, maxRecheck = 500 * time.Millisecond, 2 * time.Second
@@ -37,18 +38,20 @@ const (
 // detected, and neither is a halt of a chain that reports no block times.
 func (c *Census) Halted() bool { return c.Progress == Stopped }
 
-// Stuck reports whether a validator's node has stopped following a chain that witnesses show to
-// have continued: the node does not report that it is catching up, and its last block is older than
-// the chain's by more than the halt threshold.
+// Stuck reports whether a validator's node has stopped while the witnesses (spec.chain.witnesses) show that the
+// chain continues. Such a node does not report that it is catching up, and its last block is older than the
+// chain's by more than the halt threshold.
 func (c *Census) Stuck(v Validator) bool {
 	n := v.Node
-	return n != nil && !n.CatchingUp && n.Height > 0 && c.Height-n.Height > maxLag && c.Witnessed() &&
+	behind := n != nil && !n.CatchingUp &&
+		n.Height > 0 && c.Height-n.Height > maxLag
+	return behind && c.Witnessed() &&
 		c.BlockTime.Sub(n.BlockTime) > halt.Confirmed.After(chain.MedianInterval(c.Commits), true)
 }
 
-// haltDoubt qualifies a halt that only this network's nodes report, if the other validators could
-// continue without them.
-func (c *Census) haltDoubt() string {
+// haltCaveat returns a suffix for the message of a halt that only this network's nodes report. It is empty unless
+// the external validators could continue without those nodes.
+func (c *Census) haltCaveat() string {
 	independent := func(w Witness) bool { return !w.follower && c.Follows(w) } // sentries get stuck with their validators
 	others := quorum.Power{Total: c.Power.Total, Live: chain.Set{Members: c.Others}.Power()}
 	switch {
@@ -87,21 +90,28 @@ func (t *Taker) progress(ctx context.Context, c *Census) (Progress, error) {
 	return p, context.Cause(ctx)
 }
 
-// progressByPhase follows the majority of the sources: a node that has just restarted pauses
-// even on a halted chain, and a node whose consensus has failed never does.
+// progressByPhase derives the progress from the consensus phase that most sources report. A single node can
+// mislead: a restarted node pauses even on a halted chain, and a node whose consensus has failed never pauses.
 func (t *Taker) progressByPhase(ctx context.Context, c *Census, sources []Source) Progress {
 	phased, ok := t.Adapter.(chain.Phased)
 	if !ok {
 		return Stopped
 	}
-	phases, _ := askEach(indexes(sources), func(i int) (chain.Phase, error) {
+	type response struct {
+		phase chain.Phase
+		err   error
+	}
+	responses := concurrent.Map(sources, parallel, func(s Source) response {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return phased.Phase(ctx, sources[i].Endpoint)
+		phase, err := phased.Phase(ctx, s.Endpoint)
+		return response{phase, err}
 	})
 	count := map[chain.Phase]int{}
-	for _, p := range phases {
-		count[p]++
+	for _, r := range responses {
+		if r.err == nil {
+			count[r.phase]++
+		}
 	}
 	switch {
 	case count[chain.Idle]+count[chain.Pausing] <= count[chain.Deciding], !c.quorumRuns():
@@ -118,7 +128,8 @@ func (c *Census) quorumRuns() bool {
 	power.Live = power.Total
 	for _, v := range c.Validators {
 		if !slices.ContainsFunc(c.NodesOf(v), func(n Validator) bool {
-			return c.Unknown(n) || n.Pod != nil && (n.NodeErr == nil || workload.Ready(n.Pod))
+			return c.Unknown(n) ||
+				n.Pod != nil && (n.NodeErr == nil || workload.Ready(n.Pod))
 		}) {
 			power.Live -= v.Power()
 		}

@@ -11,9 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// HaltHeights returns the halt heights that are in effect on nodes, and the errors of the other nodes.
+// HaltHeights queries the halt height that is in effect on each node. It returns the heights and the errors by
+// ordinal.
 func (t *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int64, map[int]error) {
-	return askEach(ordinals, func(o int) (int64, error) {
+	return queryByOrdinal(ordinals, func(o int) (int64, error) {
 		halter, ok := t.Adapter.(chain.Halter)
 		if !ok {
 			return 0, chain.ErrHaltUnreported
@@ -24,10 +25,12 @@ func (t *Taker) HaltHeights(ctx context.Context, ordinals []int) (map[int]int64,
 	})
 }
 
-// ConfirmHaltHeights compares nodes with the halt height that their pods have in the chain binary's own
-// variable. It returns the causes for the nodes that do not confirm it, and the failed queries.
+// ConfirmHaltHeights checks that nodes report the halt height that their pods set through the chain binary's
+// environment variable. It returns the cause for each node that does not, and the errors of failed queries.
 func (t *Taker) ConfirmHaltHeights(ctx context.Context, u *workload.Units, ordinals []int) (ignored map[int]string, failed map[int]error) {
-	ordinals = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return workload.HaltVariable(workload.NodeContainer(u.Each[o].Pod)) == "" })
+	ordinals = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool {
+		return workload.HaltVariable(workload.NodeContainer(u.Each[o].Pod)) == ""
+	})
 	if len(ordinals) == 0 {
 		return nil, nil
 	}

@@ -16,14 +16,14 @@ type State string
 
 // The states.
 const (
-	// Healthy: a validator signs from a ready pod; a chain produces blocks that all members sign.
+	// Healthy means that a validator signs from a ready pod, or that all members sign a chain's blocks.
 	Healthy State = "Healthy"
-	// Degraded: a validator signs but its pod is not sound, it misses too many blocks, or it has only just
-	// joined; a chain produces blocks without some of its members.
+	// Degraded means that a validator signs from a pod with a problem, misses too many blocks, or has only just
+	// joined. For a chain, it means that blocks are produced without some members.
 	Degraded State = "Degraded"
-	// Down: a member of the consensus set does not sign; a chain is halted.
+	// Down means that a member of the consensus set does not sign, or that a chain is halted.
 	Down State = "Down"
-	// Inactive: a validator is not in the consensus set, or another network has its key.
+	// Inactive means that a validator is not in the consensus set, or that its key has moved to another network.
 	Inactive State = "Inactive"
 )
 
@@ -56,7 +56,7 @@ const (
 	ReasonElsewhere        Reason = "Elsewhere"
 )
 
-// The reasons of a chain's state. ReasonHalted is also that of its members with sound pods.
+// The reasons of a chain's state. A validator with a healthy pod on a halted chain also has ReasonHalted.
 const (
 	ReasonProducing     Reason = "Producing"
 	ReasonIdle          Reason = "Idle"
@@ -79,7 +79,7 @@ func (c *Census) Signs(v Validator) bool {
 	return v.Member != nil && !c.Halted() && c.Alive(v.Identity.Address)
 }
 
-// Health is the verdict on one validator or follower.
+// Health returns the health of a validator, or of a follower (a node without a stake).
 func (c *Census) Health(v Validator) Verdict {
 	if v.Follower() {
 		return c.followerHealth(v)
@@ -88,7 +88,7 @@ func (c *Census) Health(v Validator) Verdict {
 }
 
 func (c *Census) validatorHealth(v Validator) Verdict {
-	if reason, message := standing(v); reason != "" {
+	if reason, message := whyInactive(v); reason != "" {
 		return Verdict{Inactive, reason, message}
 	}
 	reason, message := PodProblem(v.Pod, c.Taken)
@@ -96,7 +96,8 @@ func (c *Census) validatorHealth(v Validator) Verdict {
 		reason, message = ReasonClusterUnknown, "the pod is unknown, because "+c.Units.Each[v.Ordinal].Lacks
 	}
 	switch signs := c.Signs(v); {
-	case signs && reason == "" && v.SharesSigner && !c.Serves(v):
+	case signs && reason == "" &&
+		v.SharesSigner && !c.Serves(v):
 		reason, message = c.silence(v)
 		return Verdict{Degraded, reason, message}
 	case signs && reason == "" && c.missesTooMany(v) != "":
@@ -122,8 +123,8 @@ func (c *Census) validatorHealth(v Validator) Verdict {
 	return Verdict{Down, reason, message}
 }
 
-// standing is why a validator takes no part in consensus; no reason for a member.
-func standing(v Validator) (Reason, string) {
+// whyInactive returns why a validator takes no part in consensus. The reason is empty for an active member.
+func whyInactive(v Validator) (Reason, string) {
 	switch s := v.Record.Status; {
 	case s == chain.Moved:
 		return ReasonElsewhere, "the validator's key was handed over to another network"
@@ -143,7 +144,7 @@ func standing(v Validator) (Reason, string) {
 	return ReasonNotStaked, "the validator has no stake"
 }
 
-// silence is why a member with a ready pod does not sign, as far as its node shows.
+// silence returns why a member with a ready pod does not sign, based on its node's status.
 func (c *Census) silence(v Validator) (Reason, string) {
 	for _, rule := range Rules {
 		if rule.InNode == nil {
@@ -156,7 +157,7 @@ func (c *Census) silence(v Validator) (Reason, string) {
 	return ReasonSilent, podIsReady
 }
 
-// PodProblem is what is wrong with a validator's pod at a time; no reason for a ready pod.
+// PodProblem returns what is wrong with a validator's pod. The reason is empty for a ready pod.
 func PodProblem(p *corev1.Pod, now time.Time) (Reason, string) {
 	if p == nil {
 		return ReasonPodMissing, "the validator has no pod"
@@ -185,7 +186,11 @@ func PodAdvice(p *corev1.Pod, now time.Time) remedy.Advice {
 func (c *Census) ChainHealth() Verdict {
 	switch {
 	case c.Halted():
-		return Verdict{Down, ReasonHalted, fmt.Sprintf("the chain is halted at height %d, whose block time is %s%s", c.Height, c.BlockTime.UTC().Format(time.RFC3339), c.haltDoubt())}
+		return Verdict{
+			Down,
+			ReasonHalted,
+			fmt.Sprintf("the chain is halted at height %d, whose block time is %s%s", c.Height, c.BlockTime.UTC().Format(time.RFC3339), c.haltCaveat()),
+		}
 	case c.Power.Live < c.Power.Total:
 		return Verdict{Degraded, ReasonMembersSilent, c.Power.String()}
 	case c.Progress == AwaitingTx:
@@ -194,14 +199,14 @@ func (c *Census) ChainHealth() Verdict {
 	return Verdict{Healthy, ReasonProducing, "the chain is producing blocks"}
 }
 
-// Unproven reports whether a member is new in the set and has signed fewer than proof blocks in
-// a row, which is what a run waits for.
+// Unproven reports whether a member is new in the set, and has not yet signed the number of consecutive blocks
+// given by proof.
 func (c *Census) Unproven(address string, proof int) bool {
 	return c.Joined(address) && c.Streak(address) < proof
 }
 
-// Faults is how many of the strongest signing members may fail before the chain halts. Unproven
-// validators of this deployment do not count as signing.
+// Faults returns how many of the signing members with the most power may fail before the chain halts. This
+// network's Unproven validators do not count as signing.
 func (c *Census) Faults(proof int) int {
 	if c.Halted() {
 		return 0
@@ -221,8 +226,9 @@ func (c *Census) Faults(proof int) int {
 	return power.Faults(live)
 }
 
-// Voting reports whether a validator has blocks to lose: it signs, or has just come back or missed a vote.
-// A quorum counts only Alive members, but a rule that protects a validator must use this test.
+// Voting reports whether an outage would make a validator miss blocks that it would otherwise sign. Unlike Alive,
+// it includes a validator that has just returned or missed a vote. Use Alive to count a quorum, and Voting to
+// protect a validator.
 func (c *Census) Voting(v Validator) bool {
 	return c.Alive(v.Identity.Address) || c.SignedLately(v.Identity.Address) && workload.Ready(v.Pod)
 }

@@ -7,8 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ReasonKeyMismatch is the finding that a validator's Secret does not hold its key. Health never returns it: the
-// running pod may still sign, and a rotation or a handover starts from this state.
+// ReasonKeyMismatch means that a validator's Secret does not hold its consensus key. Health never returns it,
+// because the running pod may still sign. A key rotation, or a handover to another signer, also starts from this
+// state.
 const ReasonKeyMismatch Reason = v1alpha1.ReasonKeyMismatch
 
 // KeyFinding returns the finding for a validator whose next pod would get another key than the staked one.
@@ -29,8 +30,8 @@ func (c *Census) KeyFindings(n *v1alpha1.ValidatorNetwork) (all []Finding) {
 	return all
 }
 
-// RecordedKeyFindings is KeyFindings without a census, from the roster. halted is true if the chain cannot
-// include a transaction.
+// RecordedKeyFindings is like KeyFindings, but uses only status.roster and needs no chain node. halted is true if
+// the chain cannot include a transaction.
 func RecordedKeyFindings(n *v1alpha1.ValidatorNetwork, halted bool) (all []Finding) {
 	order := roster.OrderOf(n)
 	for _, e := range n.Status.Roster {
@@ -52,7 +53,8 @@ func (s Subject) KeyFinding(e v1alpha1.RosterEntry) (_ Finding, found bool) {
 	return s.Finding(Verdict{Degraded, ReasonKeyMismatch, message}), true
 }
 
-// restoreKey undoes or finishes the change of a Secret. Neither a rotation nor a handover works without blocks.
+// restoreKey advises the user to undo or finish the change of a Secret. A halted chain allows only the undo,
+// because rotations and handovers need blocks.
 func restoreKey(s Subject) Fix {
 	undo := remedy.RestoreKey.As("restore the staked key in the Secret")
 	finish := remedy.Rotate(s.name())

@@ -24,7 +24,7 @@ func SecretName(n *v1alpha1.ValidatorNetwork, ordinal int) string {
 	return roster.OrderOf(n).Secret(ordinal)
 }
 
-// entries are the names of a validator's entries in its Secret.
+// entries returns the names of the data keys that hold a validator's key material in its Secret.
 func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 	order, k := roster.OrderOf(n), n.Spec.Keys
 	return keys.Entries{
@@ -33,8 +33,8 @@ func entries(n *v1alpha1.ValidatorNetwork, ordinal int) keys.Entries {
 	}
 }
 
-// LoadKeys reads a validator's keys from the data of its Secret, which may be one
-// for all of them. The Secret need not have an operator key.
+// LoadKeys reads a validator's keys from the data of its Secret, which several validators may share. The operator
+// key is optional.
 func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source string, ordinal int) (keys.Validator, error) {
 	e := entries(n, ordinal)
 	if _, has := data[e.Operator]; !has {
@@ -47,10 +47,10 @@ func LoadKeys(n *v1alpha1.ValidatorNetwork, data map[string][]byte, source strin
 	return withOperatorAddress(n, k), nil
 }
 
-// Keys reads the key material of the ordinals, all problems in one error. It reads no separate
-// operator Secret: see WithOperatorKey.
+// Keys reads the key material of the given validators, and combines all failures in one error. It does not read a
+// separate operator Secret; see WithOperatorKey.
 func (t *Taker) Keys(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
-	all, errs := askEach(ordinals, func(o int) (keys.Validator, error) { return t.key(ctx, o) })
+	all, errs := queryByOrdinal(ordinals, func(o int) (keys.Validator, error) { return t.key(ctx, o) })
 	if len(errs) > 0 {
 		return nil, fault.ByOrdinal(errs)
 	}
@@ -78,7 +78,8 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 			}
 			next = order.OrAddCandidate(next, ordinal)
 		}
-		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s", t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
+		return keys.Validator{}, fault.New(fault.Config, "load keys of %s: Secret %s/%s does not exist%s",
+			t.Order.Title(ordinal), ns, name, kube.InCluster(t.Order.Cluster(ordinal))).
 			Hint("%s", next)
 	}
 	if err != nil {
@@ -87,13 +88,15 @@ func (t *Taker) key(ctx context.Context, ordinal int) (keys.Validator, error) {
 	return LoadKeys(t.Network, s.Data, "Secret "+ns+"/"+name, ordinal)
 }
 
-// RecordedKey returns a validator's public key from the roster, if the roster has the current one.
+// RecordedKey returns a validator's public key from status.roster, if the recorded key matches the recorded
+// address.
 func (t *Taker) RecordedKey(ordinal int) (k keys.Validator, recorded bool) {
 	for _, e := range t.Network.Status.Roster {
 		if int(e.Ordinal) != ordinal {
 			continue
 		}
-		if key, err := base64.StdEncoding.DecodeString(e.PublicKey); err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == e.Address {
+		key, err := base64.StdEncoding.DecodeString(e.PublicKey)
+		if err == nil && len(key) == ed25519.PublicKeySize && keys.Address(key) == e.Address {
 			return keys.Validator{Ordinal: ordinal, Consensus: key, Remote: e.RemoteSigner, OperatorAddress: e.Operator, Source: RosterSource}, true
 		}
 	}
@@ -103,24 +106,27 @@ func (t *Taker) RecordedKey(ordinal int) (k keys.Validator, recorded bool) {
 // RosterSource is the source of the keys that RecordedKey returns.
 const RosterSource = "status.roster"
 
-// findSuppliedKeys sets Validator.KeySupplied. If a Secret cannot be read, its move stays stalled.
+// findSuppliedKeys sets Validator.KeySupplied for stalled moves between clusters. It stays false if the Secret
+// cannot be read.
 func (t *Taker) findSuppliedKeys(ctx context.Context, c *Census) {
 	for _, e := range t.Network.Status.Roster {
 		o, move := int(e.Ordinal), e.Transition
 		stalled := move != nil && move.ToCluster != "" && move.Stalled != ""
-		if stalled && move.MinSigningHeight > 0 && move.Side == "" && !move.RemoteSigner && c.Units.Each[o].Unknown == nil {
+		if stalled && move.MinSigningHeight > 0 && move.Side == "" &&
+			!move.RemoteSigner && c.Units.Each[o].Unknown == nil {
 			k, err := t.key(ctx, o)
 			c.Get(o).KeySupplied = err == nil && !k.Remote && keys.Address(k.Consensus) == move.ToKey
 		}
 	}
 }
 
-// identities returns the public identities of the ordinals: from the roster
-// where it has them, so that a step that only looks needs no right to Secrets.
+// identities returns the public identities of the given validators. It prefers status.roster to the Secrets, so
+// that a read-only step needs no permission to read Secrets.
 func (t *Taker) identities(ctx context.Context, ordinals []int) (map[int]chain.Identity, error) {
 	ids := map[int]chain.Identity{}
 	for _, r := range t.Network.Status.Roster {
-		if r.Address != "" && (r.Operator != "" || chain.Status(r.State) == chain.Unstaked || adapters.Stakeless(t.Network.Spec.Chain)) {
+		operatorSettled := r.Operator != "" || chain.Status(r.State) == chain.Unstaked || adapters.Stakeless(t.Network.Spec.Chain)
+		if r.Address != "" && operatorSettled {
 			ids[int(r.Ordinal)] = chain.Identity{Operator: r.Operator, Address: r.Address}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // from many commits. This file distinguishes such late votes from an outage.
 
 const (
-	// HistoryWindow is the number of commits from which a member's usual share is estimated.
+	// HistoryWindow is the number of commits from which a member's usual share of missed votes is estimated.
 	HistoryWindow = 60
 	// MaxSilence is the number of commits in a row without a vote after which every member counts as stopped.
 	MaxSilence = 20
@@ -78,18 +78,19 @@ func (a attendance) oftenLate() bool { return a.shortGaps >= lateGaps }
 
 func (a attendance) missedShare() float64 { return float64(a.missed) / float64(max(a.commits, 1)) }
 
-// silence returns the length of a gap that late votes do not explain.
+// silence returns how many missed commits in a row are too many to be explained by late votes.
 func (a attendance) silence() int {
 	// A slow node misses its votes in bursts, so a gap may continue more often than it begins.
 	return unexplainedGap(max(a.missedShare(), float64(a.missed-a.gaps)/float64(a.missed)))
 }
 
-// unexplainedGap returns the length of a gap that is improbable if each commit continues it with a probability.
+// unexplainedGap returns the gap length whose probability is below falseAlarm, at most MaxSilence. continues is
+// the probability that a gap extends to the next commit.
 func unexplainedGap(continues float64) int {
 	return min(MaxSilence, int(math.Ceil(math.Log(falseAlarm)/math.Log(continues))))
 }
 
-// lateVotesOf adds the commits of all members, and the gaps of those that are often late.
+// lateVotesOf sums the commits of all members, and the gaps of the members that are often late.
 func lateVotesOf(commits []chain.Commit, members []chain.Member) (all attendance) {
 	for _, m := range members {
 		a := attendanceOf(commits, m.Address)
@@ -102,7 +103,8 @@ func lateVotesOf(commits []chain.Commit, members []chain.Member) (all attendance
 	return all
 }
 
-// SetHistory judges the members by up to HistoryWindow commits, of which Commits become the latest. Set must be known.
+// SetHistory stores up to HistoryWindow commits, sets Commits to the latest of them, and derives each member's
+// tolerance for late votes. Set must be filled in first.
 func (c *Census) SetHistory(commits []chain.Commit) {
 	c.history = commits[max(0, len(commits)-HistoryWindow):]
 	c.Commits = commits[max(0, len(commits)-Window):]
@@ -112,7 +114,8 @@ func (c *Census) SetHistory(commits []chain.Commit) {
 		if a := attendanceOf(c.history, m.Address); a.oftenLate() {
 			c.silences[m.Address] = a.silence()
 		}
-		// A newcomer has no history, and a few commits can flatter any member.
+		// Apply the chain-wide tolerance too: a new member has no history, and a short sample may show no late
+		// votes by chance.
 		if all.missedShare() >= lateChain {
 			c.silences[m.Address] = max(c.silences[m.Address], all.silence())
 		}
@@ -147,8 +150,9 @@ func (c *Census) UsualMisses(address string) float64 {
 	return 0
 }
 
-// Confirmed returns the census with only that live power which has signed one of the last two commits. A member that
-// may be late counts as alive for some blocks after it has stopped, so a change waits until this power suffices.
+// Confirmed returns a copy of the census whose live power excludes the late members that signed neither of the
+// last two commits. Such a member still counts as alive for some blocks after it has stopped, so a change must
+// wait until the confirmed power suffices.
 func (c *Census) Confirmed() *Census {
 	confirmed := *c
 	for _, m := range c.Set.Members {
@@ -173,9 +177,11 @@ func (t *Taker) needsHistory(c *Census) bool {
 	unexplainedGaps := 0
 	for _, m := range c.Set.Members {
 		a := attendanceOf(c.Commits, m.Address)
-		explained := starting[m.Address] || c.Joined(m.Address) || a.commits == 0 && !managed[m.Address]
+		explained := starting[m.Address] ||
+			c.Joined(m.Address) || a.commits == 0 && !managed[m.Address]
 		missesInBursts := managed[m.Address] && len(c.Commits)-(a.commits-a.missed) > shortGap
-		if a.gaps > 1 || !explained && (!c.Alive(m.Address) || missesInBursts) {
+		if a.gaps > 1 ||
+			!explained && (!c.Alive(m.Address) || missesInBursts) {
 			return true
 		}
 		if !explained {
@@ -210,7 +216,7 @@ func (t *Taker) readHistory(ctx context.Context, c *Census, e chain.Endpoint) {
 	t.history.Store(c.history)
 }
 
-// knownBefore returns the commits of the previous history that precede a commit.
+// knownBefore returns the commits before next that an earlier census has already read.
 func (t *Taker) knownBefore(next chain.Commit) []chain.Commit {
 	previous, _ := t.history.Load().([]chain.Commit)
 	i := slices.IndexFunc(previous, func(k chain.Commit) bool { return k.Height >= next.Height })

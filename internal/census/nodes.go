@@ -18,12 +18,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// passwordVariable holds what {password} of the nodes' RPC stands for, so that it needs
-// to be in no object but a Secret.
+// passwordVariable is the environment variable that replaces {password} in the nodes' RPC URLs. The password then
+// needs to be stored only in a Secret.
 const passwordVariable = "ROLLCALL_RPC_PASSWORD"
 
-// Endpoint returns the RPC of a validator. Without the variable, {password} stays, and
-// the endpoint is no URL.
+// Endpoint returns the RPC endpoint of a node. If passwordVariable is unset, {password} is not replaced, and the
+// endpoint is not a valid URL.
 func Endpoint(n *v1alpha1.ValidatorNetwork, ordinal int) chain.Endpoint {
 	order := roster.OrderOf(n)
 	rpc := order.Expand(cmp.Or(order.Node(ordinal).RPC, n.Spec.Chain.RPC), ordinal)
@@ -40,18 +40,18 @@ func (t *Taker) endpoint(ordinal int) chain.Endpoint {
 	return Endpoint(t.Network, ordinal)
 }
 
-// Nodes asks the nodes of the ordinals about themselves.
+// Nodes queries the status of the given nodes. It returns the results and the errors by ordinal.
 func (t *Taker) Nodes(ctx context.Context, ordinals []int) (map[int]chain.Node, map[int]error) {
-	return askEach(ordinals, func(o int) (chain.Node, error) {
+	return queryByOrdinal(ordinals, func(o int) (chain.Node, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeoutOf(o))
 		defer cancel()
 		return t.Adapter.Node(ctx, t.endpoint(o))
 	})
 }
 
-// interview asks nodes about themselves, and returns how many answered. A validator's node of
-// another chain is an error.
-func (t *Taker) interview(ctx context.Context, c *Census, ordinals []int) (answered int, err error) {
+// queryNodes stores the status of the given nodes in the census, and returns how many responded. It fails if a
+// validator's node serves another chain.
+func (t *Taker) queryNodes(ctx context.Context, c *Census, ordinals []int) (answered int, err error) {
 	nodes, errs := t.Nodes(ctx, ordinals)
 	for _, o := range ordinals {
 		if fault.Is(errs[o], fault.Config) && !roster.IsFollower(o) {
@@ -81,9 +81,10 @@ func unreachable(c *Census) error {
 		witnesses = "; no witness is available: " + fault.Several(c.WitnessProblems())
 	}
 	if len(errs) == 0 {
-		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnesses).Hint("check the workloads: %s", remedy.Kubectl("get statefulsets,pods"))
+		return fault.New(fault.Transient, "cannot query the chain: no validator pod is running%s", witnesses).
+			Hint("check the workloads: %s", remedy.Kubectl("get statefulsets,pods"))
 	}
-	// Garbage from every one of them: not the nodes' trouble, and no retry helps.
+	// If every node returned an invalid response, the cause is not a temporary outage, and a retry will not help.
 	code := fault.Chain
 	for _, err := range errs {
 		if !fault.Is(err, fault.Chain) {
@@ -100,15 +101,18 @@ func unreachable(c *Census) error {
 
 // Lone reports whether a validator's node produces blocks without a peer, and returns the consensus set.
 func (t *Taker) Lone(ctx context.Context, ordinal int, n *chain.Node) (chain.Set, bool) {
-	if n == nil || n.Peers > 0 || n.CatchingUp || n.Height == 0 {
+	if n == nil || n.Peers > 0 ||
+		n.CatchingUp || n.Height == 0 {
 		return chain.Set{}, false
 	}
 	set, err := t.Adapter.Set(ctx, t.endpoint(ordinal), n.Height)
-	return set, err == nil && slices.ContainsFunc(set.Members, func(m chain.Member) bool { return n.Runs(m.Address) && decidesAlone(set, m) })
+	return set, err == nil && slices.ContainsFunc(set.Members, func(m chain.Member) bool {
+		return n.Runs(m.Address) && decidesAlone(set, m)
+	})
 }
 
-// Synced reports whether a validator's node has caught up with the chain, and
-// if not, why. catching_up alone is no proof: heights are compared.
+// Synced reports whether a validator's node has caught up with the chain, and if not, why. It compares heights,
+// because catching_up can be false on a node that is behind.
 func (c *Census) Synced(v *Validator) (bool, string) {
 	switch {
 	case v != nil && c.Unknown(*v):
@@ -154,8 +158,8 @@ func decidesAlone(set chain.Set, m chain.Member) bool {
 	return len(set.Members) == 1 || quorum.Power{Total: set.Power(), Live: m.Power}.OK()
 }
 
-// Observers returns the ordinals of synced nodes other than the subjects, the
-// most advanced first. Followers come last, because strangers may load them.
+// Observers returns the synced nodes other than subjects, the most advanced first. Followers (nodes without a
+// stake) come last, because public traffic may overload them.
 func (c *Census) Observers(subjects ...int) []int {
 	var vs []*Validator
 	nodes := c.Nodes()

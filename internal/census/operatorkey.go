@@ -17,7 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ErrNoOperatorKey is in the error for a transaction whose operator key is not in the cluster.
+// ErrNoOperatorKey is wrapped by the error for a transaction whose operator key is not in the cluster.
 var ErrNoOperatorKey = errors.New("its operator key is not in the cluster")
 
 // OperatorSecretName returns the name of the Secret that holds only a validator's operator key. It
@@ -66,8 +66,8 @@ func (t *Taker) WithOperatorKey(ctx context.Context, k keys.Validator) (keys.Val
 	return k, err
 }
 
-// withOperatorAddress adds the operator address that the spec or the roster has. A key in the
-// validator's own Secret is compared with the spec only: load-keys compares it with the roster.
+// withOperatorAddress adds the operator address from the spec or from status.roster. If the validator's own Secret
+// has an operator key, only the spec is used: the step load-keys compares that key with the roster.
 func withOperatorAddress(n *v1alpha1.ValidatorNetwork, k keys.Validator) keys.Validator {
 	k.OperatorAddress = n.Spec.Stake.Profile(roster.OrderOf(n).Name(k.Ordinal)).Operator
 	if k.OperatorAddress != "" || len(k.Operator) > 0 {
@@ -81,8 +81,8 @@ func withOperatorAddress(n *v1alpha1.ValidatorNetwork, k keys.Validator) keys.Va
 	return k
 }
 
-// bindsOperator reports whether a roster entry's operator is that of the validator whose Secret
-// holds a consensus key. A validator without a stake may get another operator.
+// bindsOperator reports whether the operator in a roster entry still applies to the validator whose Secret holds
+// the given consensus address. A validator without a stake may change its operator.
 func bindsOperator(e v1alpha1.RosterEntry, address string) bool {
 	switch chain.Status(e.State) {
 	case chain.Bonded, chain.Waiting, chain.Jailed, chain.Moved:

@@ -13,10 +13,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Mesh asks the nodes of the ordinals for their peers. It needs no synced node, and does not query those
-// that have listed their peers for c, if that census is fresh.
+// Mesh returns the peer connections of the given nodes, which need not be synced. If the census c is fresh, it
+// reuses the peer lists in c.
 func (t *Taker) Mesh(ctx context.Context, c *Census, ordinals []int) mesh.Mesh {
-	nodes, _ := askEach(ordinals, func(o int) (mesh.Node, error) { // a node that does not respond connects nothing
+	nodes, _ := queryByOrdinal(ordinals, func(o int) (mesh.Node, error) { // a node that does not respond connects nothing
 		if c.Fresh() {
 			if v := c.Get(o); v != nil && v.Node != nil && v.Node.Links != nil {
 				return mesh.Node{Links: *v.Node.Links}, nil
@@ -48,21 +48,25 @@ func (t *Taker) ReadMesh(ctx context.Context, c *Census) {
 	c.Mesh = t.Mesh(ctx, c, responsive)
 }
 
-// ReadMeshFor is ReadMesh for a plan that restarts some nodes, if a follower is among them. Only the mesh shows
-// whether the chain can spare a sentry.
+// ReadMeshFor calls ReadMesh if a follower (a node without a stake) is among the restarted nodes. Only the
+// connections show whether the chain can continue without a sentry.
 func (t *Taker) ReadMeshFor(ctx context.Context, c *Census, restarted roster.Ordinals) {
 	if slices.ContainsFunc(restarted, roster.IsFollower) {
 		t.ReadMesh(ctx, c)
 	}
 }
 
-// readMeshIfNeeded reads the mesh only if a node has no peers, or a follower would pass the validators' halt height,
-// so that a healthy network pays nothing.
+// readMeshIfNeeded reads the peer connections only if a node has no peers, or if a follower would run past the
+// validators' halt height. A healthy network needs no extra requests.
 func (t *Taker) readMeshIfNeeded(ctx context.Context, c *Census) {
 	halts := func(v Validator) bool { return workload.HaltHeight(workload.NodeContainer(v.Pod)) > c.Height }
-	passes := func(v Validator) bool { return v.Node != nil && (v.Follower() || v.Member != nil) && !halts(v) }
-	if slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) }) ||
-		slices.ContainsFunc(c.Followers(), passes) && slices.ContainsFunc(c.Validators, halts) && !slices.ContainsFunc(c.Validators, passes) {
+	passes := func(v Validator) bool {
+		return v.Node != nil &&
+			(v.Follower() || v.Member != nil) && !halts(v)
+	}
+	hasIsolatedNode := slices.ContainsFunc(c.Nodes(), func(v Validator) bool { return c.isolated(&v) })
+	validatorsHalt := slices.ContainsFunc(c.Validators, halts) && !slices.ContainsFunc(c.Validators, passes)
+	if hasIsolatedNode || validatorsHalt && slices.ContainsFunc(c.Followers(), passes) {
 		t.ReadMesh(ctx, c)
 	}
 }
@@ -75,7 +79,7 @@ func DuplicateID(u *workload.Units, m mesh.Mesh, ordinal int) string {
 	if len(stale) == 0 || stale[0].IP == "" || stale[0].IP == u.Each[ordinal].Pod.Status.PodIP {
 		return ""
 	}
-	// A verdict has only text, so the command is rendered here.
+	// The result is plain text, so the command is formatted here.
 	restart := remedy.Kubectl("delete pod %s", u.Each[stale[0].Holder].Pod.Name).InCluster(u.Each[stale[0].Holder].Cluster)
 	return fmt.Sprintf("its peers reject it as a duplicate ID for up to 15 minutes, because they keep a dead connection to %s; "+
 		"to end that, restart one of them, which pauses a chain that cannot spare both: %s", stale[0].IP, remedy.Caller{Namespace: u.Order.Namespace()}.Line(restart))

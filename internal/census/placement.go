@@ -7,7 +7,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
-// ReadZones completes a census with the zones that only Nodes show, as far as it may read them.
+// ReadZones adds the zones that are only available from Node objects. It skips the Nodes that it cannot read.
 func (t *Taker) ReadZones(ctx context.Context, c *Census) {
 	c.zones = t.nodeReader.Zones(ctx, t.Clients, c.Units.Pods())
 }
@@ -31,7 +31,7 @@ func (c *Census) Locate(zones domains.Zones, v Validator) domains.Location {
 // Placement returns the consensus set with the location of each of the network's members.
 func (c *Census) Placement() domains.Set { return c.placement(c.Signs) }
 
-// UsualPlacement is Placement in which a member that has only missed some votes counts as signing.
+// UsualPlacement is like Placement, but a member that has only missed some votes counts as signing.
 func (c *Census) UsualPlacement() domains.Set {
 	return c.placement(func(v Validator) bool { return !c.Halted() && c.Voting(v) })
 }

@@ -18,17 +18,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file finds leftover nodes: those that run on data from before a reset, beside the nodes of the new chain.
+// This file finds leftover nodes: nodes that still run on data from before a chain reset, beside the nodes of the
+// new chain.
 
 // blockTimes returns the time of a block on a node.
 type blockTimes func(ordinal int, height int64) (time.Time, error)
 
 var errNoBlockTime = errors.New("the time of the block is unknown")
 
-// unqueried makes no request, and so finds no leftover node below the new chain's height.
-func unqueried(int, int64) (time.Time, error) { return time.Time{}, errNoBlockTime }
+// noBlockTimes is a blockTimes that makes no request. Leftover nodes below the new chain's height are not detected
+// with it.
+func noBlockTimes(int, int64) (time.Time, error) { return time.Time{}, errNoBlockTime }
 
-func (t *Taker) queried(ctx context.Context) blockTimes {
+func (t *Taker) queryBlockTimes(ctx context.Context) blockTimes {
 	return func(ordinal int, height int64) (time.Time, error) {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
@@ -40,15 +42,15 @@ func (t *Taker) queried(ctx context.Context) blockTimes {
 	}
 }
 
-// leftovers returns the nodes whose last block was replaced on the node with the most recent block. It returns none
-// if they are the majority, because a node that has lost its volume may have restarted the chain alone.
+// leftovers returns the nodes whose last block is not in the history of the node with the most recent block. It
+// returns none if they are the majority, because a single node that lost its volume may have restarted the chain.
 func (t *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.Ordinals {
 	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodes)), func(o int) bool { return nodes[o].Height == 0 })
 	if len(ordinals) == 0 || !adapters.OnCometBFT(t.Network.Spec.Chain.Adapter) {
 		return nil
 	}
 	newest := slices.MaxFunc(ordinals, func(a, b int) int { return nodes[a].BlockTime.Compare(nodes[b].BlockTime) })
-	histories, _ := askEach(ordinals, func(o int) (chain.History, error) {
+	histories, _ := queryByOrdinal(ordinals, func(o int) (chain.History, error) {
 		return chain.CompareHistory(nodes[o], nodes[newest], func(height int64) (time.Time, error) { return timeAt(newest, height) }), nil
 	})
 	found := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return histories[o] != chain.NewerHistory })
@@ -58,13 +60,16 @@ func (t *Taker) leftovers(nodes map[int]chain.Node, timeAt blockTimes) roster.Or
 	return found
 }
 
-// predatesRecord reports whether the block in the status has replaced a node's last block.
-func (t *Taker) predatesRecord(node chain.Node) bool {
-	block, recorded := landmarkOf(t.Network)
-	return recorded && adapters.OnCometBFT(t.Network.Spec.Chain.Adapter) && node.Height >= block.Height && node.BlockTime.Before(block.Time)
+// predatesRecordedBlock reports whether a node is on an earlier history than status.block: its last block is at
+// least as high, but older.
+func (t *Taker) predatesRecordedBlock(node chain.Node) bool {
+	block, recorded := recordedBlock(t.Network)
+	return recorded && adapters.OnCometBFT(t.Network.Spec.Chain.Adapter) &&
+		node.Height >= block.Height && node.BlockTime.Before(block.Time)
 }
 
-// refuseLeftoverHead keeps a census from taking a leftover node for the chain, and all other nodes for lagging.
+// refuseLeftoverHead returns an error if a leftover node has the highest block. Its height would otherwise be used
+// as the chain's, and all other nodes would seem to lag.
 func (t *Taker) refuseLeftoverHead(c *Census) error {
 	nodes := map[int]chain.Node{}
 	for _, v := range c.Nodes() {
@@ -72,15 +77,15 @@ func (t *Taker) refuseLeftoverHead(c *Census) error {
 			nodes[v.Ordinal] = *v.Node
 		}
 	}
-	ahead := above(t.leftovers(nodes, unqueried), nodes, maxLag)
+	ahead := leftoversAbove(t.leftovers(nodes, noBlockTimes), nodes, maxLag)
 	if len(ahead) == 0 {
 		return nil
 	}
 	return leftoverError(c.Units, ahead[0], nodes[ahead[0]])
 }
 
-// above returns the leftover nodes that are more than a margin of blocks above all nodes of the current history.
-func above(leftovers roster.Ordinals, nodes map[int]chain.Node, margin int64) roster.Ordinals {
+// leftoversAbove returns the leftover nodes that are more than a margin of blocks above all nodes of the current history.
+func leftoversAbove(leftovers roster.Ordinals, nodes map[int]chain.Node, margin int64) roster.Ordinals {
 	var height int64
 	for o, n := range nodes {
 		if !leftovers.Has(o) {
@@ -92,7 +97,8 @@ func above(leftovers roster.Ordinals, nodes map[int]chain.Node, margin int64) ro
 
 func leftoverError(u *workload.Units, ordinal int, node chain.Node) error {
 	return fault.New(fault.Refused, "the node of %s runs a previous history of the chain", u.Order.Title(ordinal)).
-		Because("it ends with block %d of %s, and the chain on the other nodes has replaced that block", node.Height, node.BlockTime.UTC().Format(time.RFC3339)).
+		Because("it ends with block %d of %s, and the chain on the other nodes has replaced that block",
+			node.Height, node.BlockTime.UTC().Format(time.RFC3339)).
 		Hint("%s", leftoverAdvice(u, ordinal))
 }
 
@@ -102,7 +108,8 @@ func leftoverAdvice(u *workload.Units, ordinal int) remedy.Advice {
 		DiscardDataAdvice(u, ordinal))
 }
 
-// DiscardDataAdvice is how a node with a pod gets an empty volume. Only a StatefulSet creates a deleted claim again.
+// DiscardDataAdvice returns the advice for emptying a node's volume. It suggests deleting the claims only for a
+// StatefulSet, which recreates them.
 func DiscardDataAdvice(u *workload.Units, ordinal int) remedy.Advice {
 	unit := u.Each[ordinal]
 	if unit.Pod == nil || len(unit.Claims) == 0 {
@@ -116,26 +123,28 @@ func DiscardDataAdvice(u *workload.Units, ordinal int) remedy.Advice {
 	return remedy.New("delete the data of %s with %s", u.Order.Title(ordinal), command)
 }
 
-// setLeftoversAside returns the responses of the nodes on the current history, and the other nodes. ahead are those
-// of them that have blocks above the chain's height, whose commits halt the validators.
-func (t *Taker) setLeftoversAside(ctx context.Context, nodes map[int]chain.Node, running int) (current map[int]chain.Node, leftovers, ahead roster.Ordinals) {
+// setLeftoversAside separates the nodes on the current history from the leftover nodes. ahead are the leftover
+// nodes with blocks above the chain's height, whose commits halt the validators.
+func (t *Taker) setLeftoversAside(
+	ctx context.Context, nodes map[int]chain.Node, running int,
+) (current map[int]chain.Node, leftovers, ahead roster.Ordinals) {
 	for o, node := range nodes {
-		if t.predatesRecord(node) {
+		if t.predatesRecordedBlock(node) {
 			leftovers = append(leftovers, o)
 		}
 	}
-	leftovers = leftovers.And(t.leftovers(nodes, t.queried(ctx)))
+	leftovers = leftovers.And(t.leftovers(nodes, t.queryBlockTimes(ctx)))
 	if 2*len(leftovers) > running { // the user may have restored the previous history on purpose
 		return nodes, nil, nil
 	}
 	current = maps.Clone(nodes)
 	maps.DeleteFunc(current, func(o int, _ chain.Node) bool { return leftovers.Has(o) })
-	return current, leftovers, above(leftovers, nodes, 0)
+	return current, leftovers, leftoversAbove(leftovers, nodes, 0)
 }
 
 // blameLeftovers replaces a diagnosis of the other nodes, whose failures are only the consequence.
 func (d *Diagnosis) blameLeftovers(u *workload.Units, leftovers roster.Ordinals) {
-	d.Cause, d.blamed, d.MayPass = CausePreviousHistory, finding{names: u.Order.Names(leftovers)}, false
+	d.Cause, d.blamed, d.MayPass = CausePreviousHistory, affectedNodes{names: u.Order.Names(leftovers)}, false
 	d.Message = fmt.Sprintf("the chain data is from a previous history of the chain on %s", listNames(d.blamed.names))
 	d.Remedy, d.Command = leftoverAdvice(u, leftovers[0]), remedy.Command{}
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// admit replaces a command that would be refused in the network's state, or that could not help.
-func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int, reports []nodeReport) {
+// adaptRemedy replaces the suggested command if Rollcall would refuse it in the network's current state, or if it
+// could not help.
+func (d *Diagnosis) adaptRemedy(n *v1alpha1.ValidatorNetwork, order roster.Order, ordinals []int, reports []nodeReport) {
 	accepts := func(o int) bool { return order.Editable(o) || !order.WatchOnly(o) && d.Command.Is(remedy.Roll()) }
 	if !d.Command.Empty() && len(ordinals) > 0 && !slices.ContainsFunc(ordinals, accepts) {
 		d.Remedy, d.Command = remedy.New("%s, with the tool that manages the validators' workloads", d.Remedy), remedy.Command{}
@@ -40,26 +41,28 @@ func (d *Diagnosis) admit(n *v1alpha1.ValidatorNetwork, order roster.Order, ordi
 	}
 }
 
-// declaresHalt reports whether an upgrade that has not started has a halt height. height is that of
-// the nodes; 0 if it is unknown.
+// declaresHalt reports whether spec.upgrades has an upgrade that has not started, with the given halt height. A
+// height of 0 means unknown, and matches any halt height.
 func declaresHalt(n *v1alpha1.ValidatorNetwork, height int64) bool {
 	return slices.ContainsFunc(n.Spec.Upgrades, func(u v1alpha1.UpgradeSpec) bool {
 		started := slices.ContainsFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name })
-		return u.HaltHeight > 0 && !started && (height == 0 || u.HaltHeight == height)
+		return u.HaltHeight > 0 && !started &&
+			(height == 0 || u.HaltHeight == height)
 	})
 }
 
-// adviseCopy names two nodes with different states, if there are any: a halted chain makes no
-// snapshot, so only a copy of another node's data repairs one of the diverged nodes.
+// adviseCopy suggests copying the data of one node to a node whose app hash has diverged. A halted chain creates
+// no snapshots, so a copy is the only repair.
 func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 	sources := slices.DeleteFunc(slices.Clone(reports), func(r nodeReport) bool { return r.inspection.Height == 0 || r.leftover })
 	if countResponding(reports) == 0 {
-		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s", remedy.RestoreData.As("restore the chain data from a backup"), d.Remedy)
+		d.Remedy = remedy.New("if no node of the chain works, %s; otherwise %s",
+			remedy.RestoreData.As("restore the chain data from a backup"), d.Remedy)
 	}
 	if len(sources) == 0 {
 		return
 	}
-	// The source is a node that has not diverged. In a tie every node has, and the first one is taken.
+	// Prefer a source that has not diverged. In a tie all nodes count as diverged, and the first is used.
 	sound := slices.IndexFunc(sources, func(r nodeReport) bool { return !slices.Contains(diverged, r.name) })
 	if i := slices.IndexFunc(sources, func(r nodeReport) bool { return r.servesData() && !slices.Contains(diverged, r.name) }); i >= 0 {
 		sound = i
@@ -72,20 +75,23 @@ func (d *Diagnosis) adviseCopy(reports []nodeReport, diverged []string) {
 			d.Command = remedy.Resync(r.name).With(operation.ParamFrom, source.name).With(operation.ParamKeepOld, true)
 			if !source.servesData() {
 				backup := remedy.RestoreData.As("restore the chain data of %s from a backup of its volume", r.name)
-				d.Remedy, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json", source.name, backup), remedy.Command{}
+				d.Remedy, d.Command = remedy.New("if the state of %s is the right one, %s, and keep the current priv_validator_state.json",
+					source.name, backup), remedy.Command{}
 			}
 			return
 		}
 	}
 }
 
-// servesData reports whether a node counts as synced with the current history, which a resync needs of its source.
+// servesData reports whether a node is synced with the current history, so that another node can be resynced from
+// it.
 func (r nodeReport) servesData() bool {
-	return r.node != nil && r.node.Peers > 0 && !r.node.CatchingUp && !r.leftover
+	return r.node != nil && r.node.Peers > 0 &&
+		!r.node.CatchingUp && !r.leftover
 }
 
-// adviseRepair adds the remedy for damaged data, which fails like a faulty binary. Only the log
-// distinguishes the two.
+// adviseRepair adds advice for damaged data. Such a node fails like one with a faulty binary, and only its log
+// shows the difference.
 func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
 	repair := remedy.RestoreData.As("use a backup of its volume").Advice()
 	if i := slices.IndexFunc(reports, func(r nodeReport) bool { return r.servesData() && !slices.Contains(failing, r.name) }); i >= 0 {
@@ -94,9 +100,10 @@ func (d *Diagnosis) adviseRepair(reports []nodeReport, failing []string) {
 	d.Remedy = remedy.New("if the log of %s shows damaged data, %s; otherwise %s", failing[0], repair, d.Remedy)
 }
 
-// adviseHub adds the remedy for nodes whose only peer fails. No restart connects them.
+// adviseHub adds advice for nodes whose only peer is failing. Restarting them would not reconnect them.
 func (d *Diagnosis) adviseHub(failing []string) {
 	if len(failing) > 0 {
-		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s", failing[0], remedy.FixNode.As("fix that failing node"), d.Remedy)
+		d.Remedy = remedy.New("if their only peer is %s, %s first; otherwise %s",
+			failing[0], remedy.FixNode.As("fix that failing node"), d.Remedy)
 	}
 }

@@ -140,7 +140,7 @@ func TestNoCommandIsAdvisedForWorkloadsThatRollcallCannotRestart(t *testing.T) {
 	n.Spec.Workload = v1alpha1.WorkloadSpec{StatefulSet: "{name}", Names: []string{"a"}, Nodes: []v1alpha1.NodeSpec{{Name: "a", Selector: "app=a"}}}
 	for _, command := range []remedy.Command{remedy.Recover(), remedy.UpgradeTo("IMAGE")} {
 		d := &Diagnosis{Command: command}
-		d.admit(n, roster.OrderOf(n), []int{0}, nil)
+		d.adaptRemedy(n, roster.OrderOf(n), []int{0}, nil)
 		require.Empty(t, d.Command.String())
 		require.Contains(t, d.Remedy.String(), "the tool that manages")
 	}

@@ -19,22 +19,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file compares the nodes' history with the history that the status records.
+// This file detects a chain reset, by comparing the nodes' blocks with the ValidatorNetwork's status.
 
-// ErrReset is in the error for a chain whose history contradicts the network's status.
+// ErrReset is wrapped by the error for a chain whose history contradicts the network's status.
 var ErrReset = errors.New("the chain was restarted with the same chain ID, or rolled back")
 
 // ResetError is the error for a chain that is far below the height in the network's status.
 func ResetError(n *v1alpha1.ValidatorNetwork, height int64) error {
-	return resetError(n, belowRecord(n, height))
+	return resetError(n, describeBelowRecorded(n, height))
 }
 
 func resetError(n *v1alpha1.ValidatorNetwork, evidence string) error {
-	return fault.New(fault.Refused, "chain %s %s: %w", n.Spec.Chain.ChainID, evidence, ErrReset).Hint("if this is intended, run: %s", ResetRemedy(n))
+	return fault.New(fault.Refused, "chain %s %s: %w", n.Spec.Chain.ChainID, evidence, ErrReset).
+		Hint("if this is intended, run: %s", ResetRemedy(n))
 }
 
-// ResetRemedy is the command after a reset with the same chain ID. The plugin can query only CometBFT nodes,
-// and the other adapters have no upgrades to forget.
+// ResetRemedy returns the command that clears the status after a reset with the same chain ID. The plugin's
+// command works only with CometBFT nodes. Other adapters record no upgrades, so a status patch is enough for them.
 func ResetRemedy(n *v1alpha1.ValidatorNetwork) remedy.Command {
 	if adapters.OnCometBFT(n.Spec.Chain.Adapter) {
 		return remedy.ForgetChain()
@@ -53,13 +54,13 @@ func RecordedHeight(n *v1alpha1.ValidatorNetwork) int64 {
 	return height
 }
 
-func belowRecord(n *v1alpha1.ValidatorNetwork, height int64) string {
+func describeBelowRecorded(n *v1alpha1.ValidatorNetwork, height int64) string {
 	return fmt.Sprintf("is at height %d, but the ValidatorNetwork's status records height %d", height, RecordedHeight(n))
 }
 
-// Landmark returns the block by which the status identifies this history; nil if the chain is too young. It is an
-// old block of the census, because a recovery may produce the newest again. The first block has the genesis' time
-// in every history.
+// Landmark returns the block to store in the status, so that a later reset can be detected; nil if the chain is
+// too young. It avoids the newest block, which a recovery may produce again. It also avoids the first block, which
+// has the genesis time in every history.
 func (c *Census) Landmark() *v1alpha1.BlockStatus {
 	if len(c.Commits) < 3 || c.Commits[1].Time.IsZero() {
 		return nil
@@ -67,8 +68,9 @@ func (c *Census) Landmark() *v1alpha1.BlockStatus {
 	return &v1alpha1.BlockStatus{Height: c.Commits[1].Height, Time: c.Commits[1].Time.UTC().Format(time.RFC3339Nano)}
 }
 
-// landmarkOf returns the recorded block. Clearing status.height also withdraws it.
-func landmarkOf(n *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
+// recordedBlock returns status.block. It is ignored if it is above status.height, so clearing the height also
+// clears the block.
+func recordedBlock(n *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
 	b := n.Status.Block
 	if b == nil || b.Height > n.Status.Height {
 		return chain.Commit{}, false
@@ -77,21 +79,21 @@ func landmarkOf(n *v1alpha1.ValidatorNetwork) (_ chain.Commit, recorded bool) {
 	return chain.Commit{Height: b.Height, Time: at}, err == nil
 }
 
-// sameHistory finds a reset that the heights do not show, because the new chain has passed the recorded height.
-// It usually costs no request: a process that ran before the recorded block cannot have another history.
-func (t *Taker) sameHistory(ctx context.Context, c *Census) error {
+// checkChainHistory detects a reset after which the new chain has already passed the recorded height. It usually
+// makes no request: a node that has been running since before the recorded block cannot have another history.
+func (t *Taker) checkChainHistory(ctx context.Context, c *Census) error {
 	observers := roster.WithoutFollowers(c.Observers())
 	if len(observers) == 0 {
 		return nil
 	}
 	v, evidence := c.Get(observers[0]), ""
-	block, _ := landmarkOf(t.Network)
+	block, _ := recordedBlock(t.Network)
 	ranBefore := func(o int) bool {
 		at := workload.Started(c.Get(o).Pod)
 		return !at.IsZero() && at.Before(block.Time)
 	}
 	if !slices.ContainsFunc(observers, ranBefore) {
-		evidence = t.otherBlock(ctx, t.endpoint(v.Ordinal), *v.Node, c.Commits)
+		evidence = t.describeBlockMismatch(ctx, t.endpoint(v.Ordinal), *v.Node, c.Commits)
 	}
 	for _, u := range t.Network.Status.Upgrades {
 		if evidence == "" && slices.Contains(u.PreviousImages, workload.NodeContainer(v.Pod).Image) {
@@ -108,9 +110,10 @@ func (t *Taker) sameHistory(ctx context.Context, c *Census) error {
 	return resetError(t.Network, evidence)
 }
 
-// otherBlock describes how a node's blocks contradict the recorded block. A failed query is no evidence.
-func (t *Taker) otherBlock(ctx context.Context, e chain.Endpoint, node chain.Node, known []chain.Commit) string {
-	block, recorded := landmarkOf(t.Network)
+// describeBlockMismatch describes how a node's blocks contradict status.block. It is empty if they do not, or if
+// the query fails.
+func (t *Taker) describeBlockMismatch(ctx context.Context, e chain.Endpoint, node chain.Node, known []chain.Commit) string {
+	block, recorded := recordedBlock(t.Network)
 	if !recorded || node.Earliest > block.Height || node.Height == 0 {
 		return ""
 	}
@@ -127,10 +130,11 @@ func (t *Taker) otherBlock(ctx context.Context, e chain.Endpoint, node chain.Nod
 	return fmt.Sprintf("lacks the block %d that the ValidatorNetwork's status records", block.Height)
 }
 
-// onChain reports whether the chain itself must know an upgrade as applied.
+// onChain reports whether x/upgrade must have a record of an upgrade as applied.
 func onChain(u v1alpha1.UpgradeStatus) bool { return u.Applied && !u.Skipped && !u.Unvoted }
 
-// lacksUpgrade describes a recorded upgrade whose height a node has passed without it. A failed query is no evidence.
+// lacksUpgrade describes a recorded upgrade that a node has not applied, although it has passed the height. It is
+// empty otherwise, or if the query fails.
 func (t *Taker) lacksUpgrade(ctx context.Context, e chain.Endpoint, node chain.Node, u v1alpha1.UpgradeStatus) string {
 	history, ok := t.Adapter.(chain.UpgradeHistory)
 	if !ok || !onChain(u) || node.Height <= u.Height+1 {
@@ -142,8 +146,9 @@ func (t *Taker) lacksUpgrade(ctx context.Context, e chain.Endpoint, node chain.N
 	return fmt.Sprintf("has not applied upgrade %q at height %d, as the ValidatorNetwork's status records", u.Name, u.Height)
 }
 
-// RefuseReplanned returns an ErrReset for a plan whose name is recorded as applied at another height: x/upgrade
-// accepts no name twice. head is the height of the node that reports the plan.
+// RefuseReplanned returns an ErrReset if the chain plans an upgrade that the status records as applied at another
+// height. x/upgrade never accepts a name twice, so the chain must have been reset. head is the height of the node
+// that reports the plan.
 func RefuseReplanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) error {
 	if evidence := replanned(n, planned, head); evidence != "" {
 		return resetError(n, evidence)
@@ -154,78 +159,84 @@ func RefuseReplanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head i
 func replanned(n *v1alpha1.ValidatorNetwork, planned chain.Upgrade, head int64) string {
 	behind := head > 0 && head+RecordedLead < n.Status.Height // its plan may have been moved since
 	for _, u := range n.Status.Upgrades {
-		if u.Name == planned.Name && u.Height != planned.Height && onChain(u) && !behind {
-			return fmt.Sprintf("plans upgrade %q at height %d, but the ValidatorNetwork's status records it as applied at height %d", u.Name, planned.Height, u.Height)
+		if u.Name == planned.Name &&
+			u.Height != planned.Height && onChain(u) && !behind {
+			return fmt.Sprintf("plans upgrade %q at height %d, but the ValidatorNetwork's status records it as applied at height %d",
+				u.Name, planned.Height, u.Height)
 		}
 	}
 	return ""
 }
 
-// Reset is the proof that the validators have left the recorded history.
+// Reset is the evidence that the validators run another chain than the one in the status.
 type Reset struct {
 	// ChainID is that of the new chain.
 	ChainID string
-	// Evidence is a clause for the user.
+	// Evidence describes the difference, as part of a message.
 	Evidence string
-	// Proven are the nodes that show the new chain.
+	// Proven are the nodes that are confirmed to run the new chain.
 	Proven roster.Ordinals
 }
 
-// testimony is what one node shows about the recorded history.
-type testimony struct {
+// historyReport is the result of comparing one node with the recorded history.
+type historyReport struct {
 	chain.Node
 	evidence string // of another history; empty if there is none
 }
 
-// ProveReset asks every node and every witness. It returns a fault.Refused if one of them has the recorded history or
-// an earlier one, and a fault.Transient unless more than two thirds of the validators' nodes and witnesses have another.
+// ProveReset confirms a chain reset with every node and every witness (spec.chain.witnesses). It returns a
+// fault.Refused if any of them has the recorded history or an earlier one. It returns a fault.Transient unless
+// more than two thirds of the validators' nodes and witnesses have a new history.
 func (t *Taker) ProveReset(ctx context.Context, u *workload.Units) (r Reset, _ error) {
 	ordinals := u.AskedNodes().And(slices.Sorted(maps.Keys(u.Pods())))
-	answers, errs := askEach(ordinals, func(o int) (testimony, error) { return t.testimonyOf(ctx, t.endpoint(o)) })
+	answers, errs := queryByOrdinal(ordinals, func(o int) (historyReport, error) { return t.readHistoryReport(ctx, t.endpoint(o)) })
 	nodes := map[int]chain.Node{}
 	for o, answer := range answers {
 		nodes[o] = answer.Node
 	}
-	if leftovers := t.leftovers(nodes, t.queried(ctx)); len(leftovers) > 0 {
+	if leftovers := t.leftovers(nodes, t.queryBlockTimes(ctx)); len(leftovers) > 0 {
 		return r, leftoverError(u, leftovers[0], nodes[leftovers[0]])
 	}
-	var statements []statement
+	var reports []namedReport
 	for _, o := range roster.WithoutFollowers(ordinals) {
-		statements = append(statements, statement{"the node of " + u.Order.Title(o), answers[o], errs[o]})
+		reports = append(reports, namedReport{"the node of " + u.Order.Title(o), answers[o], errs[o]})
 	}
-	statements = append(statements, t.witnessStatements(ctx)...)
-	r, err := agreeOnReset(statements)
+	reports = append(reports, t.witnessReports(ctx)...)
+	r, err := agreeOnReset(reports)
 	if err != nil {
 		return r, err
 	}
-	r.Proven = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return answers[o].evidence == "" || answers[o].ChainID != r.ChainID })
+	r.Proven = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool {
+		return answers[o].evidence == "" || answers[o].ChainID != r.ChainID
+	})
 	return r, nil
 }
 
-// statement is the testimony of a node or a witness, or why it has none.
-type statement struct {
+// namedReport is the historyReport of a node or a witness, or the error of its query.
+type namedReport struct {
 	title string
-	testimony
+	historyReport
 	err error
 }
 
-func (t *Taker) witnessStatements(ctx context.Context) []statement {
+func (t *Taker) witnessReports(ctx context.Context) []namedReport {
 	usable := slices.DeleteFunc(slices.Clone(t.Witnesses), func(w Witness) bool { return w.Err != nil })
-	return concurrent.Map(usable, max(1, len(usable)), func(w Witness) statement {
-		answer, err := t.testimonyOf(ctx, w.Endpoint)
-		return statement{w.Title(), answer, err}
+	return concurrent.Map(usable, max(1, len(usable)), func(w Witness) namedReport {
+		answer, err := t.readHistoryReport(ctx, w.Endpoint)
+		return namedReport{w.Title(), answer, err}
 	})
 }
 
 // agreeOnReset returns the ID of the new chain, and the evidence for it.
-func agreeOnReset(statements []statement) (r Reset, _ error) {
+func agreeOnReset(reports []namedReport) (r Reset, _ error) {
 	var silent []string
-	for _, s := range statements {
+	for _, s := range reports {
 		switch {
 		case s.err != nil:
 			silent = append(silent, fmt.Sprintf("%s: %v", s.title, s.err))
 		case s.evidence == "":
-			return r, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d", s.title, s.ChainID, s.Height).
+			return r, fault.New(fault.Refused, "%s still runs the recorded history of chain %s, at height %d",
+				s.title, s.ChainID, s.Height).
 				Hint("to reset the chain, first stop all nodes and delete their data: see docs/guides/reset-a-chain.md")
 		case r.ChainID != "" && r.ChainID != s.ChainID:
 			return r, fault.New(fault.Refused, "%s runs chain %q, but other nodes run chain %q", s.title, s.ChainID, r.ChainID).
@@ -234,14 +245,15 @@ func agreeOnReset(statements []statement) (r Reset, _ error) {
 			r.ChainID, r.Evidence = s.ChainID, cmp.Or(r.Evidence, "the nodes' chain "+s.evidence)
 		}
 	}
-	if answered := len(statements) - len(silent); answered <= 2*len(silent) {
-		return r, fault.New(fault.Transient, "only %d of %d nodes show a new chain", answered, len(statements)).Because("%s", fault.Several(silent)).
+	if answered := len(reports) - len(silent); answered <= 2*len(silent) {
+		return r, fault.New(fault.Transient, "only %d of %d nodes show a new chain", answered, len(reports)).
+			Because("%s", fault.Several(silent)).
 			Hint("wait until the nodes produce blocks, or stop them and delete their claims; then %s", remedy.CommandAgain)
 	}
 	return r, nil
 }
 
-func (t *Taker) testimonyOf(ctx context.Context, e chain.Endpoint) (testimony, error) {
+func (t *Taker) readHistoryReport(ctx context.Context, e chain.Endpoint) (historyReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*nodeTimeout)
 	defer cancel()
 	node, err := t.Adapter.Node(ctx, e)
@@ -249,16 +261,16 @@ func (t *Taker) testimonyOf(ctx context.Context, e chain.Endpoint) (testimony, e
 	switch {
 	case errors.As(err, &other):
 		node.ChainID = other.Found
-		return testimony{node, fmt.Sprintf("has the ID %q", other.Found)}, nil
+		return historyReport{node, fmt.Sprintf("has the ID %q", other.Found)}, nil
 	case err != nil:
-		return testimony{}, err
+		return historyReport{}, err
 	}
-	evidence := t.otherBlock(ctx, e, node, nil)
+	evidence := t.describeBlockMismatch(ctx, e, node, nil)
 	if evidence == "" && (node.CatchingUp || node.Height == 0) {
-		return testimony{}, errors.New("it is catching up")
+		return historyReport{}, errors.New("it is catching up")
 	}
 	if node.Height+RecordedLead < RecordedHeight(t.Network) {
-		evidence = belowRecord(t.Network, node.Height)
+		evidence = describeBelowRecorded(t.Network, node.Height)
 	}
 	if upgrader, ok := t.Adapter.(chain.Upgrader); ok && evidence == "" {
 		planned, _ := upgrader.PlannedUpgradeAt(ctx, e) // a failed query is no evidence
@@ -267,5 +279,5 @@ func (t *Taker) testimonyOf(ctx context.Context, e chain.Endpoint) (testimony, e
 			evidence = cmp.Or(evidence, t.lacksUpgrade(ctx, e, node, u))
 		}
 	}
-	return testimony{node, evidence}, nil
+	return historyReport{node, evidence}, nil
 }

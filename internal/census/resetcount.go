@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/keys"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
@@ -40,7 +41,7 @@ func (t *Taker) CountVoting(ctx context.Context, u *workload.Units) (int, error)
 }
 
 // validatorAddresses returns the consensus addresses of the network's validators. A relaunch may have changed the
-// keys, so a node's own answer counts before its Secret, and the Secret before the roster.
+// keys, so it prefers the node's own response, then its Secret, and then status.roster.
 func (t *Taker) validatorAddresses(ctx context.Context, u *workload.Units, nodes map[int]chain.Node) []string {
 	recorded := map[int]string{}
 	for _, e := range t.Network.Status.Roster {
@@ -48,14 +49,13 @@ func (t *Taker) validatorAddresses(ctx context.Context, u *workload.Units, nodes
 	}
 	known := u.Order.Listed().And(u.AskedNodes()).And(slices.Collect(maps.Keys(recorded)))
 	validators := slices.DeleteFunc(known.Without(Elsewhere(t.Network)), roster.IsFurther)
-	addresses, _ := askEach(validators, func(o int) (string, error) {
+	return concurrent.Map(validators, parallel, func(o int) string {
 		if address := nodes[o].Address; address != "" {
-			return address, nil
+			return address
 		}
 		if k, err := t.key(ctx, o); err == nil { // a candidate may have no Secret
-			return keys.Address(k.Consensus), nil
+			return keys.Address(k.Consensus)
 		}
-		return recorded[o], nil
+		return recorded[o]
 	})
-	return slices.Collect(maps.Values(addresses))
 }

@@ -14,20 +14,22 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// PodProxy carries requests for the validators' nodes through the pod proxy of each node's cluster.
+// PodProxy is an http.RoundTripper that sends requests for the network's nodes through the pod proxy of each
+// node's API server.
 type PodProxy struct {
 	others http.RoundTripper
 	nodes  http.RoundTripper
 	pods   map[string]string // by the host and port of their RPC URLs
 }
 
-// NewPodProxy returns the route of a process outside the clusters. Any other address is a witness's.
+// NewPodProxy returns the transport for a process outside the clusters. Requests to other addresses go to the
+// witnesses of spec.chain.witnesses.
 func NewPodProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork) *PodProxy {
 	return podProxy(c, n, kube.FromOutside{Clients: c}, func(string, *url.URL) bool { return true })
 }
 
-// AcrossClusters returns the options with which a pod reaches the nodes of other members whose names
-// resolve only there; none for a network in one cluster.
+// AcrossClusters returns the client options with which a pod reaches nodes in other clusters, whose DNS names
+// resolve only there. It returns none for a single-cluster network.
 func AcrossClusters(c *kube.Clients, n *v1alpha1.ValidatorNetwork) []comet.Option {
 	if !roster.OrderOf(n).Spread() {
 		return nil
@@ -40,11 +42,13 @@ func AcrossClusters(c *kube.Clients, n *v1alpha1.ValidatorNetwork) []comet.Optio
 // direct is shared, so that a long-running process reuses its connections.
 var direct = proxy.Transport()
 
-func podProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork, others http.RoundTripper, proxied func(cluster string, rpc *url.URL) bool) *PodProxy {
+func podProxy(
+	c *kube.Clients, n *v1alpha1.ValidatorNetwork, others http.RoundTripper, proxied func(cluster string, rpc *url.URL) bool,
+) *PodProxy {
 	p := &PodProxy{others: others, nodes: workload.ToNodes(c, n), pods: map[string]string{}}
 	order := roster.OrderOf(n)
 	ordinals := order.Further()
-	for o := range mostPods(n) {
+	for o := range ordinalLimit(n) {
 		ordinals = append(ordinals, o)
 	}
 	for _, o := range ordinals {
@@ -55,9 +59,9 @@ func podProxy(c *kube.Clients, n *v1alpha1.ValidatorNetwork, others http.RoundTr
 	return p
 }
 
-// mostPods is above the ordinal of each validator. A StatefulSet may begin above 0, and the pods of
-// retired validators may still run.
-func mostPods(n *v1alpha1.ValidatorNetwork) int {
+// ordinalLimit returns an upper bound for the validators' pod ordinals. A StatefulSet's ordinals may start above
+// 0, and the pods of retired validators may still run.
+func ordinalLimit(n *v1alpha1.ValidatorNetwork) int {
 	most := int(n.Spec.Safety.MaxValidators) + len(roster.Retired(n))
 	for _, e := range n.Status.Roster {
 		most = max(most, int(e.Ordinal)+1+int(n.Spec.Safety.MaxValidators))

@@ -12,44 +12,44 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Rule has all that belongs to one reason for which a node does not work: how it is detected, and its remedy.
+// Rule describes one reason why a node does not work: how to detect it, and how to fix it.
 type Rule struct {
 	Reason Reason
 	// InPod returns the message if a pod shows the reason. It is nil for a reason that no pod shows.
 	InPod func(p *corev1.Pod, now time.Time) string
-	// InNode is InPod for the chain node in a ready pod.
+	// InNode returns the message if the status of the chain node in a ready pod shows the reason. It may be nil.
 	InNode func(*Census, Validator) string
 	Fix    func(Subject) Fix
 }
 
-// Rules are in the order of precedence: the first reason that is detected explains most. Health and KeyFinding detect
-// those without InPod and InNode.
+// Rules are in order of precedence: the first reason that is detected is reported. Health and KeyFinding detect
+// the reasons that have neither InPod nor InNode.
 var Rules = []Rule{
 	{Reason: ReasonPodOverdue, InPod: overdue, Fix: fenceLostNode},
 	{Reason: ReasonNodeLost, Fix: fenceLostNode, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return when(workload.NodeLost(p), "Kubernetes node "+p.Spec.NodeName+" of pod "+p.Name+" does not respond")
+		return textIf(workload.NodeLost(p), "Kubernetes node "+p.Spec.NodeName+" of pod "+p.Name+" does not respond")
 	}},
 	{Reason: ReasonPodCrashing, Fix: readCrashLog, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return when(workload.CrashLooping(p), workload.Trouble(p))
+		return textIf(workload.CrashLooping(p), workload.Trouble(p))
 	}},
 	{Reason: ReasonPodStuck, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string { return workload.Trouble(p) }},
 	{Reason: ReasonPodMissing, Fix: inspectWorkload},
 	{Reason: ReasonPodTerminating, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return when(p.DeletionTimestamp != nil, placedPod(p)+" is terminating")
+		return textIf(p.DeletionTimestamp != nil, placedPod(p)+" is terminating")
 	}},
 	{Reason: ReasonPodNotReady, Fix: inspectPod, InPod: func(p *corev1.Pod, _ time.Time) string {
-		return when(!workload.Ready(p), placedPod(p)+" is not ready")
+		return textIf(!workload.Ready(p), placedPod(p)+" is not ready")
 	}},
 	{Reason: ReasonClusterUnknown, Fix: func(s Subject) Fix { return s.kubectl("check the cluster's API server", "get --raw /readyz") }},
 
 	{Reason: ReasonDiverged, Fix: replaceData},
 	{Reason: ReasonStuck, Fix: readLog},
 	{Reason: ReasonNodeUnreachable, Fix: readLog, InNode: func(_ *Census, v Validator) string {
-		return when(v.NodeErr != nil, podIsReady+", but its RPC endpoint does not respond")
+		return textIf(v.NodeErr != nil, podIsReady+", but its RPC endpoint does not respond")
 	}},
 	{Reason: ReasonWrongKey, Fix: readLog, InNode: func(c *Census, v Validator) string {
 		why := c.unsynced(v)
-		return when(why != "" && !v.Follower() && !v.Node.Runs(v.Identity.Address), "the node "+why)
+		return textIf(why != "" && !v.Follower() && !v.Node.Runs(v.Identity.Address), "the node "+why)
 	}},
 	{Reason: ReasonNoPeers, Fix: readLog, InNode: func(c *Census, v Validator) string {
 		if c.unsynced(v) == "" || !c.isolated(&v) {
@@ -58,7 +58,7 @@ var Rules = []Rule{
 		return podIsReady + ", but the node has no peers" + c.whyIsolated(v)
 	}},
 	{Reason: ReasonNotSynced, Fix: readLog, InNode: func(c *Census, v Validator) string {
-		return when(c.unsynced(v) != "", podIsReady+", but the node is not synced")
+		return textIf(c.unsynced(v) != "", podIsReady+", but the node is not synced")
 	}},
 	{Reason: ReasonSilent, Fix: readLog},
 	{Reason: ReasonMissesBlocks, Fix: func(s Subject) Fix {
@@ -81,7 +81,7 @@ var Rules = []Rule{
 
 const podIsReady = "the pod is ready"
 
-func when(condition bool, message string) string {
+func textIf(condition bool, message string) string {
 	if !condition {
 		return ""
 	}
@@ -89,7 +89,7 @@ func when(condition bool, message string) string {
 }
 
 func placedPod(p *corev1.Pod) string {
-	return "pod " + p.Name + when(p.Spec.NodeName != "", " on Kubernetes node "+p.Spec.NodeName)
+	return "pod " + p.Name + textIf(p.Spec.NodeName != "", " on Kubernetes node "+p.Spec.NodeName)
 }
 
 // deletionSlack is how long a kubelet may take to remove a pod after its grace period.
@@ -100,13 +100,13 @@ func overdue(p *corev1.Pod, now time.Time) string {
 		return ""
 	}
 	return placedPod(p) + " is past its deletion time " + p.DeletionTimestamp.UTC().Format(time.RFC3339) +
-		when(workload.NodeLost(p), ", and that node does not respond")
+		textIf(workload.NodeLost(p), ", and that node does not respond")
 }
 
 // unsynced returns why a node that responds is not synced; otherwise it is empty.
 func (c *Census) unsynced(v Validator) string {
 	synced, why := c.Synced(&v)
-	return when(v.Node != nil && !synced, why)
+	return textIf(v.Node != nil && !synced, why)
 }
 
 func fenceLostNode(s Subject) Fix { return Fix{Remedy: workload.LostNodeAdvice(s.Pod)} }
@@ -118,12 +118,13 @@ func readLog(s Subject) Fix { return orResync(s, s.kubectl("check the log", "log
 func readCrashLog(s Subject) Fix {
 	container := ""
 	for _, c := range s.Pod.Status.InitContainerStatuses {
-		container = cmp.Or(container, when(!c.Ready && c.RestartCount > 0, " -c "+c.Name))
+		container = cmp.Or(container, textIf(!c.Ready && c.RestartCount > 0, " -c "+c.Name))
 	}
 	return orResync(s, s.kubectl("check the log", "logs "+s.podName()+container+" --previous"))
 }
 
-// orResync adds a resync for a follower, which has no signing state to lose.
+// orResync adds the advice to replace the chain data of a follower (a node without a stake), which has no signing
+// state to lose.
 func orResync(s Subject, first Fix) Fix {
 	if !roster.IsFollower(s.Ordinal) {
 		return first

@@ -18,13 +18,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file observes the consensus key that a validator's next pod would get from its Secret.
+// This file checks which consensus key a validator's next pod would get from its Secret. The result is stored as
+// SecretKey in the validator's entry of status.roster: empty for the right key, and otherwise the other key's
+// address or a constant below.
 
-// The values of RosterEntry.SecretKey that are no address.
+// The values of RosterEntry.SecretKey that are not addresses.
 const (
-	// SecretPublicOnly is the public half of the right key, for a validator without a remote signer.
+	// SecretPublicOnly means that the Secret has only the public key, although the validator has no remote signer.
 	SecretPublicOnly = "PublicOnly"
-	// SecretUnusable is a Secret that is missing, or has no valid consensus key.
+	// SecretUnusable means that the Secret is missing, or has no valid consensus key.
 	SecretUnusable = "Unusable"
 )
 
@@ -62,13 +64,14 @@ func dependsOnSecret(e v1alpha1.RosterEntry) bool {
 	return e.Address != "" && (chain.Status(e.State).Eligible() || awaitsArrival(e))
 }
 
-// awaitsArrival reports whether a validator moves into this network. Its entry then has the temporary key.
+// awaitsArrival reports whether a validator's key is being handed over to this network. Until then, its node runs
+// with a temporary key, which its entry records.
 func awaitsArrival(e v1alpha1.RosterEntry) bool {
 	return chain.Status(e.State) == chain.Moved && !e.RemoteSigner
 }
 
-// signersRecorded reports whether a run has passed the step load-keys. Until then, the roster names no remote signer.
-// A roll or an upgrade proves nothing, because reconcile runs them without that step.
+// signersRecorded reports whether an operation has completed the step load-keys, which records the remote signers
+// in the roster. Rolls and upgrades do not count, because reconcile runs them without that step.
 func signersRecorded(n *v1alpha1.ValidatorNetwork) bool {
 	passed := func(op v1alpha1.Operation) bool {
 		return !operation.Of(op.Type).Resumes && !slices.Contains([]string{"", "acquire-lock", "load-keys"}, op.Step)
@@ -111,7 +114,8 @@ func (c *Census) Ordinals() (all roster.Ordinals) {
 	return all
 }
 
-// ReadSecretKeys updates Validator.SecretKey for some validators. One whose Secret cannot be read keeps its recorded value.
+// ReadSecretKeys updates Validator.SecretKey for the given validators. If a Secret cannot be read, the recorded
+// value stays.
 func (t *Taker) ReadSecretKeys(ctx context.Context, c *Census, ordinals roster.Ordinals) {
 	var selected []v1alpha1.RosterEntry
 	for _, v := range c.Validators {

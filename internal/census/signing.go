@@ -11,29 +11,30 @@ import (
 )
 
 const (
-	// streak is the number of latest signatures that prove a validator alive, whatever was before: a newcomer
-	// is often too late for its first blocks.
+	// streak is the number of consecutive latest signatures that make a validator count as alive, regardless of
+	// earlier misses. A new validator is often too late for its first blocks.
 	streak = 3
 	// minSilence is the number of commits without a vote after which a punctual member counts as stopped.
 	minSilence = 2
 )
 
-// Alive reports whether a member signs: it has a Streak, or it has not Stopped and has signed at least 90% of
-// the last commits whose set it was in.
+// Alive reports whether a member of the consensus set is signing. That is true if its Streak is long enough. It is
+// also true if the member has not Stopped, and has signed at least 90% of the latest commits in which it was a
+// member.
 func (c *Census) Alive(address string) bool {
 	if c.Streak(address) >= streak {
 		return true
 	}
-	var in, signed int
+	var expected, signed int
 	for _, k := range c.Commits {
 		if _, member := k.Votes[address]; member {
-			in++
+			expected++
 		}
 		if k.Signed(address) {
 			signed++
 		}
 	}
-	return !c.Stopped(address) && in > 0 && signed >= in-in/10
+	return !c.Stopped(address) && expected > 0 && signed >= expected-expected/10
 }
 
 // Stopped reports whether a member is missing from more of the last commits than late votes explain.
@@ -41,7 +42,8 @@ func (c *Census) Stopped(address string) bool {
 	return len(c.Commits) >= minSilence && !c.signedWithin(address, max(minSilence, c.silences[address]))
 }
 
-// Absent reports whether a member is losing blocks now. That excludes a member that has just returned, or has missed one vote.
+// Absent reports whether a member is missing blocks now. It is false for a member that has just returned, or has
+// missed only one vote.
 func (c *Census) Absent(address string) bool { return c.Streak(address) == 0 && !c.Alive(address) }
 
 // SignedLast reports whether the latest commit has a member's signature.
@@ -52,7 +54,7 @@ func (c *Census) signedWithin(address string, n int) bool {
 	return slices.ContainsFunc(commits[max(0, len(commits)-n):], func(k chain.Commit) bool { return k.Signed(address) })
 }
 
-// evidence returns the commits by which a member is judged.
+// evidence returns the commits to check for a member's signatures: more of them if its votes may be late.
 func (c *Census) evidence(address string) []chain.Commit {
 	if c.MayBeLate(address) {
 		return c.recent()
@@ -77,8 +79,8 @@ func (c *Census) SignedLately(address string) bool {
 	return c.Alive(address) || c.signedWithin(address, max(few, c.silences[address]))
 }
 
-// ProofBlocks returns the length of the Streak that proves a validator. A census has no more
-// commits than Window, whatever spec.safety.signedBlocks specifies.
+// ProofBlocks returns how many consecutive blocks a validator must sign to count as verified. It is
+// spec.safety.signedBlocks, limited to the Window of commits that a census reads.
 func ProofBlocks(n *v1alpha1.ValidatorNetwork) int {
 	return min(int(n.Spec.Safety.SignedBlocks), Window)
 }
@@ -95,7 +97,7 @@ func (c *Census) DescribeStreak(n int) string {
 // late, only a gap that late votes do not explain is an interruption.
 func (c *Census) Streak(address string) int { return c.SignedSince(address, math.MinInt64) }
 
-// SignedSince is Streak that counts only commits above a height.
+// SignedSince is like Streak, but counts only commits above a height.
 func (c *Census) SignedSince(address string, height int64) int {
 	n, _ := c.streakAbove(address, height)
 	return n
@@ -115,16 +117,19 @@ func (c *Census) streakAbove(address string, height int64) (n int, first int64) 
 		}
 		if k.Signed(address) {
 			n, first, gap = n+1, k.Height, 0
-		} else if gap++; gap >= c.silences[address] {
+			continue
+		}
+		gap++
+		if gap >= c.silences[address] {
 			break
 		}
 	}
 	return n, first
 }
 
-// Proven reports whether a member really signs, and has signed n of the last commits since its
-// process began. One that began before all of them has no more to prove; nor has one of a chain
-// that reports no times.
+// Proven reports whether a member is Alive, and has signed n of the latest commits since its process started at
+// began. Alive is enough if the process started before all of those commits, or if the chain reports no block
+// times.
 func (c *Census) Proven(address string, began time.Time, n int) bool {
 	if !c.Alive(address) {
 		return false
@@ -142,8 +147,7 @@ func (c *Census) Proven(address string, began time.Time, n int) bool {
 	return signed >= n || since == len(commits)
 }
 
-// Out returns for how many of the latest commits in a row a key was not a
-// member of the set that had to sign them.
+// Out returns for how many of the latest consecutive commits a key was outside the validator set.
 func (c *Census) Out(address string) (n int) {
 	for i := len(c.Commits) - 1; i >= 0; i-- {
 		if _, ok := c.Commits[i].Votes[address]; ok {

@@ -11,17 +11,18 @@ import (
 
 // This file finds members that sign, but so few blocks that x/slashing will jail them.
 
-// slashingWindowLife is how long a Taker keeps the chain's parameters, which only governance changes.
+// slashingWindowLife is how long a Taker caches the slashing parameters, which only governance changes.
 const slashingWindowLife = time.Minute
 
-// slashingWindow is the last answer of the chain about x/slashing.
+// slashingWindow holds the cached parameters of x/slashing.
 type slashingWindow struct {
 	chain.Downtime
 	read time.Time
 }
 
-// habitualMisses returns the share of commits that a member's pod keeps missing; 0 if it has had only outages.
-func (c *Census) habitualMisses(v Validator) float64 {
+// persistentMissShare returns the share of commits that a member's current pod regularly misses; 0 if it has only
+// had isolated outages.
+func (c *Census) persistentMissShare(v Validator) float64 {
 	if v.Member == nil || v.Pod == nil {
 		return 0
 	}
@@ -33,19 +34,21 @@ func (c *Census) habitualMisses(v Validator) float64 {
 	return a.withoutLongestGap().missedShare()
 }
 
-// missesTooMany explains why the chain will jail a member that continues as it does; empty if that is not known.
+// missesTooMany returns a message if the member misses enough blocks to be jailed eventually. It is empty
+// otherwise, or if the limits are unknown.
 func (c *Census) missesTooMany(v Validator) string {
 	limit := c.Slashing
-	if limit.Window == 0 || c.habitualMisses(v) <= float64(limit.Allowed)/float64(limit.Window) {
+	if limit.Window == 0 || c.persistentMissShare(v) <= float64(limit.Allowed)/float64(limit.Window) {
 		return ""
 	}
-	return fmt.Sprintf("the validator signs too few blocks: the chain jails it unless it signs %d of every %d", limit.Window-limit.Allowed, limit.Window)
+	return fmt.Sprintf("the validator signs too few blocks: the chain jails it unless it signs %d of every %d",
+		limit.Window-limit.Allowed, limit.Window)
 }
 
 // readSlashingWindow sets Slashing if a validator of this network keeps missing commits. A failed query keeps the last answer.
 func (t *Taker) readSlashingWindow(ctx context.Context, c *Census) {
 	reporter, reports := t.Adapter.(chain.DowntimeReporter)
-	i := slices.IndexFunc(c.Validators, func(v Validator) bool { return c.habitualMisses(v) > 0 })
+	i := slices.IndexFunc(c.Validators, func(v Validator) bool { return c.persistentMissShare(v) > 0 })
 	if !reports || i < 0 {
 		return
 	}

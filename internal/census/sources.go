@@ -7,10 +7,11 @@ import (
 	"slices"
 
 	"github.com/rollcall-dev/rollcall/internal/chain"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Source is a node that is at the chain's head, so that its blocks and state count as the chain's.
+// Source is a node at the chain's head, from which blocks and state can be read.
 type Source struct {
 	Title    string
 	Endpoint chain.Endpoint
@@ -26,8 +27,9 @@ func (t *Taker) source(c *Census, v *Validator) Source {
 	return Source{Title: "the node of " + c.Title(v.Ordinal), Endpoint: t.endpoint(v.Ordinal), Height: v.Node.Height}
 }
 
-// Sources returns the synced nodes other than the subjects': the validators' nodes, which have
-// no rate limit, and then the followers and witnesses. In each group the most advanced node is first.
+// Sources returns the synced nodes other than subjects. The validators' nodes come first, because they have no
+// rate limit. Then come the followers (managed nodes without a stake) and the witnesses (spec.chain.witnesses). In
+// each group the most advanced node is first.
 func (t *Taker) Sources(c *Census, subjects ...int) (all []Source) {
 	observers := c.Observers(subjects...)
 	own := len(roster.WithoutFollowers(observers))
@@ -53,21 +55,17 @@ func (t *Taker) localFirst(nodes []int) []int {
 	return t.Order.LocalFirst(t.Clients.Cluster, nodes)
 }
 
-// Advanced reports whether one of the first few sources has a block above the census.
+// Advanced reports whether the chain has produced a block since the census. few is the number of sources to query.
 func (t *Taker) Advanced(ctx context.Context, c *Census, few int) bool {
 	sources := t.Sources(c)
 	sources = sources[:min(len(sources), few)]
-	nodes, _ := askEach(indexes(sources), func(i int) (chain.Node, error) { // a node that fails shows no block
+	ahead := concurrent.Map(sources, parallel, func(s Source) bool {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		return t.Adapter.Node(ctx, sources[i].Endpoint)
+		node, err := t.Adapter.Node(ctx, s.Endpoint)
+		return err == nil && node.Height > c.Height
 	})
-	for _, n := range nodes {
-		if n.Height > c.Height {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(ahead, true)
 }
 
 // Recent returns the last n commits up to a height, from the first source that has them all, or
@@ -78,7 +76,8 @@ func (t *Taker) Recent(ctx context.Context, c *Census, to int64, n int) (most []
 		if len(commits) > len(most) {
 			most = commits
 		}
-		if err = errors.Join(err, failed); failed == nil && len(most) == n || ctx.Err() != nil {
+		err = errors.Join(err, failed)
+		if failed == nil && len(most) == n || ctx.Err() != nil {
 			break
 		}
 	}

@@ -58,7 +58,8 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 			return kube.Explain(err, "get", "secrets", ns, name)
 		}
 		if wasImmutable(s) {
-			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret", t.Order.Title(ordinal), own, name).
+			return fault.New(fault.Refused, "the next pod of %s could get its previous key: several pods mount Secret %s, Secret %s is or was immutable, and a kubelet never refreshes its copy of an immutable Secret",
+				t.Order.Title(ordinal), own, name).
 				Hint("%s: copy the data of every validator's Secret, with the key that its node runs now, to a mutable Secret with a new name; use the new names in StatefulSet %s and spec.keys.secret; run %s and %s; then change the key and run this command again",
 					remedy.MigrateSecrets.As("migrate first"), setName, remedy.ApplyRBAC(), remedy.Roll())
 		}
@@ -66,8 +67,8 @@ func (t *Taker) RefuseStaleKey(ctx context.Context, ordinal int) error {
 	return t.refuseUnmounted(ctx, ordinal, own)
 }
 
-// refuseUnmounted refuses a pod whose revision predates the Secret's name, because a restart
-// keeps the revision.
+// refuseUnmounted returns an error if the pod does not mount the Secret, because its revision is older than the
+// Secret's name. A restart would keep that revision.
 func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string) error {
 	ns, name := t.Clients.Namespace, t.Order.Pod(ordinal)
 	pod, err := t.ClientsOf(ordinal).Kube.CoreV1().Pods(ns).Get(ctx, name, metav1.GetOptions{})
@@ -81,7 +82,8 @@ func (t *Taker) refuseUnmounted(ctx context.Context, ordinal int, secret string)
 	if mounted := workload.SecretsOf(pod.Spec); len(mounted) == 0 || slices.Contains(mounted, secret) {
 		return nil
 	}
-	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s", t.Order.Title(ordinal), name, secret).
+	return fault.New(fault.Refused, "the next pod of %s could get its previous key: pod %s has an older revision, which does not mount Secret %s",
+		t.Order.Title(ordinal), name, secret).
 		Hint("with the key that the node runs now in that Secret, run %s; then change the key and run this command again", remedy.Roll())
 }
 

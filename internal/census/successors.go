@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/control"
 )
 
-// ReadSuccessors adds the validators that would take the places of the leaving ones. It lists all of
-// the chain's validators, so it does nothing unless a member leaves.
+// ReadSuccessors sets Successors: the waiting validators that would enter the active set when others leave. The
+// query lists all of the chain's validators, so it is skipped unless a member of the set leaves.
 func (t *Taker) ReadSuccessors(ctx context.Context, c *Census, leaving []Validator) error {
 	ranked, ok := t.Adapter.(chain.Ranked)
 	if !ok || !slices.ContainsFunc(leaving, func(v Validator) bool { return v.Member != nil }) || control.Disabled("waiting-successor") {

@@ -12,12 +12,13 @@ import (
 	"github.com/rollcall-dev/rollcall/api/v1alpha1"
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/nodelog"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// nodeReport is what a diagnosis knows about one node.
+// nodeReport is the data on one node from which a halt is diagnosed.
 type nodeReport struct {
 	ordinal    int
 	name       string
@@ -30,23 +31,23 @@ type nodeReport struct {
 	planned    chain.Upgrade // in the state of a node that has not executed its last block
 	starting   bool          // its process runs without RPC, and shows no sign of failing
 	leftover   bool          // its data is from a previous history of the chain
-	keyless    bool          // a handover has taken its key, and needs blocks to continue
+	keyless    bool          // a key handover has removed its key, and needs blocks to continue
 	wrongKey   string        // why its Secret keeps it from signing
-	log        string        // its end, and the last termination message
+	log        string        // the tail of the log, and the last termination message
 }
 
 // survey is the state of all nodes.
 type survey struct {
 	units    *workload.Units
-	ordinals roster.Ordinals // of the reports
+	ordinals roster.Ordinals // of the nodes in reports
 	reports  []nodeReport
 	total    int64 // voting power of the consensus set
-	// leftoversAhead have a previous history of the chain, with blocks above the current height.
+	// leftoversAhead are nodes that run on data from before a chain reset, with blocks above the current height.
 	leftoversAhead roster.Ordinals
 }
 
-// Diagnose finds the likely cause of a halt. Unlike a census it needs no synced node and no Secret.
-// It does not check that the chain is halted.
+// Diagnose finds the likely cause of a halt. Unlike Take, it needs no synced node and no Secret. It does not check
+// that the chain is halted.
 func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 	s, err := t.survey(ctx)
 	if err != nil {
@@ -59,7 +60,7 @@ func (t *Taker) Diagnose(ctx context.Context) (*Diagnosis, error) {
 			d.Stuck = append(d.Stuck, r.pod.UID)
 		}
 	}
-	d.admit(t.Network, s.units.Order, roster.WithoutFollowers(s.ordinals), s.reports)
+	d.adaptRemedy(t.Network, s.units.Order, roster.WithoutFollowers(s.ordinals), s.reports)
 	t.addPeers(ctx, d, s)
 	if len(s.leftoversAhead) > 0 {
 		d.blameLeftovers(s.units, s.leftoversAhead)
@@ -88,10 +89,18 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 	for _, e := range t.Network.Status.Roster {
 		recorded[int(e.Ordinal)] = e
 	}
-	found, _ := askEach(ordinals, func(o int) (nodeReport, error) {
+	reports := concurrent.Map(ordinals, parallel, func(o int) nodeReport {
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
-		r := nodeReport{ordinal: o, name: units.Order.Name(o), power: power[o], pod: pods[o], unknown: units.Each[o].Unknown != nil, inspection: inspected[o], divergence: diverged[o]}
+		r := nodeReport{
+			ordinal:    o,
+			name:       units.Order.Name(o),
+			power:      power[o],
+			pod:        pods[o],
+			unknown:    units.Each[o].Unknown != nil,
+			inspection: inspected[o],
+			divergence: diverged[o],
+		}
 		r.keyless, r.leftover = recorded[o].Transition.AwaitsRelease(), leftovers.Has(o)
 		if n, responds := nodes[o]; responds {
 			r.node = &n
@@ -103,16 +112,13 @@ func (t *Taker) survey(ctx context.Context) (*survey, error) {
 			r.planned, _ = upgrader.PlannedUpgradeAt(ctx, t.endpoint(o)) // the log may name the upgrade too
 		}
 		var tail string
-		if r.pod != nil && (!workload.Ready(r.pod) || r.node == nil || r.unexecuted()) {
+		if r.pod != nil &&
+			(!workload.Ready(r.pod) || r.node == nil || r.unexecuted()) {
 			tail, _ = workload.LogTail(ctx, t.Clients, r.pod) // without the permission the cause is less specific
 		}
 		r.readLogs(tail, time.Now())
-		return r, nil
+		return r
 	})
-	var reports []nodeReport
-	for _, o := range ordinals {
-		reports = append(reports, found[o])
-	}
 	return &survey{units: units, ordinals: ordinals, reports: reports, total: total, leftoversAhead: ahead}, nil
 }
 
@@ -129,7 +135,8 @@ const startMargin = 30 * time.Second
 
 // readLogs sets log and starting from the pod's status and the end of the node's log.
 func (r *nodeReport) readLogs(tail string, now time.Time) {
-	if r.log = tail; r.node != nil {
+	r.log = tail
+	if r.node != nil {
 		return
 	}
 	// Cosmovisor starts the new binary in the same container, so the log still has the halt.
@@ -137,12 +144,15 @@ func (r *nodeReport) readLogs(tail string, now time.Time) {
 	r.log, migrating = nodelog.SinceMigration(tail)
 	since, runs := runningSince(r.pod)
 	exit := workload.LastExit(r.pod)
-	if r.starting = runs; exit == nil {
+	r.starting = runs
+	if exit == nil {
 		return
 	}
-	// A container in a crash loop also runs for a while, but no longer than the last time.
+	// A container in a crash loop also runs for a while, but not much longer than in its previous attempt.
 	outlasts := now.Sub(since) > exit.FinishedAt.Sub(exit.StartedAt.Time)+startMargin
-	if r.starting = runs && (outlasts || migrating && missedUpgrade(exit.Message) != ""); !r.starting {
+	r.starting = runs &&
+		(outlasts || migrating && missedUpgrade(exit.Message) != "")
+	if !r.starting {
 		r.log = exit.Message + "\n" + r.log
 	}
 }
@@ -165,12 +175,14 @@ func (r nodeReport) unexecuted() bool {
 	return r.node != nil && r.inspection.Height > 0 && r.inspection.Height < r.node.Height
 }
 
-// votingPower returns the power of this network's members, and that of the whole set. If neither a
-// node nor a witness reports the set, both come from the roster.
+// votingPower returns the power of this network's validators by ordinal, and the power of the whole set. If no
+// node reports the set, both come from status.roster.
 func (t *Taker) votingPower(ctx context.Context, nodes map[int]chain.Node, witnesses []Witness) (power map[int]int64, total int64) {
 	var set chain.Set
 	if len(nodes) > 0 {
-		highest := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int { return cmp.Compare(nodes[a].Height, nodes[b].Height) })
+		highest := slices.MaxFunc(slices.Sorted(maps.Keys(nodes)), func(a, b int) int {
+			return cmp.Compare(nodes[a].Height, nodes[b].Height)
+		})
 		set, _ = t.Adapter.Set(ctx, t.endpoint(highest), nodes[highest].Height)
 	}
 	for _, w := range witnesses {

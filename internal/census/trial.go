@@ -8,15 +8,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// This file collects the signatures of a member on trial, and finds what is expected of it. The member's
-// new votes never count for that: a node could otherwise earn its tolerance by missing blocks.
+// This file collects the signatures for a trial: the period in which a restarted or new validator must show that
+// it signs. It also determines how many late votes to tolerate. The validator's votes during the trial never
+// affect that tolerance, because a node could otherwise raise it by missing blocks.
 
-// Trial follows a member that has just been restarted, staked or unjailed. Taker.ObserveTrials updates it.
+// Trial tracks the signatures of a validator that has just been restarted, staked or unjailed. Taker.ObserveTrials
+// updates it.
 type Trial struct {
 	Address string
-	// Above is the height above which commits count; 0 for all commits of the first census.
+	// Above is the height above which commits count. With 0, all commits of the first observation count.
 	Above int64
-	// Previous is what signed for the validator before; the zero value for a new member.
+	// Previous is the validator's pod before the restart; the zero value for a new validator.
 	Previous Predecessor
 	// NewTemplate is true if the trial decides whether other nodes get the same pod template.
 	NewTemplate bool
@@ -33,9 +35,9 @@ type Trial struct {
 // Predecessor is the pod that a restart has replaced.
 type Predecessor struct {
 	Address string
-	// Created is the time before which its validator's votes do not count; zero if all do.
+	// Created is the pod's creation time. Earlier votes are ignored; with the zero value, all votes count.
 	Created time.Time
-	// Height is one that the chain had reached before the restart.
+	// Height is a height that the chain had reached before the restart.
 	Height int64
 }
 
@@ -51,8 +53,9 @@ type tolerance struct {
 	silence int     // the length of a gap that late votes do not explain
 }
 
-// ObserveTrials adds the new commits of a census to trials. The census then judges their members by the votes
-// from before the trials and by the other members. A query that fails is repeated with the next census.
+// ObserveTrials adds the new commits of a census to the trials. It also sets each validator's tolerance for late
+// votes in the census, from its votes before the trial and from the other members' votes. A failed query is
+// repeated in the next call.
 func (t *Taker) ObserveTrials(ctx context.Context, c *Census, trials []*Trial) {
 	if len(trials) == 0 || len(c.Commits) == 0 {
 		return
@@ -66,16 +69,17 @@ func (t *Taker) ObserveTrials(ctx context.Context, c *Census, trials []*Trial) {
 	for _, trial := range trials {
 		trial.add(commits)
 		t.readEarlier(ctx, c, trial)
-		trial.setTolerance(c, c.peersOf(trial, trials))
+		trial.setTolerance(c, c.referenceMembers(trial, trials))
 		delete(c.silences, trial.Address)
 		// Without a tolerance, the jail deadline applies at the member's next missed block.
-		if trial.usual.silence > 0 && !trial.weigh().hopeless() {
+		if trial.usual.silence > 0 && !trial.evaluate().likelyToFail() {
 			c.silences[trial.Address] = trial.usual.silence
 		}
 	}
 }
 
-// commitsFor returns the commits of a census, with those that a fast chain has produced since the trials' last one.
+// commitsFor returns the commits of a census, preceded by any that a fast chain has produced since the trials were
+// last updated.
 func (t *Taker) commitsFor(ctx context.Context, c *Census, trials []*Trial) []chain.Commit {
 	commits := c.recent()
 	last := commits[0].Height - 1
@@ -110,8 +114,8 @@ func (t *Trial) add(commits []chain.Commit) {
 	}
 }
 
-// readEarlier reads the commits from before a restart, once the new pod has missed a block. The chain keeps them, so
-// a run that resumes the trial finds the same ones.
+// readEarlier reads the commits from before a restart, once the new pod has missed a block. They are on the chain,
+// so a resumed operation gets the same result.
 func (t *Taker) readEarlier(ctx context.Context, c *Census, trial *Trial) {
 	hasMissed := trial.gap > 0 || slices.ContainsFunc(trial.signatures, func(s signature) bool { return s.gap > 0 })
 	if trial.earlierRead || !hasMissed {
@@ -124,9 +128,9 @@ func (t *Taker) readEarlier(ctx context.Context, c *Census, trial *Trial) {
 	}
 }
 
-// peersOf returns the members with which a trial compares. Members on trial vouch for each other only if the chain
-// could not run without them, as after an upgrade.
-func (c *Census) peersOf(trial *Trial, all []*Trial) []chain.Member {
+// referenceMembers returns the members whose late votes are the baseline for a trial. Other members on trial are
+// included only if the rest has no quorum, as after an upgrade.
+func (c *Census) referenceMembers(trial *Trial, all []*Trial) []chain.Member {
 	settled := chain.Set{Members: slices.DeleteFunc(slices.Clone(c.Set.Members), func(m chain.Member) bool {
 		return slices.ContainsFunc(all, func(other *Trial) bool { return other.Address == m.Address })
 	})}
@@ -136,7 +140,8 @@ func (c *Census) peersOf(trial *Trial, all []*Trial) []chain.Member {
 	return slices.DeleteFunc(slices.Clone(c.Set.Members), func(m chain.Member) bool { return m.Address == trial.Address })
 }
 
-// setTolerance takes the most lenient of the predecessor's votes, and of the peers' votes then and now.
+// setTolerance uses the most lenient of three baselines: the previous pod's votes, and the other members' votes
+// before and during the trial.
 func (t *Trial) setTolerance(c *Census, peers []chain.Member) {
 	if len(c.history) > 0 {
 		t.othersMiss = lateVotesOf(c.history, peers).missedShare()
@@ -145,7 +150,7 @@ func (t *Trial) setTolerance(c *Census, peers []chain.Member) {
 	if misses := max(t.othersMiss, lateVotesOf(t.earlier, peers).missedShare()); misses >= lateChain {
 		t.usual = tolerance{misses, unexplainedGap(misses)}
 	}
-	// Older commits may show a template that has been rolled back since.
+	// Ignore commits from before the previous pod. They may reflect a pod template that was rolled back.
 	own := notBefore(t.earlier, t.Previous.Created)
 	if a := attendanceOf(own, t.Previous.Address); a.oftenLate() {
 		t.usual.misses = max(t.usual.misses, a.withoutLongestGap().missedShare())

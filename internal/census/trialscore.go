@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// This file decides a Trial with a sequential probability ratio test: each signature raises a score, and each
-// missed commit lowers it. The score drifts downwards below about two thirds of the expected share.
+// This file decides whether a restarted or new validator signs enough blocks (see Trial). It uses a sequential
+// probability ratio test: each signature raises a score, and each missed commit lowers it. The score falls on
+// average if the validator signs less than about two thirds of its expected share.
 
 const (
 	// goodShare and badShare are the two hypotheses, as fractions of the expected share.
@@ -20,14 +21,15 @@ const (
 	passScore, failScore = 4.6, -9.2
 	// warmUp is the number of commits in which a trial cannot fail, because a new process may be slow at first.
 	warmUp = 30
-	// maxOutages is the number of long gaps with which a trial fails, unless a HistoryWindow separates two of them.
+	// maxOutages is the number of long gaps at which a trial fails. The count restarts after HistoryWindow
+	// signatures without a long gap.
 	maxOutages = 5
 	// longestSample is the number of commits for which an undecided trial may extend a wait.
 	longestSample = 120
 )
 
-// weight is the evidence of a trial.
-type weight struct {
+// trialResult summarizes the signatures of a trial so far.
+type trialResult struct {
 	score           float64
 	commits, missed int
 	gaps, outages   int
@@ -35,9 +37,9 @@ type weight struct {
 	steady time.Duration
 }
 
-func (w weight) hopeless() bool { return w.score <= failScore/2 || w.outages >= maxOutages }
+func (w trialResult) likelyToFail() bool { return w.score <= failScore/2 || w.outages >= maxOutages }
 
-func (t *Trial) weigh() (w weight) {
+func (t *Trial) evaluate() (w trialResult) {
 	if len(t.signatures) == 0 {
 		return w
 	}
@@ -76,21 +78,25 @@ func (t *Trial) excusedGap() int {
 	return slices.IndexFunc(t.signatures, func(s signature) bool { return s.gap == longest })
 }
 
-// convinces reports whether the share of signed commits is proven. A punctual member without gaps needs only its Streak.
-func (t *Trial) convinces(w weight) bool {
+// shareProven reports whether the validator is shown to sign its expected share. A validator that is never late
+// and has no gaps needs no statistical test.
+func (t *Trial) shareProven(w trialResult) bool {
 	return w.score >= passScore || w.gaps == 0 && t.usual.silence == 0
 }
 
-// Lacks returns what a trial needs besides a Streak of so many blocks; empty if it needs nothing more.
+// Lacks describes what the validator must still do, besides signing the given number of consecutive blocks. It is
+// empty if nothing else is required.
 func (t *Trial) Lacks(blocks int) string {
-	w := t.weigh()
-	if !t.convinces(w) {
+	w := t.evaluate()
+	if !t.shareProven(w) {
 		return fmt.Sprintf("to sign its expected share of the blocks (%d of %d so far)", w.commits-w.missed, w.commits)
 	}
-	// On a fast chain, a starved process signs a whole Streak in one of its time slices.
+	// On a fast chain, a CPU-starved process can sign all required blocks in one time slice, so a minimum duration
+	// applies too.
 	least := time.Duration(blocks-1) * time.Second
 	hasTimes := len(t.signatures) > 0 && !t.signatures[0].time.IsZero()
-	if hasTimes && w.steady < least && (t.NewTemplate || t.usual.silence > 0) {
+	if hasTimes && w.steady < least &&
+		(t.NewTemplate || t.usual.silence > 0) {
 		return "to keep signing for " + least.String()
 	}
 	return ""
@@ -98,9 +104,10 @@ func (t *Trial) Lacks(blocks int) string {
 
 // Shortfall describes the signatures of a member that signs clearly fewer blocks than expected; otherwise it is empty.
 func (t *Trial) Shortfall() string {
-	w := t.weigh()
+	w := t.evaluate()
 	tooFew := w.score <= failScore && w.gaps >= lateGaps
-	if !t.earlierRead || w.commits < warmUp || !tooFew && w.outages < maxOutages {
+	if !t.earlierRead || w.commits < warmUp ||
+		!tooFew && w.outages < maxOutages {
 		return ""
 	}
 	reference := "the other members"
@@ -118,8 +125,9 @@ func (c *Census) RefuseFewBlocks(n *v1alpha1.ValidatorNetwork, v Validator, tria
 		Because("%s", trial.Shortfall()).Hint("%s", finding.Next())
 }
 
-// Samples reports whether the member signs, and only further blocks can show whether it signs enough of them.
+// Samples reports whether the trial needs more blocks: the validator signs, but its share is not yet established.
 func (t *Trial) Samples() bool {
-	w := t.weigh()
-	return len(t.signatures) > 0 && t.gap < MaxSilence && w.commits < longestSample && !t.convinces(w)
+	w := t.evaluate()
+	return len(t.signatures) > 0 && t.gap < MaxSilence &&
+		w.commits < longestSample && !t.shareProven(w)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 	"github.com/rollcall-dev/rollcall/internal/chain/halt"
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -21,14 +22,14 @@ import (
 const (
 	// witnessTimeout bounds the query of one witness, including its retries.
 	witnessTimeout = 4 * time.Second
-	// witnessGrace is how long the other witnesses may take once one has reported a recent block.
+	// witnessGrace is how long to wait for the other witnesses after the first has reported a recent block.
 	witnessGrace = time.Second
 )
 
 var errSlowWitness = fault.New(fault.Transient, "no response in time")
 
-// Witness is an entry of spec.chain.witnesses: a node of the chain that is not a validator of this
-// network. In a census it has either a Node or an Err.
+// Witness is an entry of spec.chain.witnesses: an RPC node of the chain that is not a validator of this network.
+// It provides an independent view of the chain. After a query, either Node or Err is set.
 type Witness struct {
 	Number   int            // its position in the list, from 1
 	Endpoint chain.Endpoint // empty if the address is unusable
@@ -48,9 +49,9 @@ func (w Witness) Title() string {
 
 func (w *Witness) reject(err error) { w.Node, w.Err = nil, err }
 
-// WitnessesOf returns a network's witnesses, and the endpoints of those with a usable address. A
-// missing credential makes only that witness unavailable. The endpoints omit followers, which an adapter must
-// treat as nodes of the network.
+// WitnessesOf returns a network's witnesses, and the endpoints of those with a usable address. A missing
+// credential makes only that witness unavailable. The endpoints omit followers (spec.workload.followers), which an
+// adapter must treat as the network's own nodes.
 func WitnessesOf(n *v1alpha1.ValidatorNetwork) (all []Witness, usable []chain.Endpoint) {
 	for i, address := range n.Spec.Chain.Witnesses {
 		filled, err := chain.FillCredentials(address)
@@ -80,7 +81,7 @@ func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 	defer cancel(nil)
 	deadline := time.AfterFunc(witnessTimeout, func() { cancel(errSlowWitness) })
 	defer deadline.Stop()
-	hurry := sync.OnceFunc(func() { deadline.Reset(witnessGrace) })
+	shortenDeadline := sync.OnceFunc(func() { deadline.Reset(witnessGrace) })
 	all := slices.Clone(t.Witnesses)
 	foreign := make([]error, len(all))
 	var wg sync.WaitGroup
@@ -98,8 +99,9 @@ func (t *Taker) AskWitnesses(ctx context.Context) ([]Witness, error) {
 			case n.CatchingUp || n.Height == 0:
 				w.Err = fault.New(fault.Transient, "it is catching up")
 			default:
-				if w.Node = &n; time.Since(n.BlockTime) < halt.Confirmed.Floor(true) {
-					hurry()
+				w.Node = &n
+				if time.Since(n.BlockTime) < halt.Confirmed.Floor(true) {
+					shortenDeadline()
 				}
 			}
 		})
@@ -117,7 +119,9 @@ func misconfigured(w Witness, cause error) error {
 func (c *Census) rejectOwnWitnesses() {
 	for i := range c.Witnesses {
 		for _, v := range c.Nodes() {
-			if w := &c.Witnesses[i]; w.Node != nil && w.Node.Address != "" && w.Node.Address == v.Identity.Address && !v.Elsewhere() {
+			w := &c.Witnesses[i]
+			if w.Node != nil && w.Node.Address != "" &&
+				w.Node.Address == v.Identity.Address && !v.Elsewhere() {
 				w.reject(fault.New(fault.Config, "it is the node of %s", c.Title(v.Ordinal)))
 			}
 		}
@@ -154,15 +158,16 @@ func (c *Census) WitnessProblems() (all []string) {
 // Witnessed reports whether a witness follows the chain.
 func (c *Census) Witnessed() bool { return slices.ContainsFunc(c.Witnesses, c.Follows) }
 
-// RefuseUnobserved refuses work that stops a validator's node, if no other node could report what
-// its key signs meanwhile. proof completes "... can verify that".
+// RefuseUnobserved returns an error if stopping a validator's node would leave no node to report what its key
+// signs. proof is the end of the message "no other node can verify that ...".
 func (c *Census) RefuseUnobserved(ordinal int, proof string) error {
 	switch {
 	case len(c.Observers(ordinal)) > 0 || c.Witnessed() || control.Disabled("unobserved-key"):
 		return nil
 	case len(c.Witnesses) > 0:
 		return fault.New(fault.Refused, "no witness and no other synced node of this network can verify that %s", proof).
-			Because("%s", fault.Several(c.WitnessProblems())).Hint("fix or replace the entries of spec.chain.witnesses, and %s", remedy.Again)
+			Because("%s", fault.Several(c.WitnessProblems())).
+			Hint("fix or replace the entries of spec.chain.witnesses, and %s", remedy.Again)
 	}
 	return fault.New(fault.Refused, "no other synced node of this network can verify that %s", proof).
 		Hint("%s, and %s", remedy.Field("list sentries or other RPC nodes of the chain in", "spec.chain.witnesses"), remedy.Again)
@@ -185,11 +190,14 @@ func (t *Taker) crossCheck(ctx context.Context, c *Census, reference Source) err
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, witnessTimeout, errSlowWitness)
 	defer cancel()
-	_, errs := askEach(indexes(others), func(i int) (struct{}, error) {
-		return struct{}{}, t.compare(limited, others[i], slices.Concat([]Source{reference}, others[:i], others[i+1:]))
+	errs := concurrent.Map(indexes(others), parallel, func(i int) error {
+		return t.compare(limited, others[i], slices.Concat([]Source{reference}, others[:i], others[i+1:]))
 	})
-	for _, i := range slices.Sorted(maps.Keys(errs)) {
-		switch err, number := errs[i], others[i].Witness; {
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		switch number := others[i].Witness; {
 		case fault.Is(err, fault.Refused):
 			return err
 		case number == 0 || errors.Is(err, chain.ErrPruned):
@@ -226,11 +234,13 @@ func (t *Taker) compare(ctx context.Context, node Source, references []Source) e
 			continue
 		}
 		// Two chains with the same validators have the same signers, but not the same block times.
-		if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) && maps.Equal(got[0].Votes, want[0].Votes) {
+		if len(got) == 1 && len(want) == 1 && got[0].Time.Equal(want[0].Time) &&
+			maps.Equal(got[0].Votes, want[0].Votes) {
 			return nil
 		}
 		return fault.New(fault.Refused, "chain nodes disagree about block %d: %s differs from %s", h, node.Title, reference.Title).
-			Hint("compare that block's hash with a source that you trust, %s, and %s", remedy.Field("remove a wrong witness from", "spec.chain.witnesses"), remedy.Again)
+			Hint("compare that block's hash with a source that you trust, %s, and %s",
+				remedy.Field("remove a wrong witness from", "spec.chain.witnesses"), remedy.Again)
 	}
 	return unanswered
 }
@@ -246,7 +256,7 @@ func (c *Census) mostAdvanced() (best *Validator) {
 	return best
 }
 
-// steer keeps the adapter's queries, such as those for staking records, from nodes that are behind.
+// steer directs the adapter's queries, such as those for staking records, away from nodes that are behind.
 func (t *Taker) steer(c *Census) {
 	a, ok := t.Adapter.(chain.Steerable)
 	if !ok {

@@ -1,7 +1,8 @@
-// Package capability predicts whether roll, upgrade and resync will work on a node's workload.
+// Package capability predicts whether the operations roll (restart), upgrade and resync (replace the chain data)
+// will work on a node's workload.
 //
-// It has no conditions of its own: it calls the checks with which the operations refuse. It ignores
-// temporary states, such as a cordon or a validator that is down.
+// It calls the same checks as the operations do. It ignores temporary states, such as a cordon or a validator that
+// is down.
 package capability
 
 import (

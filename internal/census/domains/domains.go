@@ -19,7 +19,7 @@ import (
 // Kinds are the kinds of failure domains, the smaller one first.
 var Kinds = []v1alpha1.DomainKind{v1alpha1.DomainNode, v1alpha1.DomainZone, v1alpha1.DomainCluster}
 
-// Holder is one of the network's validators with voting power.
+// Holder is one of the network's validators that has voting power, with its location.
 type Holder struct {
 	Name string
 	Location
@@ -27,7 +27,7 @@ type Holder struct {
 	Signs bool
 }
 
-// Set is a consensus set, as far as failure domains are concerned.
+// Set is a consensus set with the locations of this network's validators.
 type Set struct {
 	// Power includes that of external validators.
 	Power   quorum.Power
@@ -96,7 +96,8 @@ func (s Set) By(kind v1alpha1.DomainKind) Spread {
 			d = &spread.Domains[index[name]]
 		}
 		d.Validators, d.Power = append(d.Validators, h.Name), d.Power+h.Power
-		if spread.External -= h.Power; h.Signs {
+		spread.External -= h.Power
+		if h.Signs {
 			d.Live += h.Power
 		}
 	}
@@ -110,7 +111,8 @@ func (s Set) By(kind v1alpha1.DomainKind) Spread {
 	return spread
 }
 
-// without is the outcome of losing a domain with so much live power. Any unlocated validator may be in it.
+// without returns the outcome of losing a domain with the given live power. Any validator with an unknown location
+// may be in that domain.
 func (s Spread) without(live int64) Outcome {
 	switch power := (quorum.Power{Total: s.Total, Live: s.Live}); {
 	case !power.MayStop(live):
@@ -148,7 +150,8 @@ func Noun(kind v1alpha1.DomainKind) string {
 	return string(kind)
 }
 
-// Verdict states which single loss would halt the chain, with the numbers. It needs every domain.
+// Verdict describes which domain's loss would halt the chain, with the voting power. Call it before Largest, which
+// omits domains.
 func (s Spread) Verdict() string {
 	var fatal []string
 	for _, d := range s.Domains {

@@ -57,7 +57,7 @@ func ZonesOf(pods map[int]*corev1.Pod) Zones {
 	return zones
 }
 
-// Locate returns where a pod runs, which may be nil.
+// Locate returns where a pod runs. The pod may be nil.
 func (z Zones) Locate(p *corev1.Pod) Location {
 	if p == nil {
 		return Location{}
@@ -65,11 +65,11 @@ func (z Zones) Locate(p *corev1.Pod) Location {
 	return Location{Node: nodeOf(p), Zone: z[nodeOf(p)], Cluster: kube.ClusterOf(p)}
 }
 
-// remembered is how long a NodeReader keeps what it has read, and a denial.
-const remembered = 10 * time.Minute
+// zoneCacheTTL is how long a NodeReader caches zones and Forbidden responses.
+const zoneCacheTTL = 10 * time.Minute
 
-// NodeReader reads the zones that pods do not show from their Nodes. Its zero value is ready for
-// use by one goroutine.
+// NodeReader reads zones from Node objects, for pods without a zone label. The zero value is ready to use. It is
+// not safe for concurrent use.
 type NodeReader struct {
 	since  time.Time
 	read   Zones           // with an empty zone for a Node that has none
@@ -79,7 +79,7 @@ type NodeReader struct {
 // Zones returns the zones of the pods' Kubernetes nodes. A Node that cannot be read is left out,
 // because the permission is optional.
 func (r *NodeReader) Zones(ctx context.Context, c *kube.Clients, pods map[int]*corev1.Pod) Zones {
-	if time.Since(r.since) > remembered {
+	if time.Since(r.since) > zoneCacheTTL {
 		*r = NodeReader{since: time.Now(), read: Zones{}, denied: map[string]bool{}}
 	}
 	zones, failed := ZonesOf(pods), map[string]bool{}

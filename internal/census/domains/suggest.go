@@ -15,7 +15,8 @@ import (
 // Move is a suggested change of a validator's domain.
 type Move struct {
 	Validator string
-	// To is an existing domain. If it is empty, New numbers a domain that has no validator yet, from 1.
+	// To is the name of an existing domain. If it is empty, the target is an unused domain, and New is its number,
+	// from 1.
 	To  string
 	New int
 }
@@ -25,7 +26,7 @@ type Move struct {
 // must have a location. tooStrong names the validators for which no domain is small enough.
 func (s Set) Rebalance(kind v1alpha1.DomainKind) (moves []Move, tooStrong []string) {
 	limit := quorum.Power{Total: s.Power.Total, Live: s.Power.Total}.Margin()
-	// Among equals the later validator moves, because it has the younger volume.
+	// Of two validators with equal power, the later one moves, because its volume is newer.
 	holders := slices.Clone(s.Holders)
 	slices.SortStableFunc(holders, func(a, b Holder) int { return cmp.Compare(b.Power, a.Power) })
 	load := map[string]int64{}

@@ -33,7 +33,7 @@ const (
 // Copy is a validator's private key in a Secret that must not hold it.
 type Copy struct {
 	Ordinal int
-	// Cluster has the Secret; it is empty unless the network assigns clusters.
+	// Cluster is the cluster of the Secret; empty in a single-cluster network.
 	Cluster       string
 	Secret, Entry string
 }
@@ -41,9 +41,10 @@ type Copy struct {
 // Result is what a search has found.
 type Result struct {
 	Copies []Copy
-	// Unread has an error for each place that may hold a further copy.
+	// Unread has an error for each Secret or cluster that could not be read, and may hold another copy.
 	Unread []error
-	// Denied has an error for each Secret that a workload references, and that is outside the network's Role.
+	// Denied has an error for each Secret that a workload references, but that the network's Role does not allow
+	// reading.
 	Denied []error
 	// Keyless has, by ordinal, each validator's own Secret that was read and lacks its private key.
 	Keyless map[int]*corev1.Secret
@@ -61,7 +62,7 @@ func merge(parts []Result) (r Result) {
 // Places are the consensus addresses whose private keys must be absent, by cluster and ordinal.
 type Places map[string]map[int]string
 
-// Add adds a place.
+// Add records that a validator's private key must be absent from a cluster.
 func (p Places) Add(cluster string, ordinal int, address string) {
 	if p[cluster] == nil {
 		p[cluster] = map[int]string{}
@@ -69,8 +70,9 @@ func (p Places) Add(cluster string, ordinal int, address string) {
 	p[cluster][ordinal] = address
 }
 
-// Forbidden returns the places that the roster rules out: a validator's own Secret once a remote signer or another
-// network has its key, and every member cluster that does not run it.
+// Forbidden returns where private keys must be absent according to status.roster. A key must be absent from its
+// validator's own Secret once a remote signer or another network has it. It must also be absent from every cluster
+// that does not run the validator.
 func Forbidden(n *v1alpha1.ValidatorNetwork) Places {
 	order, places := roster.OrderOf(n), Places{}
 	for _, e := range n.Status.Roster {
@@ -82,7 +84,7 @@ func Forbidden(n *v1alpha1.ValidatorNetwork) Places {
 		if e.RemoteSigner && !requested && order.PublicKey(o) == nil {
 			places.Add(order.Cluster(o), o, e.Address)
 		}
-		// The other network of a key may run in one of these clusters.
+		// A key that has moved to another network may legitimately be in one of these clusters.
 		if !order.Spread() || n.Spec.Clusters == nil || state == chain.Moved {
 			continue
 		}
@@ -95,8 +97,8 @@ func Forbidden(n *v1alpha1.ValidatorNetwork) Places {
 	return places
 }
 
-// Search reads the Secret of each validator's name. In a cluster that does not run the validator, it also
-// reads the Secrets that the StatefulSet of its name references.
+// Search looks for copies of keys in each validator's key Secret. In a cluster that does not run the validator, it
+// also reads the Secrets that a StatefulSet with the validator's name references.
 type Search struct {
 	Clients *kube.Clients
 	Order   roster.Order
@@ -104,7 +106,7 @@ type Search struct {
 	OnlyInstalled bool
 }
 
-// In searches some places.
+// In searches the given places, and returns the copies that it finds.
 func (s Search) In(ctx context.Context, places Places) Result {
 	if len(places) == 0 {
 		return Result{}
@@ -147,7 +149,8 @@ func (s Search) inCluster(ctx context.Context, cluster string, addresses map[int
 	return found
 }
 
-// secrets returns the Secrets to read, and whether the network names each. With an error, some may be missing.
+// secrets returns the names of the Secrets to read, and whether each is a key Secret of the network. After an
+// error, the result may be incomplete.
 func (s Search) secrets(ctx context.Context, cluster string, ordinals []int) (isKeySecret map[string]bool, err error) {
 	foreign := func(o int) bool { return s.Order.Cluster(o) != cluster }
 	var referenced map[string][]string
@@ -158,12 +161,14 @@ func (s Search) secrets(ctx context.Context, cluster string, ordinals []int) (is
 	for _, o := range ordinals {
 		names, installed := referenced[s.Order.StatefulSet(o)]
 		for _, name := range names {
-			// The pods of rollcall-node refer to the snapshot Secret for URLs, and no run may read it.
+			// Pods of rollcall-node reference the snapshot Secret for its URLs. Workflows have no permission to
+			// read it.
 			if foreign(o) && !isKeySecret[name] && name != nodepod.SnapshotSecret {
 				isKeySecret[name] = false
 			}
 		}
-		if s.Order.PublicKey(o) == nil && (installed || !foreign(o) || !s.OnlyInstalled) {
+		searched := installed || !foreign(o) || !s.OnlyInstalled
+		if s.Order.PublicKey(o) == nil && searched {
 			isKeySecret[s.Order.Secret(o)] = true
 		}
 	}

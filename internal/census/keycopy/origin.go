@@ -11,8 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// RemovedAnnotation of a Secret names a validator. It is a user's confirmation that no deployment tool has that
-// validator's private key. Field managers cannot show that after a tool has found nothing to change, or was uninstalled.
+// RemovedAnnotation is set on a Secret, with a validator's name as its value. With it, a user confirms that no
+// deployment tool still has that validator's private key. Field managers cannot show this if the tool had nothing
+// to change, or was uninstalled.
 const RemovedAnnotation = "rollcall.dev/key-removed-at-origin"
 
 // RefuseRestorable returns a fault.Refused if a validator's private key was removed from its Secret, but not by
@@ -28,7 +29,8 @@ func RefuseRestorable(n *v1alpha1.ValidatorNetwork, ordinal int, s *corev1.Secre
 	if tool == "" || atOrigin || s.Annotations[RemovedAnnotation] == order.Name(ordinal) {
 		return nil
 	}
-	confirm := remedy.Kubectl("annotate --overwrite secret %s %s=%s", s.Name, RemovedAnnotation, order.Name(ordinal)).In(s.Namespace).InCluster(order.Cluster(ordinal))
+	confirm := remedy.Kubectl("annotate --overwrite secret %s %s=%s",
+		s.Name, RemovedAnnotation, order.Name(ordinal)).In(s.Namespace).InCluster(order.Cluster(ordinal))
 	return fault.New(fault.Refused, "%s would restore the private key of %s, which could then double-sign", tool, order.Title(ordinal)).
 		Because("Secret %s%s was changed manually, and not by the tool that deploys it", s.Name, kube.InCluster(order.Cluster(ordinal))).
 		Hint("replace %s with %s in the Secret's origin (Git, Helm values or a secret store), deploy that, and %s; if the origin no longer has the key, confirm that: %s",

@@ -12,7 +12,8 @@ import (
 // CometBFT passes on only the votes of its own consensus state. A node that syncs, or whose consensus has
 // failed, keeps its connections and relays nothing.
 
-// A node lags if a peer is ahead by more than both. Nodes do not report their heads at the same moment.
+// A node lags if a peer is ahead by more than both limits. They allow for nodes reporting their heights at
+// different moments.
 const (
 	lagBlocks = 2
 	lagTime   = 10 * time.Second
@@ -21,7 +22,8 @@ const (
 // lags reports whether a node is far behind a node to which it is connected.
 func (m Mesh) lags(ordinal int, neighbors []int) bool {
 	own := m[ordinal].Head
-	return own != chain.Head{} && !m[ordinal].willSync && !control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, func(o int) bool {
+	return own != chain.Head{} && !m[ordinal].willSync &&
+		!control.Disabled("lagging-relay") && slices.ContainsFunc(neighbors, func(o int) bool {
 		return m[o].Head.Height > own.Height+lagBlocks && m[o].Head.Time.Sub(own.Time) > lagTime
 	})
 }

@@ -20,7 +20,8 @@ type Node struct {
 	willSync bool
 }
 
-// Mesh has the nodes by ordinal. It lacks those that did not respond.
+// Mesh is the graph of peer connections. It has the nodes by ordinal (their number in the network), without those
+// that did not respond.
 type Mesh map[int]Node
 
 // Group is a set of validators whose nodes reach each other.
@@ -30,7 +31,7 @@ type Group struct {
 	Outside bool
 }
 
-// Assumption is what is taken for granted about the outside.
+// Assumption selects how nodes outside the network are assumed to be connected.
 type Assumption bool
 
 // The assumptions.
@@ -41,8 +42,8 @@ const (
 	OutsideConnected Assumption = true
 )
 
-// Groups divides the nodes into groups, as if those without were stopped. The groups are in the
-// order of their first ordinals. A node that lags is in no group.
+// Groups returns the connected components of the mesh, as if the nodes in without were stopped. The groups are
+// sorted by their lowest ordinals. A node that lags is in no group.
 func (m Mesh) Groups(assume Assumption, without ...int) (groups []Group) {
 	ordinals, index := slices.Sorted(maps.Keys(m)), m.index()
 	sharing := map[string][]int{} // the nodes that list an outside node
@@ -63,7 +64,8 @@ func (m Mesh) Groups(assume Assumption, without ...int) (groups []Group) {
 				continue
 			}
 			neighbors := m.neighbors(o, index)
-			if seen[o] = true; m.lags(o, neighbors) {
+			seen[o] = true
+			if m.lags(o, neighbors) {
 				continue
 			}
 			g.Ordinals, queue = append(g.Ordinals, o), append(queue, neighbors...)
@@ -115,7 +117,8 @@ func (m Mesh) neighbors(ordinal int, index map[string]int) (neighbors []int) {
 	return neighbors
 }
 
-// outside returns the IDs of a node's outside peers. Peers that are taken as one node have the empty ID.
+// outside returns the IDs of a node's peers outside the mesh. Peers that are assumed to be connected to each other
+// share the empty ID.
 func (m Mesh) outside(ordinal int, index map[string]int, assume Assumption) (ids []string) {
 	for _, p := range m[ordinal].Peers {
 		if _, own := index[p.ID]; !own {

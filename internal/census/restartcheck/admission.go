@@ -16,7 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// skipAdmissionAnnotation of a network is for a policy that admits a controller's pods, but not the same pods from another user.
+// skipAdmissionAnnotation on a ValidatorNetwork disables the admission check. It is for policies that admit a
+// controller's pods, but reject the same pods from another user.
 const skipAdmissionAnnotation = "rollcall.dev/skip-admission-check"
 
 // admission checks by a dry run that the API server would create the new pod.
@@ -32,43 +33,46 @@ func (s *subject) admission(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	if answer := workload.TrySuccessor(ctx, s.Clients, s.Units, s.Ordinal, template, s.Image); answer != nil {
-		return s.judgeAnswer(ctx, answer), nil
+		return s.classifyDryRunError(ctx, answer), nil
 	}
 	return Result{}, nil
 }
 
-// judgeAnswer decides whether the controller would get the error of a dry run too.
-func (s *subject) judgeAnswer(ctx context.Context, answer error) Result {
+// classifyDryRunError decides whether the workload's controller would get the same error as the dry run.
+func (s *subject) classifyDryRunError(ctx context.Context, answer error) Result {
 	text := strings.TrimPrefix(answer.Error(), `pods "`+s.unit.Pod.Name+`" is forbidden: `) // so that a report merges equal causes
 	fix := remedy.New("%s, then %s", workload.RefusalRemedy(text), remedy.CommandAgain)
 	switch quota := exceededQuota.FindStringSubmatch(text); {
 	case quota != nil:
 		c := s.Clients.In(s.unit.Cluster)
-		old, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, s.unit.Pod.Name, metav1.GetOptions{}) // a unit has only a part of the spec
+		old, err := c.Kube.CoreV1().Pods(c.Namespace).Get(ctx, s.unit.Pod.Name, metav1.GetOptions{}) // the cached pod has only a part of the spec
 		if err != nil {
-			return unanswered(err)
+			return notChecked(err)
 		}
-		if fitsInstead(old, quantities(quota[1]), quantities(quota[2]), quantities(quota[3])) {
+		if fitsAfterDeletion(old, quantities(quota[1]), quantities(quota[2]), quantities(quota[3])) {
 			return Result{}
 		}
 	case rejected(answer):
-		fix = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true", fix, skipAdmissionAnnotation)
+		fix = remedy.New("%s; if the rule exempts the workload's controller, annotate the ValidatorNetwork with %s=true",
+			fix, skipAdmissionAnnotation)
 	case apierrors.IsForbidden(answer):
 		return Result{Verdict: Unknown, Message: "not checked without the optional permission to create pods"}
 	default:
-		return unanswered(answer)
+		return notChecked(answer)
 	}
 	return Result{Verdict: Refused, Message: "the API server would refuse its new pod: " + text, Fix: fix}
 }
 
-// rejected reports whether validation or admission control has answered. A webhook chooses its own status code.
+// rejected reports whether an error comes from validation or admission control. It also matches the text, because
+// a webhook chooses its own status code.
 func rejected(err error) bool {
 	text := err.Error()
 	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) && !kube.Refusal(text).Empty() ||
 		strings.Contains(text, "denied the request") || strings.Contains(text, "failed calling webhook")
 }
 
-// exceededQuota matches the message of the ResourceQuota plugin. Runs may not read the quota itself.
+// exceededQuota matches the message of the ResourceQuota admission plugin. Workflows have no permission to read
+// the quota itself.
 var exceededQuota = regexp.MustCompile(`exceeded quota: \S+, requested: (\S+), used: (\S+), limited: (\S+)`)
 
 func quantities(list string) map[string]resource.Quantity {
@@ -82,8 +86,8 @@ func quantities(list string) map[string]resource.Quantity {
 	return all
 }
 
-// fitsInstead reports whether a quota has room for the new pod once the old pod is gone. The dry run has counted both.
-func fitsInstead(old *corev1.Pod, requested, used, limited map[string]resource.Quantity) bool {
+// fitsAfterDeletion reports whether a quota has room for the new pod once the old pod is gone. The dry run has counted both.
+func fitsAfterDeletion(old *corev1.Pod, requested, used, limited map[string]resource.Quantity) bool {
 	for name, limit := range limited {
 		total := used[name].DeepCopy()
 		total.Add(requested[name])

@@ -19,10 +19,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// objectLife is how long an object is not read again. The nodes of one plan share most of their objects.
-const objectLife = 2 * time.Second
+// objectTTL is how long a referenced object is cached. The nodes of one operation share most of their objects.
+const objectTTL = 2 * time.Second
 
-// maxCached bounds the memory of a watcher, and of a network with many StatefulSets.
+// maxCached limits the size of each cache, for long-running processes and networks with many StatefulSets.
 const maxCached = 64
 
 // Cache holds what the checks of one process have read and learned. The zero value is ready to use.
@@ -30,7 +30,8 @@ type Cache struct {
 	mutex     sync.Mutex
 	revisions map[string]*corev1.Pod // a revision never changes
 	objects   map[string]object
-	// storage has the records that an older CRD has pruned from the status.
+	// storage has the entries of status.storage that the API server has pruned, because the installed CRD is
+	// older.
 	storage map[string]v1alpha1.StorageStatus
 }
 
@@ -39,7 +40,7 @@ type object struct {
 	read               time.Time
 	missing, forbidden bool
 	keys               []string
-	// candidate is the validator for which add-candidate has generated a Secret.
+	// candidate is the validator for which the command add-candidate has generated this Secret.
 	candidate string
 }
 
@@ -59,7 +60,7 @@ func store[V any](c *Cache, into *map[string]V, key string, value V) {
 	(*into)[key] = value
 }
 
-// Remember keeps a record for this process, because the status cannot store it.
+// Remember keeps an entry of status.storage in memory, for use when the installed CRD cannot store it.
 func (c *Cache) Remember(record v1alpha1.StorageStatus) { store(c, &c.storage, record.Layout, record) }
 
 // Template returns the pod that a node's workload creates from a revision. The caller must not modify it.
@@ -82,7 +83,7 @@ func (c Checker) Template(ctx context.Context, ordinal int, revision string) (*c
 
 func (s *subject) object(ctx context.Context, r workload.Reference) (object, error) {
 	key := s.unit.Cluster + "/" + r.String()
-	if o, found := load(s.Cache, &s.Cache.objects, key); found && time.Since(o.read) < objectLife {
+	if o, found := load(s.Cache, &s.Cache.objects, key); found && time.Since(o.read) < objectTTL {
 		return o, nil
 	}
 	o, err := readObject(ctx, s.Clients.In(s.unit.Cluster), r)

@@ -31,29 +31,29 @@ func DataAdvice(n *v1alpha1.ValidatorNetwork, name string) remedy.Advice {
 		remedy.MountVolume.As("mount the volume at the node's home directory"), ConsentCommand(n, name))
 }
 
-// move is where the data is before a restart, and where the new pod expects it.
-type move struct{ from, to storage }
+// dataMove has the data's location before a restart, and the location at which the new pod expects it.
+type dataMove struct{ from, to storage }
 
-// evident reports whether the specs alone show that the new pod finds the data.
-func (m move) evident() bool {
+// keepsDataBySpec reports whether the specs alone show that the new pod finds the data.
+func (m dataMove) keepsDataBySpec() bool {
 	return m.from.persistence == persistent && m.to.persistence == persistent && m.from.layout == m.to.layout
 }
 
-func (c Checker) moveOf(ctx context.Context, ordinal int, from, to string) (move, error) {
+func (c Checker) dataMoveOf(ctx context.Context, ordinal int, from, to string) (dataMove, error) {
 	before, err := c.Template(ctx, ordinal, cmp.Or(from, to))
 	if err != nil {
-		return move{}, err
+		return dataMove{}, err
 	}
 	after, err := c.Template(ctx, ordinal, to)
 	if err != nil {
-		return move{}, err
+		return dataMove{}, err
 	}
 	claims := c.Units.Each[ordinal].Claims
-	return move{storageOf(before, claims), storageOf(after, claims)}, nil
+	return dataMove{storageOf(before, claims), storageOf(after, claims)}, nil
 }
 
-func (c Checker) recordOf(m move) v1alpha1.StorageStatus {
-	if m.evident() && m.from.managed && m.to.managed {
+func (c Checker) recordOf(m dataMove) v1alpha1.StorageStatus {
+	if m.keepsDataBySpec() && m.from.managed && m.to.managed {
 		return v1alpha1.StorageStatus{}
 	}
 	layout := fmt.Sprintf("%.8x", sha256.Sum256([]byte(m.from.layout+"\x00"+m.to.layout)))
@@ -67,15 +67,16 @@ func (c Checker) recordOf(m move) v1alpha1.StorageStatus {
 	return record
 }
 
-// Record returns what earlier restarts from one revision to another have shown. Its layout is empty
-// if the restart of one node is no evidence about other nodes. settled is true if a further survival adds nothing.
+// Record returns the entry of status.storage that shows whether data has survived restarts between two revisions.
+// Its Layout is empty if one node's restart is no evidence about other nodes. settled is true if another
+// successful restart need not be recorded.
 func (c Checker) Record(ctx context.Context, ordinal int, from, to string) (record v1alpha1.StorageStatus, settled bool, err error) {
-	m, err := c.moveOf(ctx, ordinal, from, to)
+	m, err := c.dataMoveOf(ctx, ordinal, from, to)
 	if err != nil {
 		return record, true, err
 	}
 	record = c.recordOf(m)
-	return record, record.KeptSince != nil || m.evident() && record.LostBy == "", nil
+	return record, record.KeptSince != nil || m.keepsDataBySpec() && record.LostBy == "", nil
 }
 
 // data checks that the new pod finds the chain data and the signing state. Evidence from a restart
@@ -84,11 +85,11 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 	if s.unit.Pod == nil {
 		return Result{}, nil
 	}
-	m, err := s.moveOf(ctx, s.Ordinal, s.unit.Revision, s.Revision)
+	m, err := s.dataMoveOf(ctx, s.Ordinal, s.unit.Revision, s.Revision)
 	if err != nil {
 		return Result{}, err
 	}
-	name, stay := s.Units.Order.Name(s.Ordinal), move{m.from, m.from}
+	name, stay := s.Units.Order.Name(s.Ordinal), dataMove{m.from, m.from}
 	// A user may have copied one node's data to a corrected mount, which shows nothing about the other nodes.
 	if !s.survives(stay) && (m.from.persistence == ephemeral || s.recordOf(stay).LostBy != "") {
 		m = stay
@@ -101,11 +102,12 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 		r.Message = m.from.problem + ", so a new pod loses the chain data and the signing state"
 	case m.to.persistence == ephemeral:
 		r.Message = "in the pending pod template, " + m.to.problem
-		r.Fix = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s", ConsentCommand(s.Network, name))
+		r.Fix = remedy.New("correct the mount or --home in the pod template, or accept the loss of the data: %s",
+			ConsentCommand(s.Network, name))
 	case lostBy != "":
 		r.Message = lostBy + " has lost its chain data in a restart with the same mounts"
 		r.Fix = remedy.New("if that node was reset on purpose, only set the annotation; otherwise %s", r.Fix)
-	case m.evident():
+	case m.keepsDataBySpec():
 		return Result{}, nil
 	default:
 		r = Result{Verdict: Unknown, Fix: remedy.New("restart one node, which shows whether the data survives: %s", remedy.Roll(name)),
@@ -117,8 +119,9 @@ func (s *subject) data(ctx context.Context) (Result, error) {
 	return r, nil
 }
 
-// survives reports whether an earlier restart shows that this pod's data survives a move.
-func (s *subject) survives(m move) bool {
+// survives reports whether an earlier restart shows that this pod's data survives the change m.
+func (s *subject) survives(m dataMove) bool {
 	record := s.recordOf(m)
-	return record.KeptSince != nil && (record.LostBy == "" || m.evident() || !s.unit.Pod.CreationTimestamp.Before(record.KeptSince))
+	return record.KeptSince != nil &&
+		(record.LostBy == "" || m.keepsDataBySpec() || !s.unit.Pod.CreationTimestamp.Before(record.KeptSince))
 }

@@ -28,7 +28,8 @@ func (c Checker) RefuseFirstPod(ctx context.Context, ordinal int) error {
 	if r.Verdict != Refused {
 		return err
 	}
-	return fault.New(fault.Refused, "%s is not started, because the check %q has failed", r.Nodes[0], r.Check).Because("%s", r.Message).Hint("%s", r.Fix)
+	return fault.New(fault.Refused, "%s is not started, because the check %q has failed", r.Nodes[0], r.Check).
+		Because("%s", r.Message).Hint("%s", r.Fix)
 }
 
 // keyMount checks that the new pod gets its validator's key. A key can also come from a CSI driver, an injector or
@@ -88,7 +89,8 @@ func (s *subject) mountsOtherKey(pod *corev1.Pod) bool {
 	return false
 }
 
-// previousPod returns the revision that the node runs, or last worked with; nil if there is none, or if it is gone.
+// previousPod returns the pod template that the node runs or last worked with; nil if there is none, or if its
+// revision was deleted.
 func (s *subject) previousPod(ctx context.Context) (*corev1.Pod, error) {
 	revision := cmp.Or(s.unit.Revision, s.Network.Status.ProvenRevisions[s.Units.Order.Name(s.Ordinal)])
 	if revision == "" {
@@ -130,7 +132,7 @@ func (s *subject) describeUnmounted() string {
 	return what + " does not mount the key in Secret " + s.Units.Order.Secret(s.Ordinal)
 }
 
-// adviseMount returns the ways to give the node a revision with its key.
+// adviseMount returns the advice for a pod template that does not mount the validator's key.
 func (s *subject) adviseMount(ctx context.Context, next *corev1.Pod, secret object) (remedy.Advice, error) {
 	order := s.Units.Order
 	template, err := s.Template(ctx, s.Ordinal, "")
@@ -146,7 +148,8 @@ func (s *subject) adviseMount(ctx context.Context, next *corev1.Pod, secret obje
 		accounts := max(s.Ordinal+1, int(s.Network.Spec.Safety.MaxValidators), len(s.Units.Asked()))
 		fix = remedy.New("%s (for a generated manifest, generate it again with --accounts %d, and apply it)", fix, accounts)
 	}
-	if shared && (!s.pending() || s.unit.Revision == s.unit.Template || !s.unit.Asked) { // a new pod gets the revision of the running pods
+	needsRoll := !s.pending() || s.unit.Revision == s.unit.Template || !s.unit.Asked
+	if shared && needsRoll { // a new pod gets the revision of the running pods
 		fix = remedy.New("%s, and deploy that with %s", fix, remedy.Roll())
 	}
 	switch {

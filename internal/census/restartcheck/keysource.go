@@ -17,12 +17,12 @@ import (
 var (
 	// injectorSetting matches the labels and annotations with which a webhook adds secrets to a pod.
 	injectorSetting = regexp.MustCompile(`(?i)vault|secret.*inject|inject.*secret`)
-	// keySetting matches the words of a command or a variable that may tell a node where its key is.
+	// keySetting matches the words of a command or a variable that may specify the location of a key.
 	keySetting = regexp.MustCompile(`(?i)key|secret|priv.?val`)
 )
 
-// newKeySource describes the change of a pod that may replace the mount of its key; empty if there is none.
-// othersMount is true if the other validators still get their keys from their Secrets.
+// newKeySource describes a change of the pod that may supply the key in place of the removed mount; empty if there
+// is none. othersMount is true if the other validators still get their keys from their Secrets.
 func (s *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod, othersMount bool) (string, error) {
 	if secret, err := s.newKeySecret(ctx, previous, next); secret != "" || err != nil {
 		return secret, err
@@ -30,7 +30,8 @@ func (s *subject) newKeySource(ctx context.Context, previous, next *corev1.Pod, 
 	for _, v := range s.mounted(next.Spec).Volumes {
 		existed := slices.ContainsFunc(previous.Spec.Volumes, func(old corev1.Volume) bool { return equality.Semantic.DeepEqual(old, v) })
 		writable, _ := classifyVolume(next, nil, v.Name)
-		if !existed && (v.CSI != nil || writable && !othersMount) {
+		if !existed &&
+			(v.CSI != nil || writable && !othersMount) {
 			return "volume " + v.Name, nil
 		}
 	}

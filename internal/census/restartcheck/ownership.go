@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// volumeOwner warns of a pod for which the kubelet visits every file of the chain data before the node starts.
+// volumeOwner warns if fsGroup makes the kubelet change the ownership of every data file before the node starts.
 func (s *subject) volumeOwner(ctx context.Context) (Result, error) {
 	pod, err := s.Template(ctx, s.Ordinal, s.Revision)
 	if err != nil {

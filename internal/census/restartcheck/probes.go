@@ -44,8 +44,8 @@ func failsAfter(p *corev1.Probe) time.Duration {
 	return time.Duration(min(int64(p.InitialDelaySeconds)+period*int64(cmp.Or(p.FailureThreshold, 3)), math.MaxInt32)) * time.Second
 }
 
-// ProbeTime returns how long a ready pod must run before each liveness probe that differs from the
-// previous revision could have failed; 0 if no probe differs. A ready pod has passed its other probes.
+// ProbeTime returns how long a ready pod must run until every new or changed liveness probe could have failed; 0
+// if there is no such probe. Readiness already shows that the other probes have passed.
 func ProbeTime(previous, next *corev1.Pod) (longest time.Duration) {
 	known := map[string]corev1.Container{}
 	for _, c := range slices.Concat(previous.Spec.InitContainers, previous.Spec.Containers) {

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// pullPolicy warns of a pod that cannot start without its registry. A run tests the pull before it stops a
-// node, but an eviction or a crash does not.
+// pullPolicy warns if a pod cannot start without its image registry. Rollcall tests the pull before it stops a
+// node, but nothing does so before an eviction or a crash.
 func (s *subject) pullPolicy(ctx context.Context) (Result, error) {
 	pod := s.unit.Pod // unlike its revision, it has the changes of admission
 	if pod == nil || s.Revision != s.unit.Revision {

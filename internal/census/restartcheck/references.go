@@ -21,7 +21,8 @@ func (s *subject) references(ctx context.Context) (Result, error) {
 	case missing != "" && s.Revision != "" && s.Revision != s.unit.Template:
 		fix := remedy.New("restore it, or deploy the pending pod template first: %s", remedy.Roll())
 		if s.Edits { // no roll starts shortly before an upgrade
-			fix = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s", fix, remedy.CommandAgain)
+			fix = remedy.New("%s; if the height is too near for that, put the new image into the pod template, and %s",
+				fix, remedy.CommandAgain)
 		}
 		return Result{Verdict: Refused, Message: fmt.Sprintf("a new pod of revision %s cannot start, because %s", s.Revision, missing), Fix: fix}, nil
 	case missing != "":
@@ -34,8 +35,8 @@ func (s *subject) references(ctx context.Context) (Result, error) {
 	return Result{}, nil
 }
 
-// resolve describes the first required object or key of a revision that is missing, and lists the
-// objects that may not be read.
+// resolve describes the first missing object or key that a revision requires. It also lists the objects that it
+// has no permission to read.
 func (s *subject) resolve(ctx context.Context, revision string) (missing string, unreadable []string, _ error) {
 	pod, err := s.Template(ctx, s.Ordinal, revision)
 	if err != nil {
@@ -76,13 +77,14 @@ func (s *subject) mounted(pod corev1.PodSpec) *corev1.PodSpec {
 	return &pod
 }
 
-// rollback checks that a failed trial could return to its previous revision. A pruned object is only a
-// warning, because the roll is its remedy.
+// rollback checks that the node could return to its previous revision if the new one fails. If an object of the
+// previous revision is missing, it only warns, because deploying the new revision fixes that.
 func (s *subject) rollback(ctx context.Context) (Result, error) {
 	trial := s.Fallback != "" && s.Fallback != s.Revision
 	if s.unit.PrunesRevisions {
 		r := Result{Verdict: Warning, Message: "with revisionHistoryLimit: 0, Kubernetes deletes the revision that a rollback needs",
-			Fix: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback", s.Units.Order.Workload(s.Ordinal).Kind)}
+			Fix: remedy.New("remove revisionHistoryLimit from the %s's manifest, or roll with --no-rollback",
+				s.Units.Order.Workload(s.Ordinal).Kind)}
 		if trial {
 			r.Verdict = Refused
 		}

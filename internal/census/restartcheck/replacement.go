@@ -21,7 +21,7 @@ func (s *subject) replacement(context.Context) (Result, error) {
 	return Result{}, nil
 }
 
-// unguarded warns of the restarts that Kubernetes makes by itself in a validator's Deployment.
+// unguarded warns that Kubernetes restarts the pods of a validator's Deployment without Rollcall's quorum check.
 func (s *subject) unguarded(ctx context.Context) (Result, error) {
 	if s.Units.Order.Workload(s.Ordinal).Kind != roster.Deployment || roster.IsFollower(s.Ordinal) {
 		return Result{}, nil

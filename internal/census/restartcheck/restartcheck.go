@@ -1,7 +1,7 @@
-// Package restartcheck decides whether a node would return after the deletion of its pod.
+// Package restartcheck decides whether a node would start again after the deletion of its pod.
 //
-// It has one list of named checks. adopt, doctor, dry runs, reconcile and the restart gate all use
-// that list, so they cannot disagree. Whether the chain can spare the node is decided in package plan.
+// It has one list of named checks. The commands adopt and doctor, dry runs, reconcile and every restart use that
+// list, so they cannot disagree. Package plan decides whether the chain can continue without the node.
 package restartcheck
 
 import (
@@ -43,7 +43,7 @@ const (
 var checks = []struct {
 	name Name
 	run  func(*subject, context.Context) (Result, error)
-	// passed is what the check has established if it finds nothing; empty if that is not worth a line.
+	// passed is the message for a check that finds no problem; empty to print nothing.
 	passed string
 	// refuses is false for a check that only warns.
 	refuses bool
@@ -99,7 +99,8 @@ func (r Result) Err() error {
 	if r.Verdict != Refused {
 		return nil
 	}
-	return fault.New(fault.Refused, "%s is not restarted, because the check %q has failed", r.Nodes[0], r.Check).Because("%s", r.Message).Hint("%s", r.Fix)
+	return fault.New(fault.Refused, "%s is not restarted, because the check %q has failed", r.Nodes[0], r.Check).
+		Because("%s", r.Message).Hint("%s", r.Fix)
 }
 
 // Restart is the replacement of one node's pod.
@@ -107,7 +108,7 @@ type Restart struct {
 	Ordinal int
 	// Revision is the revision of the new pod; empty for the pod template.
 	Revision string
-	// Fallback is the revision to which a failed trial returns; empty if there is no rollback.
+	// Fallback is the revision to roll back to if the new pod fails; empty if there is no rollback.
 	Fallback string
 	// Image replaces the node's image in that revision; empty if it stays.
 	Image string
@@ -117,8 +118,8 @@ type Restart struct {
 	Skip []Name
 }
 
-// Possible returns the restarts that can happen to nodes without a further edit: a pod is lost, or a
-// roll deploys the pending template.
+// Possible returns the restarts that can happen without another edit: a lost pod is recreated, or the pending pod
+// template is deployed.
 func Possible(u *workload.Units, ordinals roster.Ordinals) (all []Restart) {
 	for _, o := range ordinals {
 		unit := u.Each[o]
@@ -138,7 +139,7 @@ type Checker struct {
 	Now     time.Time
 	Cache   *Cache
 
-	// images is set for a report, whose nodes are all compared with it.
+	// images caches the image IDs of all pods during Report.
 	images imageIDs
 }
 
@@ -149,7 +150,8 @@ type subject struct {
 	unit workload.Unit
 }
 
-// Refuse returns the first refusal of the restarts, or the error of a request that may succeed later.
+// Refuse runs the blocking checks for the restarts. It returns the first refusal, or the error of a request that
+// may succeed later.
 func (c Checker) Refuse(ctx context.Context, restarts ...Restart) error {
 	for _, restart := range restarts {
 		for _, check := range checks {
@@ -173,7 +175,7 @@ func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result 
 		}
 	}
 	if fault.Is(err, fault.Config) { // a permission or a ControllerRevision is missing
-		result, err = unanswered(err), nil
+		result, err = notChecked(err), nil
 	}
 	result.Check, result.Nodes = name, []string{c.Units.Order.Name(restart.Ordinal)}
 	return result, err
@@ -181,7 +183,7 @@ func (c Checker) Check(ctx context.Context, name Name, restart Restart) (result 
 
 func (c Checker) covers(r Restart) bool { return c.Units.Each[r.Ordinal].Template != "" }
 
-func unanswered(err error) Result {
+func notChecked(err error) Result {
 	return Result{Verdict: Unknown, Message: "not checked: " + fault.Message(err).String()}
 }
 
@@ -197,7 +199,7 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 		for _, restart := range restarts {
 			r, err := c.Check(ctx, check.name, restart)
 			if err != nil {
-				r.Verdict, r.Message = Unknown, unanswered(err).Message
+				r.Verdict, r.Message = Unknown, notChecked(err).Message
 			}
 			switch i, repeated := found[r.Message]; {
 			case r.Verdict == OK:
@@ -214,8 +216,9 @@ func (c Checker) Report(ctx context.Context, restarts []Restart) (all []Result) 
 	return all
 }
 
-// Warnings returns the lines that a plan prints about its restarts. It omits Scheduling and Admission, which
-// only refuse and need optional permissions, and Unguarded and PullPolicy, which concern other restarts.
+// Warnings returns the warnings that a plan prints about its restarts. It omits Scheduling and Admission, which
+// never warn and need optional permissions. It also omits Unguarded and PullPolicy, which concern restarts that
+// Rollcall does not make.
 func (c Checker) Warnings(ctx context.Context, restarts []Restart, skip ...Name) (lines []remedy.Advice) {
 	restarts = slices.Clone(restarts)
 	for i := range restarts {

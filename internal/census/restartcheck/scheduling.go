@@ -19,7 +19,8 @@ import (
 // Unreachable returns an error for a pod whose deletion no kubelet would finish.
 func Unreachable(p *corev1.Pod, now time.Time) error {
 	if workload.NodeLost(p) {
-		return fault.New(fault.TimedOut, "Kubernetes node %s of pod %s does not respond", p.Spec.NodeName, p.Name).Hint("%s", workload.LostNodeAdvice(p))
+		return fault.New(fault.TimedOut, "Kubernetes node %s of pod %s does not respond", p.Spec.NodeName, p.Name).
+			Hint("%s", workload.LostNodeAdvice(p))
 	}
 	if problem, _ := census.PodProblem(p, now); problem == census.ReasonPodOverdue {
 		return workload.StuckTerminating(p)
@@ -52,15 +53,17 @@ func (s *subject) scheduling(ctx context.Context) (Result, error) {
 	case apierrors.IsForbidden(err):
 		return Result{Verdict: Unknown, Message: "not checked without the optional permission to read Nodes and PersistentVolumes"}, nil
 	case apierrors.IsNotFound(err), fault.Is(err, fault.Config):
-		return unanswered(err), nil
+		return notChecked(err), nil
 	case err != nil:
 		return Result{}, fault.New(fault.Transient, "whether pod %s could be scheduled again is unknown", pod.Name).Wrap(err)
 	case why == "":
 		return Result{}, nil
 	}
-	fix := remedy.New("make the node schedulable, for example with %s, then %s", remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.CommandAgain)
+	fix := remedy.New("make the node schedulable, for example with %s, then %s",
+		remedy.Kubectl("uncordon %s", pod.Spec.NodeName), remedy.CommandAgain)
 	if !autoscaler {
-		fix = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true", fix, schedule.AutoscalerAnnotation)
+		fix = remedy.New("%s; if an autoscaler creates the node, annotate the ValidatorNetwork with %s=true",
+			fix, schedule.AutoscalerAnnotation)
 	}
 	return Result{Verdict: Refused, Message: "its pod could not be scheduled again: " + why, Fix: fix}, nil
 }

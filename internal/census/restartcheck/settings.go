@@ -57,7 +57,7 @@ func (c Checker) StaleSettings(ctx context.Context) (all []StaleSetting) {
 	return all
 }
 
-// suspect is a node that has started before the last write of one of its ConfigMaps.
+// suspect is a node that started before the last write to one of its ConfigMaps.
 type suspect struct {
 	ordinal   int
 	configMap *corev1.ConfigMap
@@ -67,7 +67,8 @@ func (c Checker) startedBeforeEdits(ctx context.Context) (all []suspect) {
 	read, configMaps := map[string][]string{}, map[string]*corev1.ConfigMap{}
 	for _, o := range c.Units.AskedNodes() {
 		unit := c.Units.Each[o]
-		if unit.Pod == nil || unit.Old || unit.Revision == "" || firstStart(unit.Pod).IsZero() {
+		if unit.Pod == nil || unit.Old ||
+			unit.Revision == "" || firstStart(unit.Pod).IsZero() {
 			continue
 		}
 		if _, known := read[unit.Revision]; !known && len(read) < maxRevisions {
@@ -86,7 +87,8 @@ func (c Checker) startedBeforeEdits(ctx context.Context) (all []suspect) {
 	return all
 }
 
-// runsCurrent reports whether rollcall-node confirms that it runs with all that a ConfigMap has for it.
+// runsCurrent reports whether rollcall-node, the wrapper that starts the chain binary, confirms that it runs with
+// the ConfigMap's current settings.
 func (c Checker) runsCurrent(ctx context.Context, s suspect) bool {
 	unit := c.Units.Each[s.ordinal]
 	if !nodepod.Runs(workload.NodeContainer(unit.Pod)) || hasOtherFiles(s.configMap) {
@@ -138,7 +140,9 @@ func readConfigMap(ctx context.Context, c *kube.Clients, name string) *corev1.Co
 
 // lastEdit returns when a ConfigMap's data was last written; zero if that is unknown. Rollcall's own requests to a node do not count.
 func lastEdit(m *corev1.ConfigMap) time.Time {
-	others := slices.DeleteFunc(slices.Clone(m.ManagedFields), func(e metav1.ManagedFieldsEntry) bool { return strings.HasSuffix(e.Manager, fieldmanager.Rollcall) })
+	others := slices.DeleteFunc(slices.Clone(m.ManagedFields), func(e metav1.ManagedFieldsEntry) bool {
+		return strings.HasSuffix(e.Manager, fieldmanager.Rollcall)
+	})
 	_, at := fieldmanager.LastWrite(others, "data")
 	return at
 }

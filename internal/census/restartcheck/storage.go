@@ -28,7 +28,8 @@ type storage struct {
 	persistence
 	// problem describes ephemeral storage.
 	problem string
-	// layout is equal for two pods that keep their data in the same place, as far as their specs show.
+	// layout identifies the data's location. Two pods have the same layout if their specs keep the data in the
+	// same place.
 	layout string
 	// managed is true if rollcall-node starts the node, so that no script can move or reset the data.
 	managed bool
@@ -55,7 +56,8 @@ func homeOf(c corev1.Container) string {
 		home, _ := nodepod.HomeFlag(c, command)
 		homes = append(homes, home)
 	}
-	if homes = slices.Compact(homes); len(homes) != 1 {
+	homes = slices.Compact(homes)
+	if len(homes) != 1 {
 		return ""
 	}
 	return homes[0]
@@ -64,7 +66,9 @@ func homeOf(c corev1.Container) string {
 // mayMoveData reports whether a command or a variable of a pod may put the data outside the home directory.
 func mayMoveData(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
-		return movesData.MatchString(nodepod.CommandLine(c)) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return movesData.MatchString(e.Name) })
+		return movesData.MatchString(nodepod.CommandLine(c)) || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool {
+			return movesData.MatchString(e.Name)
+		})
 	})
 }
 
@@ -99,7 +103,8 @@ func storageOf(pod *corev1.Pod, claims []string) storage {
 	case slices.Contains(kept, m.MountPath):
 		s.persistence, s.layout = persistent, path.Join(m.Name, m.SubPath, m.SubPathExpr, strings.TrimPrefix(data, m.MountPath))
 	case !slices.ContainsFunc(kept, func(dir string) bool { return nodepod.Within(dir, data) }):
-		s.persistence, s.problem = ephemeral, fmt.Sprintf("the data directory %s is outside the persistent volume at %s", data, strings.Join(kept, " and "))
+		s.persistence, s.problem = ephemeral, fmt.Sprintf("the data directory %s is outside the persistent volume at %s",
+			data, strings.Join(kept, " and "))
 	}
 	return s
 }
@@ -110,7 +115,9 @@ func classifyVolume(pod *corev1.Pod, claims []string, name string) (writable, ou
 		return true, true
 	}
 	for _, v := range pod.Spec.Volumes {
-		if v.Name == name && v.ConfigMap == nil && v.Secret == nil && v.Projected == nil && v.DownwardAPI == nil && v.Image == nil {
+		holdsData := v.ConfigMap == nil && v.Secret == nil &&
+			v.Projected == nil && v.DownwardAPI == nil && v.Image == nil
+		if v.Name == name && holdsData {
 			return true, v.EmptyDir == nil && v.Ephemeral == nil && v.CSI == nil
 		}
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// owner checks that no operator would revert what the operation writes.
+// owner checks that no Kubernetes operator controls the workload, and would revert Rollcall's changes.
 func (s *subject) owner(context.Context) (Result, error) {
 	var onlyRestarts *fault.Error
 	if s.Edits && errors.As(s.Units.Order.RefuseEdit(s.Ordinal), &onlyRestarts) {
-		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart", Fix: onlyRestarts.Advice}, nil
+		return Result{Verdict: Refused, Message: "an operator controls its pod, which Rollcall can only restart",
+			Fix: onlyRestarts.Advice}, nil
 	}
 	if s.unit.Controller == "" || s.Units.Order.Workload(s.Ordinal).Kind != roster.StatefulSet {
 		return Result{}, nil
@@ -28,7 +29,7 @@ func (s *subject) owner(context.Context) (Result, error) {
 	return r, nil
 }
 
-// digests checks that a tag stands for one image in the whole network.
+// digests checks that an image tag resolves to the same digest on all nodes.
 func (s *subject) digests(context.Context) (Result, error) {
 	name, own := workload.NodeContainer(s.unit.Pod).Image, workload.ImageID(s.unit.Pod)
 	if own == "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Failure states why the network is known not to work as it should; it is empty otherwise.
+// Failure describes a known failure of the network; empty if there is none.
 func (v Verdict) Failure() string {
 	switch {
 	case v.State == Halted:
@@ -34,8 +34,8 @@ func (v Validator) atRisk() bool {
 	return v.Signs() && (v.Finding.State == census.Down || v.Finding.Reason == census.ReasonMissesBlocks)
 }
 
-// Summary names the validators that fail, such as "validator-4 is jailed"; it is empty if none does. It omits
-// the cause of a silence, which changes often, so a condition that stores it causes few writes.
+// Summary names the failing validators, such as "validator-4 is jailed"; it is empty if there are none. It omits
+// why a validator is not signing. That cause changes often, and each change would rewrite the status condition.
 func (v Verdict) Summary() string {
 	var failures []string
 	names := map[string][]string{}

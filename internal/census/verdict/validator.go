@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Standing compares what a validator does with what it should do.
+// Standing classifies a validator by comparing its actual state with its desired state.
 type Standing string
 
 // The standings.
@@ -72,15 +72,15 @@ func (v Validator) HasProblem() bool {
 	}
 }
 
-// judge decides the standing of each validator.
-type judge struct {
+// classifier determines the Standing of each validator.
+type classifier struct {
 	network *v1alpha1.ValidatorNetwork
 	census  *census.Census
 	options Options
 	chain   State // Healthy if it produces blocks
 }
 
-func (j judge) validators(desired int) (all []Validator) {
+func (j classifier) validators(desired int) (all []Validator) {
 	c := j.census
 	order := roster.OrderOf(j.network).StartingAt(c.Units.Order.Start())
 	wanted := wantedValidators(c, order, desired)
@@ -106,7 +106,7 @@ func (j judge) validators(desired int) (all []Validator) {
 	return all
 }
 
-func (j judge) finding(v Validator, seen census.Validator) census.Finding {
+func (j classifier) finding(v Validator, seen census.Validator) census.Finding {
 	if j.options.Explain != nil {
 		return j.options.Explain(v)
 	}
@@ -117,8 +117,8 @@ func (j judge) finding(v Validator, seen census.Validator) census.Finding {
 	return f
 }
 
-// wantedValidators returns the validators that belong in the consensus set. Until a plan has accepted
-// members, the stakes show which of the listed validators are meant.
+// wantedValidators returns the validators that belong in the consensus set. Until the first operation has recorded
+// status.members, it prefers the listed validators that have a stake.
 func wantedValidators(c *census.Census, order roster.Order, desired int) roster.Ordinals {
 	first, _ := order.First(desired) // a run reports too few names
 	if order.HasMembers() {
@@ -136,7 +136,7 @@ func wantedValidators(c *census.Census, order roster.Order, desired int) roster.
 	return staked.And(candidates[:lacking])
 }
 
-func (j judge) standing(v census.Validator, wanted bool) Standing {
+func (j classifier) standing(v census.Validator, wanted bool) Standing {
 	switch {
 	case v.Member == nil && (!wanted || v.Elsewhere()):
 		return Released
@@ -155,7 +155,7 @@ func (j judge) standing(v census.Validator, wanted bool) Standing {
 }
 
 // isBeingStaked reports whether a running operation is bringing a validator into the set.
-func (j judge) isBeingStaked(v census.Validator) bool {
+func (j classifier) isBeingStaked(v census.Validator) bool {
 	op := j.network.Status.LastOperation
 	if op == nil || op.Phase != v1alpha1.OperationRunning || j.options.RunEnded {
 		return false
@@ -171,10 +171,12 @@ func (j judge) isBeingStaked(v census.Validator) bool {
 	}
 }
 
-// hasDroppedOut reports whether the roster has a validator in the set by now. Its stake record may then be outdated.
-func (j judge) hasDroppedOut(v census.Validator) bool {
+// hasDroppedOut reports whether status.roster records that a validator had already joined the set. If it is no
+// longer in the set, its staking record may be outdated.
+func (j classifier) hasDroppedOut(v census.Validator) bool {
 	return slices.ContainsFunc(j.network.Status.Roster, func(e v1alpha1.RosterEntry) bool {
-		return int(e.Ordinal) == v.Ordinal && e.LeftHeight == 0 && e.JoinedHeight > 0 && e.JoinedHeight < j.census.Set.Height
+		return int(e.Ordinal) == v.Ordinal && e.LeftHeight == 0 &&
+			e.JoinedHeight > 0 && e.JoinedHeight < j.census.Set.Height
 	})
 }
 

@@ -1,8 +1,8 @@
-// Package verdict judges a whole network from one census: which validators should sign, which of
-// them do, and how many more may fail.
+// Package verdict evaluates a whole network from one census (a snapshot of its pods and chain): which validators
+// should sign, which of them do, and how many more may fail.
 //
-// status, the board, the Ready condition and the metrics present a Verdict, and never judge
-// signatures themselves. Of is pure, so views of the same census cannot disagree.
+// The status command, the board, the Ready condition and the metrics all present a Verdict, and never evaluate
+// signatures themselves. Of is a pure function, so views of the same census cannot disagree.
 package verdict
 
 import (
@@ -48,7 +48,7 @@ const (
 	ReasonBlockOverdue census.Reason = "BlockOverdue"
 )
 
-// Verdict is the state of a network. Silent external validators lower only Power and Faults.
+// Verdict is the state of a network. External validators that do not sign affect only Power and Faults.
 type Verdict struct {
 	State  State
 	Reason census.Reason
@@ -65,7 +65,8 @@ type Verdict struct {
 	// Ready are the members with a ready pod, and the external ones that signed the last commits.
 	Ready      []chain.Member
 	ReadyPower quorum.Power
-	// Reliable are the members of the set that sign and are no unverified newcomers, the weakest first.
+	// Reliable are the signing members of the set, except new ones that are still Unverified. They are sorted by
+	// ascending power.
 	Reliable []chain.Member
 	// Faults is how many of the strongest Reliable members may fail before the chain halts.
 	Faults int
@@ -77,15 +78,15 @@ type Verdict struct {
 type Options struct {
 	// Now is the time at which the verdict is presented. The zero value is the time of the census.
 	Now time.Time
-	// RunEnded is true if the lock shows that the recorded operation is no longer running.
+	// RunEnded is true if the network's lock shows that the operation in the status is no longer running.
 	RunEnded bool
 	// PodsUnread is true if the census has no information on pods.
 	PodsUnread bool
-	// Explain replaces the findings of a census that lacks the nodes' reports. It may be nil.
+	// Explain, if set, provides the findings for a census that was taken without the nodes' status.
 	Explain func(Validator) census.Finding
 }
 
-// Of judges a network with a desired validator count. The census may be nil.
+// Of evaluates a network against a desired validator count. The census may be nil.
 func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, desired int, o Options) Verdict {
 	if c == nil {
 		return Verdict{State: Unknown, Reason: ReasonNoCensus, Desired: desired}
@@ -96,7 +97,7 @@ func Of(n *v1alpha1.ValidatorNetwork, c *census.Census, desired int, o Options) 
 	v.State, v.Reason = v.progress(c, o)
 	v.Observed = v.State != Unknown
 	producing := v.State == Healthy
-	v.Validators = judge{network: n, census: c, options: o, chain: v.State}.validators(desired)
+	v.Validators = classifier{network: n, census: c, options: o, chain: v.State}.validators(desired)
 	v.addMembers(c, producing)
 	if producing {
 		v.State, v.Reason = v.health()
@@ -114,7 +115,8 @@ func (v Verdict) progress(c *census.Census, o Options) (State, census.Reason) {
 	case len(c.Commits) == 0:
 		return Unknown, ReasonNoCommits
 	case BlockOverdue(c) && !o.PodsUnread && !v.ReadyPower.OK():
-		// The last commits predate the failures. A late block alone could be a difference between clocks.
+		// The last commits predate the pod failures. Both signs are required, because clock skew alone can make a
+		// block seem late.
 		return Unknown, ReasonBlockOverdue
 	}
 	return Healthy, census.ReasonSigning

@@ -1,4 +1,5 @@
-// Package verdicttest builds fake networks and censuses for tests of the views that present a verdict.
+// Package verdicttest builds fake networks and their observed state, for tests of the code that presents a
+// verdict.Verdict.
 package verdicttest
 
 import (
@@ -57,7 +58,12 @@ type Scene struct {
 // Random returns a scene that depends only on the seed.
 func Random(seed uint64) Scene {
 	random := rand.New(rand.NewPCG(seed, 0))
-	s := Scene{External: random.IntN(2) * random.IntN(8), Halted: random.IntN(6) == 0, ScalingUp: random.IntN(4) == 0, Recorded: random.IntN(2) == 0}
+	s := Scene{
+		External:  random.IntN(2) * random.IntN(8),
+		Halted:    random.IntN(6) == 0,
+		ScalingUp: random.IntN(4) == 0,
+		Recorded:  random.IntN(2) == 0,
+	}
 	others := []Role{Late, Late, Unready, Stopped, Jailed, Tombstoned, Displaced, Unstaked, Retired, HandedOver}
 	signing, stopped := s.External, 0
 	for o := range 2 + random.IntN(8) {
@@ -115,7 +121,14 @@ func (s Scene) network() *v1alpha1.ValidatorNetwork {
 	n.Spec.Safety.SignedBlocks, n.Spec.Safety.MinValidators = 5, 1
 	for o, role := range s.Roles {
 		name := fmt.Sprintf("validator-%d", o)
-		e := v1alpha1.RosterEntry{Ordinal: int32(o), Address: address(o), State: v1alpha1.BondBonded, Power: power, JoinedHeight: 1, Signing: true}
+		e := v1alpha1.RosterEntry{
+			Ordinal:      int32(o),
+			Address:      address(o),
+			State:        v1alpha1.BondBonded,
+			Power:        power,
+			JoinedHeight: 1,
+			Signing:      true,
+		}
 		changedByRun := role == Retired || role == HandedOver || role == Unstaked
 		if !role.InSet() && (s.Recorded || changedByRun) {
 			e.State, e.Power, e.LeftHeight, e.Signing = v1alpha1.BondState(stakes[role]), 0, 2, false

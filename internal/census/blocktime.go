@@ -8,20 +8,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// tellFrom is from when on a wait is worth an estimate.
-const tellFrom = 15 * time.Second
+// minEstimatedWait is the shortest wait for which an estimate is printed.
+const minEstimatedWait = 15 * time.Second
 
-// Takes says how long so many blocks take, such as "; 7 blocks, about 7 min"; it is empty
-// when that is a moment.
+// Takes returns a message suffix with the duration of some blocks, such as "; 7 blocks, about 7 min". It is empty
+// for a short wait.
 func (c *Census) Takes(blocks int) string {
 	took := time.Duration(blocks) * c.Interval
-	if took < tellFrom {
+	if took < minEstimatedWait {
 		return ""
 	}
 	return "; " + Blocks(blocks, c.Interval)
 }
 
-// Blocks says how long so many blocks of an interval take, such as "7 blocks, about 7 min".
+// Blocks formats the duration of n blocks, such as "7 blocks, about 7 min".
 func Blocks(n int, interval time.Duration) string {
 	word := "blocks"
 	if n == 1 {
@@ -37,7 +37,8 @@ func Blocks(n int, interval time.Duration) string {
 	return fmt.Sprintf("%d %s, about %.1f h", n, word, took.Hours())
 }
 
-// Lasts is how long some blocks take at least. The median ignores a short pause, which Interval includes.
+// Lasts returns a lower estimate of the duration of some blocks. It uses the median block interval if that is
+// shorter, because a pause inflates the average.
 func (c *Census) Lasts(blocks int64) time.Duration {
 	interval := c.Interval
 	if gaps := slices.Sorted(slices.Values(chain.Gaps(c.Commits))); len(gaps) > 0 && gaps[len(gaps)/2] > 0 {
@@ -46,5 +47,5 @@ func (c *Census) Lasts(blocks int64) time.Duration {
 	return time.Duration(blocks) * interval
 }
 
-// BlocksIn is how many blocks pass in a time, at the pace of Lasts. Interval must be known.
+// BlocksIn returns how many blocks are produced in d, at the rate that Lasts uses. Interval must not be zero.
 func (c *Census) BlocksIn(d time.Duration) int64 { return int64(d / c.Lasts(1)) }

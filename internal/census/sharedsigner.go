@@ -7,10 +7,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Several nodes may sign for one validator through a remote signer. A signature is then evidence
-// about the validator only. A node is judged by its pod, its height and the key that it reports.
+// Several nodes may sign for one validator through a remote signer. The nodes after the first are called further
+// nodes. A signature does not show which node sent it, so each node is evaluated by its pod, its height and the
+// key that it reports.
 
-// Nodes returns the validators, their further nodes and the followers. Voting power must not be summed over it.
+// Nodes returns the validators, their further nodes and the followers (nodes without a stake). Do not sum voting
+// power over the result, because each further node repeats its validator's power.
 func (c *Census) Nodes() []Validator { return append(slices.Clip(c.Validators), c.Further...) }
 
 // NodesOf returns all nodes that sign for a node's validator.
@@ -19,7 +21,9 @@ func (c *Census) NodesOf(v Validator) []Validator {
 		return []Validator{v}
 	}
 	order := c.Units.Order
-	return slices.DeleteFunc(c.Nodes(), func(other Validator) bool { return order.ValidatorOf(other.Ordinal) != order.ValidatorOf(v.Ordinal) })
+	return slices.DeleteFunc(c.Nodes(), func(other Validator) bool {
+		return order.ValidatorOf(other.Ordinal) != order.ValidatorOf(v.Ordinal)
+	})
 }
 
 // Serves reports whether a node's pod is ready, and the node is synced and reports its validator's key.
@@ -28,7 +32,7 @@ func (c *Census) Serves(v Validator) bool {
 	return synced && workload.Ready(v.Pod)
 }
 
-// Serving returns a node that serves a validator, or else the given node.
+// Serving returns a node of v's validator for which Serves is true, or v if there is none.
 func (c *Census) Serving(v Validator) Validator {
 	if !v.SharesSigner {
 		return v
@@ -47,7 +51,8 @@ func (c *Census) Redundant(v Validator) bool {
 		return false
 	}
 	synced, _ := c.Synced(&v)
-	down := v.Node == nil && !workload.Ready(v.Pod) || v.Node != nil && !synced
+	down := v.Node == nil && !workload.Ready(v.Pod) ||
+		v.Node != nil && !synced
 	return down && c.Signs(v) && c.Serves(c.Serving(v))
 }
 
@@ -61,11 +66,11 @@ func (c *Census) addFurther() {
 			c.Further = append(c.Further, Validator{Ordinal: o, Pod: c.Units.Each[o].Pod, SharesSigner: true})
 		}
 	}
-	c.shareStanding()
+	c.copyToFurtherNodes()
 }
 
-// shareStanding gives each further node what the chain has reported about its validator.
-func (c *Census) shareStanding() {
+// copyToFurtherNodes copies each validator's on-chain state to its further nodes.
+func (c *Census) copyToFurtherNodes() {
 	for i := range c.Further {
 		node := &c.Further[i]
 		if node.Follower() {
