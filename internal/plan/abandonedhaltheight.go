@@ -11,9 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// haltedInVain returns the nodes that the removal of a halt height has not reached in time, if the chain is
-// halted and only their present binary can resume it. With external validators, a user must decide that.
-func haltedInVain(c *census.Census) (stopped roster.Ordinals) {
+// stoppedAtAbandonedHeight returns the nodes that stopped at a cancelled halt height before the setting could be
+// removed from their pods. It returns them only if the chain is halted, and only their current binary can resume
+// it. With external validators it returns none, because a user must decide.
+func stoppedAtAbandonedHeight(c *census.Census) (stopped roster.Ordinals) {
 	if !c.Halted() || len(c.External()) > 0 || control.Disabled("late-halt-height-removal") {
 		return nil
 	}
@@ -25,7 +26,8 @@ func haltedInVain(c *census.Census) (stopped roster.Ordinals) {
 			continue
 		case FailsOtherwise(v.Pod):
 			lost[v.Identity.Address] = v.Power()
-		case height == 0 && v.Member != nil && v.Node != nil && v.Node.Height == c.Height:
+		case height == 0 && v.Member != nil &&
+			v.Node != nil && v.Node.Height == c.Height:
 			passed, lost[v.Identity.Address] = true, v.Power()
 		case height > 0 && height <= c.Height && unit.HaltHeight == 0:
 			stopped = stopped.And(roster.Ordinals{v.Ordinal})
@@ -49,5 +51,6 @@ func haltHeightOf(v census.Validator) int64 {
 // FailsOtherwise reports whether a pod's node keeps exiting with another message than that of a halt height.
 func FailsOtherwise(pod *corev1.Pod) bool {
 	exit := workload.LastExit(pod)
-	return exit != nil && exit.Message != "" && workload.CrashLooping(pod) && nodelog.Last(exit.Message, nodelog.HaltReached).Kind == nodelog.None
+	return exit != nil && exit.Message != "" && workload.CrashLooping(pod) &&
+		nodelog.Last(exit.Message, nodelog.HaltReached).Kind == nodelog.None
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// restartBatch returns the signing validators that restart together; none if the chain cannot spare
-// the first. signing is sorted by power, the weakest first, which gives the largest batch.
+// restartBatch returns the signing validators that restart together; none if the chain cannot continue without the
+// first. signing must be sorted by ascending power, which gives the largest batch.
 func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce) []census.Validator {
 	size := func(order []census.Validator) int {
 		return survivable(n, c, order[:min(mayStop(n, c, order), max(1, int(atOnce)))])
@@ -21,7 +21,7 @@ func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []cens
 	if atOnce != operation.Auto || len(batch) == 0 {
 		return batch
 	}
-	// An order by domain wins a tie, but never shrinks the batch.
+	// Prefer a batch that keeps each failure domain together, unless it is smaller.
 	orders := ordersByDomain(c, signing, len(batch), v1alpha1.DomainZone)
 	if len(c.Placement().By(v1alpha1.DomainCluster).Domains) > 1 {
 		orders = append(ordersByDomain(c, signing, len(batch), v1alpha1.DomainCluster), orders...)
@@ -34,9 +34,9 @@ func restartBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []cens
 	return slices.SortedFunc(slices.Values(batch), func(a, b census.Validator) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 }
 
-// ordersByDomain returns orders of the validators that keep each domain together, and each Kubernetes
-// node within it, the preferred order first. Domains that divide into batches of the given size lead,
-// so that the others' remainders can fill a batch together.
+// ordersByDomain returns restart orders in which the validators of each failure domain, and of each Kubernetes
+// node, are adjacent. The preferred order is first. Domains that divide evenly into batches of the given size come
+// first, so that the remainders of the others can share a batch.
 func ordersByDomain(c *census.Census, signing []census.Validator, size int, kind v1alpha1.DomainKind) (orders [][]census.Validator) {
 	zones, byDomain := c.Zones(), map[string][]census.Validator{}
 	for _, v := range signing {
@@ -62,8 +62,8 @@ func ordersByDomain(c *census.Census, signing []census.Validator, size int, kind
 	return orders
 }
 
-// survivable returns how many of a batch, in order, may be down while spec.safety.survive still
-// holds. As with the fault budget, a single restart is always possible.
+// survivable returns how many of a batch's first validators may be down while spec.safety.survive still holds. It
+// always allows one restart, as spec.safety.faultBudget does.
 func survivable(n *v1alpha1.ValidatorNetwork, c *census.Census, batch []census.Validator) int {
 	kind := n.Spec.Safety.Survive
 	if kind == "" || len(batch) < 2 {

@@ -17,14 +17,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// The remedies that a restart and a removal share.
-var unknownPeersHint = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s", remedy.CommandAgain, remedy.Doctor())
+// unknownPeersHint is the advice for a restart or a removal that is refused because peer connections are unknown.
+var unknownPeersHint = remedy.New("make the RPC method net_info of those nodes reachable, then %s; to check them: %s",
+	remedy.CommandAgain, remedy.Doctor())
 
 func dependentsHint(names []string) remedy.Advice {
-	return remedy.New("%s of those nodes, then restart them first: %s", remedy.AddPeers.As("list the other validators in p2p.persistent_peers"), remedy.Roll(names...))
+	return remedy.New("%s of those nodes, then restart them first: %s",
+		remedy.AddPeers.As("list the other validators in p2p.persistent_peers"), remedy.Roll(names...))
 }
 
-// DependentsError is in the refusal of a restart that would disconnect validators which the quorum needs.
+// DependentsError is the cause of a refused restart that would disconnect validators which the quorum needs.
 type DependentsError struct {
 	// Dependents sign, and reach the other validators only through the one that was to be restarted.
 	Dependents roster.Ordinals
@@ -33,15 +35,16 @@ type DependentsError struct {
 
 func (e *DependentsError) Error() string { return e.text }
 
-// reach is the group of validators with the most signing power, once some nodes are stopped.
-type reach struct {
+// connectedGroup is a group of validators that can reach each other, with its signing power.
+type connectedGroup struct {
 	quorum.Power
 	ordinals roster.Ordinals
 }
 
-// strongestGroup counts the external validators for any group with a peer outside, because no report
-// shows which peer is theirs.
-func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ordinals) reach {
+// strongestGroup returns the connected group with the most signing power once some nodes are stopped. The external
+// validators count for every group that has an unmanaged peer, because peer lists do not show which peers lead to
+// them.
+func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ordinals) connectedGroup {
 	signing := map[int]int64{}
 	for _, v := range c.Validators {
 		if c.Alive(v.Identity.Address) {
@@ -59,7 +62,7 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 			external += m.Power
 		}
 	}
-	best := reach{Power: quorum.Power{Total: c.Power.Total, Live: external}}
+	best := connectedGroup{Power: quorum.Power{Total: c.Power.Total, Live: external}}
 	for _, g := range knownMesh(c, stopped).Groups(assume, stopped...) {
 		var power int64
 		if g.Outside {
@@ -76,10 +79,12 @@ func strongestGroup(c *census.Census, assume mesh.Assumption, stopped roster.Ord
 	return best
 }
 
-// knownMesh returns the connections on which a restart may rely. The peers of a node that has not
-// reported its ID list it like an outside node, which would seem to stay when that node stops.
+// knownMesh returns the peer connections on which a restart may rely. A node that has not reported its ID looks
+// like an unmanaged peer in other nodes' lists. Those connections would seem to survive its restart, so they are
+// left out.
 func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
-	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) && !control.Disabled("unreported-relay") {
+	if slices.ContainsFunc(c.Nodes(), func(v census.Validator) bool { return unidentified(c, v, stopped) }) &&
+		!control.Disabled("unreported-relay") {
 		return c.Mesh.Identified()
 	}
 	if slices.ContainsFunc(stopped, roster.IsFollower) {
@@ -88,35 +93,40 @@ func knownMesh(c *census.Census, stopped roster.Ordinals) mesh.Mesh {
 	return c.Mesh
 }
 
-// unidentified reports whether a node runs and is missing from the mesh. A node that neither signs
-// nor responds counts as down, because a restart is its remedy.
+// unidentified reports whether a node runs, but has not reported its ID and peers. A node that neither signs nor
+// responds counts as down, so that it can be restarted.
 func unidentified(c *census.Census, v census.Validator, stopped roster.Ordinals) bool {
 	_, reported := c.Mesh[v.Ordinal]
 	signs := !powerless(c, v) && !v.Elsewhere() && c.Voting(v)
-	return !reported && c.MayRun(v) && (signs || stopped.Has(v.Ordinal) && v.Node != nil)
+	return !reported && c.MayRun(v) &&
+		(signs || stopped.Has(v.Ordinal) && v.Node != nil)
 }
 
-// connectedWithout returns the strongest group without some validators. The outside is assumed to be
-// connected, unless the reported connections carry the quorum and the stop would break them.
-func connectedWithout(c *census.Census, stopped roster.Ordinals) reach {
+// connectedWithout returns the strongest connected group once some nodes are stopped. It assumes that unmanaged
+// peers reach each other, unless the reported connections alone form a quorum and the stop would break them.
+func connectedWithout(c *census.Census, stopped roster.Ordinals) connectedGroup {
 	before, after := strongestGroup(c, mesh.Reported, nil), strongestGroup(c, mesh.Reported, stopped)
-	if separated := before.ordinals.Without(c.Units.Order.ValidatorsOf(stopped)).Without(after.ordinals); before.OK() && (after.OK() || len(separated) > 0) {
+	separated := before.ordinals.Without(c.Units.Order.ValidatorsOf(stopped)).Without(after.ordinals)
+	if before.OK() &&
+		(after.OK() || len(separated) > 0) {
 		return after
 	}
 	return strongestGroup(c, mesh.OutsideConnected, stopped)
 }
 
-// staysConnected reports whether more than two thirds of the power reach each other without a batch.
-// A census without a mesh is for a preview, which the restart gate checks again.
+// staysConnected reports whether more than two thirds of the power stay connected while a batch is down. It is
+// true if the connections were not read. That happens only in a preview, and the check is repeated before the
+// restart.
 func staysConnected(c *census.Census, batch ...census.Validator) bool {
 	return c.Mesh == nil || connectedWithout(c, ordinalsOf(batch)).OK() || control.Disabled("restart-connectivity")
 }
 
-// relaysNothing is staysConnected for validators that do not sign. Their restart may be what the
-// chain lacks, so it is also allowed if no quorum is connected with them either. On a chain that
-// runs, that only means that answers or votes are missing, so the restart must then separate no nodes.
-func relaysNothing(c *census.Census, batch ...census.Validator) bool {
-	return staysConnected(c, batch...) || !staysConnected(c) && (c.Halted() || !maySeparate(c, batch))
+// mayRestartNonSigning is the connectivity check for validators that do not sign. Their restart may be what the
+// chain needs, so it is also allowed if no quorum is connected now. If the chain still produces blocks, the
+// connection data must be incomplete, and the restart must then separate no nodes.
+func mayRestartNonSigning(c *census.Census, batch ...census.Validator) bool {
+	return staysConnected(c, batch...) ||
+		!staysConnected(c) && (c.Halted() || !maySeparate(c, batch))
 }
 
 // maySeparate reports whether some nodes may reach each other only through a batch.
@@ -126,7 +136,8 @@ func maySeparate(c *census.Census, batch []census.Validator) bool {
 	return splits(m, mesh.OutsideConnected, stopped) || slices.ContainsFunc(batch, func(v census.Validator) bool {
 		// A peer that knownMesh leaves out may be a validator, so other nodes must report a connection to it.
 		hidden := len(m[v.Ordinal].Peers) < len(c.Mesh[v.Ordinal].Peers)
-		return unidentified(c, v, stopped) || hidden && (splits(c.Mesh, mesh.Reported, stopped) || isOnlyPeer(c.Mesh, v.Ordinal, stopped))
+		return unidentified(c, v, stopped) ||
+			hidden && (splits(c.Mesh, mesh.Reported, stopped) || isOnlyPeer(c.Mesh, v.Ordinal, stopped))
 	})
 }
 
@@ -166,12 +177,13 @@ func Dependents(c *census.Census, v census.Validator) roster.Ordinals {
 	before, after := strongestGroup(c, mesh.OutsideConnected, nil), strongestGroup(c, mesh.OutsideConnected, stopped)
 	return slices.DeleteFunc(before.ordinals.Without(after.ordinals).Without(c.Units.Order.ValidatorsOf(stopped)), func(o int) bool {
 		other := c.Get(o)
-		return other == nil || other.Member == nil || other.Elsewhere() || !c.Voting(*other)
+		return other == nil || other.Member == nil ||
+			other.Elsewhere() || !c.Voting(*other)
 	})
 }
 
-// leafFirst moves the first validator to the front that the chain can spare and that connects no other
-// nodes. A template that fails on a relay also silences the validators behind it.
+// leafFirst moves to the front the first validator that can be stopped and that connects no other nodes. A faulty
+// pod template on a relay would also cut off the validators behind it.
 func leafFirst(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator) []census.Validator {
 	if c.Mesh == nil {
 		return signing
@@ -184,8 +196,10 @@ func leafFirst(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.
 	return signing
 }
 
-// connectedPrefix returns the longest start of a batch that keeps a quorum connected.
-func connectedPrefix(c *census.Census, batch []census.Validator, allowed func(*census.Census, ...census.Validator) bool) []census.Validator {
+// connectedPrefix returns the longest prefix of a batch that the connectivity check allowed accepts.
+func connectedPrefix(
+	c *census.Census, batch []census.Validator, allowed func(*census.Census, ...census.Validator) bool,
+) []census.Validator {
 	for len(batch) > 0 && !allowed(c, batch...) {
 		batch = batch[:len(batch)-1]
 	}
@@ -202,7 +216,8 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 		switch _, reported := c.Mesh[other.Ordinal]; {
 		case unidentified(c, other, roster.Ordinals{v.Ordinal}):
 			unknown = append(unknown, other.Ordinal)
-		case other.Ordinal == v.Ordinal || powerless(c, other) || !c.Alive(other.Identity.Address) || left.ordinals.Has(c.Units.Order.ValidatorOf(other.Ordinal)):
+		case other.Ordinal == v.Ordinal || powerless(c, other) ||
+			!c.Alive(other.Identity.Address) || left.ordinals.Has(c.Units.Order.ValidatorOf(other.Ordinal)):
 		case reported:
 			dependents = append(dependents, other.Ordinal)
 		default:
@@ -210,29 +225,35 @@ func refuseDisconnect(c *census.Census, v census.Validator) error {
 		}
 	}
 	if len(unknown) > 0 {
-		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown", c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(unknown))).
+		return fault.New(fault.Refused, "%s is not restarted, because the peers of %s are unknown",
+			c.Title(v.Ordinal), fault.Names(c.Units.Order.Names(unknown))).
 			Hint("%s", unknownPeersHint)
 	}
 	if len(dependents) == 0 {
-		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(errOnlyGateway).
-			Hint("%s of another node, then restart that node first: %s", remedy.AddPeers.As("list the external validators in p2p.persistent_peers"), remedy.Roll("NAME"))
+		return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected",
+			c.Title(v.Ordinal), left.Live, left.Total).
+			Wrap(errOnlyGateway).
+			Hint("%s of another node, then restart that node first: %s",
+				remedy.AddPeers.As("list the external validators in p2p.persistent_peers"), remedy.Roll("NAME"))
 	}
 	names := c.Units.Order.Names(dependents)
 	cause := &DependentsError{dependents, "it is the only connection of " + fault.Names(names) + " to the other validators"}
-	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected", c.Title(v.Ordinal), left.Live, left.Total).Wrap(cause).
+	return fault.New(fault.Refused, "restarting %s would halt the chain, with %d of %d power connected",
+		c.Title(v.Ordinal), left.Live, left.Total).
+		Wrap(cause).
 		Hint("%s", dependentsHint(names))
 }
 
-// RefuseRelay refuses to restart a node without a key through which validators reach the quorum.
+// RefuseRelay returns an error if validators reach the quorum only through v, a node that does not sign.
 func RefuseRelay(c *census.Census, v census.Validator) error {
-	if relaysNothing(c, v) {
+	if mayRestartNonSigning(c, v) {
 		return nil
 	}
 	return refuseDisconnect(c, v)
 }
 
-// RefuseHubs refuses a change that must reach all of some nodes, if the quorum is connected only through one
-// of them. RefuseIndispensable covers the validators whose own power the quorum needs.
+// RefuseHubs returns an error for a change that must restart all given nodes, if the quorum is connected only
+// through one of them. RefuseIndispensable covers the validators whose own power the quorum needs.
 func RefuseHubs(c *census.Census, nodes roster.Ordinals) error {
 	for _, o := range nodes.Without(ordinalsOf(Indispensable(c, nodes))) {
 		v := c.Get(o)
@@ -263,7 +284,9 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	after, unreported := reachAfterRemoval(c, leaving)
 	var cut, unknown roster.Ordinals
 	for _, v := range c.Validators {
-		switch stays := !leaving.Has(v.Ordinal) && v.Pod != nil && v.Member != nil && !v.Elsewhere() && c.Voting(v); {
+		voting := v.Member != nil && !v.Elsewhere() && c.Voting(v)
+		stays := voting && v.Pod != nil && !leaving.Has(v.Ordinal)
+		switch {
 		case !stays || after.ordinals.Has(v.Ordinal):
 		case len(unreported) > 0:
 			unknown = unreported
@@ -275,20 +298,23 @@ func RefuseCutOff(c *census.Census, leaving roster.Ordinals) error {
 	}
 	mayRelay := slices.ContainsFunc(leaving, func(o int) bool { return workload.Ready(c.Units.Each[o].Pod) })
 	if len(unknown) > 0 && mayRelay {
-		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown", fault.Names(c.Units.Order.Names(unknown))).
+		return fault.New(fault.Transient, "no pod is stopped, because the peers of %s are unknown",
+			fault.Names(c.Units.Order.Names(unknown))).
 			Hint("%s", unknownPeersHint)
 	}
 	if len(cut) == 0 {
 		return nil
 	}
 	names := c.Units.Order.Names(cut)
-	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators", fault.Names(c.Units.Order.Names(leaving)), fault.Names(names)).
+	return fault.New(fault.Refused, "without %s, %s would have no connection to the other validators",
+		fault.Names(c.Units.Order.Names(leaving)), fault.Names(names)).
 		Hint("%s", dependentsHint(names))
 }
 
-// reachAfterRemoval returns the strongest group without some nodes, and those of them whose ready pods have
-// not reported their peers. Any outside peer may be such a node, so none then counts.
-func reachAfterRemoval(c *census.Census, leaving roster.Ordinals) (after reach, unreported roster.Ordinals) {
+// reachAfterRemoval returns the strongest connected group without the leaving nodes. It also returns the leaving
+// nodes that are ready but have not reported their peers. If there are any, all unmanaged peers are ignored,
+// because each could be such a node.
+func reachAfterRemoval(c *census.Census, leaving roster.Ordinals) (after connectedGroup, unreported roster.Ordinals) {
 	unreported = slices.DeleteFunc(slices.Clone(leaving), func(o int) bool {
 		_, reported := c.Mesh[o]
 		return reported || !workload.Ready(c.Units.Each[o].Pod)
@@ -300,9 +326,8 @@ func reachAfterRemoval(c *census.Census, leaving roster.Ordinals) (after reach, 
 	return strongestGroup(&known, mesh.OutsideConnected, leaving), unreported
 }
 
-// Redial returns a validator whose restart may lift a refusal for lack of connections, because its
-// node then resolves and dials its peers again. It is nil if there is none. tried counts the earlier
-// restarts for that purpose, and a validator is left alone once it has had most.
+// Redial returns a validator whose restart may resolve a DependentsError, or nil. A restarted node resolves and
+// dials its peers again. tried counts each validator's earlier restarts for this purpose, and most is their limit.
 func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried map[int]int, most int) *census.Validator {
 	var cause *DependentsError
 	if !errors.As(refusal, &cause) {
@@ -311,7 +336,9 @@ func Redial(n *v1alpha1.ValidatorNetwork, c *census.Census, refusal error, tried
 	dependents := slices.Clone(cause.Dependents)
 	slices.SortStableFunc(dependents, func(a, b int) int { return cmp.Compare(tried[a], tried[b]) })
 	for _, o := range dependents {
-		if unit := c.Units.Each[o]; tried[o] < most && unit.CanCreate(unit.Revision) && !c.Units.Unpins(o, unit.Revision) && RefuseRestart(n, c, o) == nil {
+		unit := c.Units.Each[o]
+		if tried[o] < most && unit.CanCreate(unit.Revision) &&
+			!c.Units.Unpins(o, unit.Revision) && RefuseRestart(n, c, o) == nil {
 			return c.Get(o)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Count says how many there are of something, as people write it: 1 pod, 2 pods.
+// Count formats a number with a noun in the singular or plural: "1 pod", "2 pods".
 func Count(n int, one string) string {
 	switch {
 	case n == 1:
@@ -16,7 +16,7 @@ func Count(n int, one string) string {
 	return fmt.Sprintf("%d %ss", n, one)
 }
 
-// CountAre is Count with the verb: 1 pod is, 2 pods are.
+// CountAre is like Count, and adds the verb: "1 pod is", "2 pods are".
 func CountAre(n int, one string) string {
 	if n == 1 {
 		return Count(n, one) + " is"

@@ -19,8 +19,8 @@ type Delegation struct {
 	Amount    string `json:"amount"` // with its denomination
 }
 
-// Removed returns the validators whose removal affects delegators. Those of a tombstoned
-// validator have already stopped earning rewards.
+// Removed returns the validators whose removal affects delegators. It omits tombstoned validators, whose
+// delegators have already stopped earning rewards.
 func Removed(c *census.Census, wanted roster.Ordinals) []census.Validator {
 	return slices.DeleteFunc(Leaving(c, wanted), func(v census.Validator) bool { return v.Record.Status == chain.Tombstoned })
 }
@@ -40,5 +40,6 @@ func ProtectDelegations(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted r
 	}
 	return fault.New(fault.Refused, "spec.safety.protectDelegations prevents the removal of %s", fault.Names(titles)).
 		Because("delegations stay with a removed validator, and earn no rewards").
-		Hint("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)", remedy.Parameter(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))
+		Hint("notify the delegators, then %s (in a workflow: -p abandonDelegations=true)",
+			remedy.Parameter(operation.ParamAbandonDelegations, "run the command again with --abandon-delegations"))
 }

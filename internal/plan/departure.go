@@ -23,13 +23,22 @@ type Departure struct {
 	successors []chain.Member // the strongest first
 }
 
-// Depart returns the departure of some validators, in their order. The census must have its successors.
+// Depart returns the Departure of the given validators, in that order. Call census.Taker.ReadSuccessors first, so
+// that it accounts for the waiting validators that would take their places.
 func Depart(n *v1alpha1.ValidatorNetwork, c *census.Census, leaving []census.Validator) Departure {
-	return Departure{c: c, budget: Budget(n.Spec.Safety), power: c.Power, leaving: leaving, stay: Remaining(c, leaving), successors: c.Successors}
+	return Departure{
+		c:          c,
+		budget:     Budget(n.Spec.Safety),
+		power:      c.Power,
+		leaving:    leaving,
+		stay:       Remaining(c, leaving),
+		successors: c.Successors,
+	}
 }
 
-// afterJoining returns the departure as a plan expects it: the joining validators have brought the set to a
-// power, and the steps have waited for this network's validators that are entering it.
+// afterJoining returns the Departure as it will be after a plan's new validators have joined. power is the set's
+// power at that point, and joined has the new validators' powers. This network's validators that are entering the
+// set now are assumed to have entered it.
 func (d Departure) afterJoining(power quorum.Power, joined []int64) Departure {
 	entering := slices.DeleteFunc(Settling(d.c), func(v census.Validator) bool { return v.Member != nil })
 	d.power, d.stay, d.successors = power, append(joined, d.stay...), without(d.successors, entering)
@@ -41,8 +50,8 @@ func (d Departure) Batch() int {
 	return d.power.UnstakeBatch(Powers(d.c, d.leaving), d.stay, powersOf(d.successors), d.budget)
 }
 
-// After returns the rest of the departure once the first k validators have left. Nothing proves
-// that their successors sign.
+// After returns the remaining Departure once the first k validators have left. The waiting validators that take
+// their places count as not signing.
 func (d Departure) After(k int) Departure {
 	parts := Powers(d.c, d.leaving[:k])
 	d.successors = without(d.successors, d.leaving[:k])
@@ -58,21 +67,24 @@ func (d Departure) Refusal() error {
 	who := fmt.Sprintf("unstaking %s (power %d)", c.Title(v.Ordinal), v.Power())
 	if 3*v.Power() > p.Total {
 		return fault.New(fault.Refused, "%s would remove more than a third of the total power of %d in one block, which light clients cannot follow", who, p.Total).
-			Hint("first raise the total power to %d with more validators (%s), or undelegate a part of its stake", 3*v.Power(), remedy.ScaleN())
+			Hint("first raise the total power to %d with more validators (%s), or undelegate a part of its stake",
+				3*v.Power(), remedy.ScaleN())
 	}
 	when, hint := "without it", remedy.New("%s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.ChooseCount.As("keep more validators"))
 	if d.budget > 0 {
 		when = fmt.Sprintf("if %d of the %d remaining validators then failed,", d.budget, len(d.stay))
-		hint = remedy.New("%s, %s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.ChooseCount.As("keep more validators"), remedy.Field("lower", "spec.safety.faultBudget"))
+		hint = remedy.New("%s, %s, or %s",
+			remedy.FixNode.As("fix the validators that are not signing"), remedy.ChooseCount.As("keep more validators"), remedy.Field("lower", "spec.safety.faultBudget"))
 	}
 	if v.Member != nil && len(d.successors) > 0 {
 		next := d.successors[0]
 		when = fmt.Sprintf("waiting validator %s (power %d) would take its place and may not sign; %s", d.title(next), next.Power, when)
-		hint = remedy.New("%s; or %s, so that the waiting validator enters first", hint, remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
+		hint = remedy.New("%s; or %s, so that the waiting validator enters first",
+			hint, remedy.RaiseMaxValidators.As("raise the staking parameter max_validators"))
 	}
 	return fault.New(fault.Refused,
 		"%s could halt the chain: the total power is %d and %d is live; %s the live power would not exceed two thirds of %d; not signing: %s; no validator may leave now",
-		who, p.Total, p.Live, when, d.After(1).power.Total, silent(c)).Hint("%s", hint)
+		who, p.Total, p.Live, when, d.After(1).power.Total, silentNames(c)).Hint("%s", hint)
 }
 
 func (d Departure) title(m chain.Member) string {

@@ -15,7 +15,8 @@ type description struct {
 	summary func(*Plan) string
 }
 
-// descriptions has no entries for the operations that change the members, which share one form.
+// descriptions has the operations with their own wording. Operations that add or remove validators share a
+// default.
 var descriptions = map[string]description{
 	operation.Upgrade: {
 		heading: func(w io.Writer, p *Plan) { p.Rolling.Upgrade.write(w, p) },
@@ -77,7 +78,7 @@ func (p *Plan) writeLine(w io.Writer, what string) {
 
 func (p *Plan) changed() string { return Count(len(p.Changes), p.noun()) }
 
-// noun is the word that fits everything that the plan changes.
+// noun returns "node" if the plan changes a node other than a validator's first, and otherwise "validator".
 func (p *Plan) noun() string {
 	if slices.ContainsFunc(p.Changes, func(c Change) bool { return roster.IsFurther(c.Ordinal) }) {
 		return "node"

@@ -9,7 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/census/domains"
 )
 
-// shownDomains bounds the domains of each kind in a plan, which is a step's output.
+// shownDomains limits how many failure domains of each kind a plan lists, because the plan must fit into a
+// workflow step's output.
 const shownDomains = 8
 
 // Forecast is the distribution of the voting power after a plan.
@@ -35,7 +36,8 @@ func (p *Plan) Predict(after domains.Set) {
 }
 
 func (f Forecast) write(w io.Writer) {
-	// The halt of a network that has one domain, such as a devnet, is no risk of the plan. status and doctor report it.
+	// If the network has only one domain, as a devnet does, the plan does not cause that risk. The status and
+	// doctor commands report it.
 	if f.confined() {
 		fmt.Fprintf(w, "Placement: all scheduled validators share %s %s\n", domains.Noun(f.Kind), f.Domains[0].Name)
 		return
@@ -59,5 +61,6 @@ func (f Forecast) write(w io.Writer) {
 // confined reports whether one domain has all validators. A pod without a Kubernetes node is not
 // scheduled yet, but a pod without a known zone may run in any zone.
 func (f Forecast) confined() bool {
-	return len(f.Domains) == 1 && f.External == 0 && (f.Unlocated.Power == 0 || f.Kind == v1alpha1.DomainNode)
+	return len(f.Domains) == 1 && f.External == 0 &&
+		(f.Unlocated.Power == 0 || f.Kind == v1alpha1.DomainNode)
 }

@@ -26,8 +26,8 @@ func Available(c *census.Census, v census.Validator) bool {
 	return h.State == census.Healthy || h.Reason == census.ReasonMissesBlocks // a late vote still counts if the quorum needs it
 }
 
-// evictions is how many pods the budget lets go at once when all are ready. Like the disruption
-// controller, it rounds percentages up, and allows no eviction without a setting.
+// evictions returns how many concurrent evictions a PodDisruptionBudget allows when all pods are ready. Like the
+// disruption controller, it rounds percentages up, and allows no eviction without a setting.
 func evictions(b pdb.Budget, validators int) int {
 	setting, pods := cmp.Or(b.MaxUnavailable, b.MinAvailable), max(b.Pods, validators)
 	if setting == nil {
@@ -43,10 +43,12 @@ func evictions(b pdb.Budget, validators int) int {
 	return max(pods-n, 0)
 }
 
-// RefuseDrain returns why the budgets must not be open together; empty when they may. An eviction
-// asks only its pod's budget, and only for a count, so each open budget is assumed to lose its
-// strongest validators at the same moment. The pods in now may be newer than the census. The text
-// is the same for as long as the reason is, because each change of it is written.
+// RefuseDrain returns why the given PodDisruptionBudgets must not be open (allow evictions) at the same time;
+// empty if they may. An eviction checks only a count in its own pod's budget, so each open budget is assumed to
+// lose its strongest validators simultaneously.
+//
+// The pods in now may be newer than those in c. The text is stable for a given reason, because each change causes
+// a write.
 func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.Units, open ...pdb.Budget) string {
 	if why := refuseEveryDrain(n, c, now); why != "" {
 		return why
@@ -79,7 +81,8 @@ func RefuseDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workload.U
 	return "the chain would halt if all open budgets were used concurrently"
 }
 
-// AffordsSurplus reports whether the chain continues if each surplus pod allows one eviction in its cluster.
+// AffordsSurplus reports whether the chain would continue if each surplus pod allowed one extra eviction in its
+// cluster.
 func AffordsSurplus(n *v1alpha1.ValidatorNetwork, c *census.Census, surplus roster.Ordinals) bool {
 	var open []pdb.Budget
 	for cluster, pods := range c.Units.Order.ByCluster(surplus) {
@@ -106,7 +109,8 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 	}
 	blocks := census.ProofBlocks(n)
 	for _, v := range c.Nodes() {
-		if v.Pod = now.Each[v.Ordinal].Pod; c.Redundant(v) {
+		v.Pod = now.Each[v.Ordinal].Pod
+		if c.Redundant(v) {
 			return fmt.Sprintf("%s is not ready and synced, so its signer has fewer nodes", c.Title(v.Ordinal))
 		}
 		if v.Member != nil && (!Available(c, v) || !c.Proven(v.Identity.Address, workload.Started(v.Pod), blocks)) {
@@ -120,7 +124,9 @@ func refuseEveryDrain(n *v1alpha1.ValidatorNetwork, c *census.Census, now *workl
 // first, and all validators whose pods it covers.
 func coveredMembers(b pdb.Budget, c *census.Census, now *workload.Units) (members, pods []census.Validator) {
 	for _, v := range c.Nodes() {
-		if pod := now.Each[v.Ordinal].Pod; pod != nil && now.Each[v.Ordinal].Cluster == b.Cluster && b.Covers.Matches(labels.Set(pod.Labels)) {
+		pod := now.Each[v.Ordinal].Pod
+		if pod != nil &&
+			now.Each[v.Ordinal].Cluster == b.Cluster && b.Covers.Matches(labels.Set(pod.Labels)) {
 			pods = append(pods, v)
 			if v.Member != nil {
 				members = append(members, v)
@@ -149,7 +155,8 @@ func refuseRevisionChange(c *census.Census, now *workload.Units, members []censu
 		case u.Unobserved:
 			return fmt.Sprintf("the StatefulSet of %s has changed, and its controller has not observed the change yet", c.Title(v.Ordinal))
 		case u.Next != u.Revision:
-			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run %s, or revert the template", c.Title(v.Ordinal), u.Revision, u.Next, remedy.Roll())
+			return fmt.Sprintf("an eviction would change the revision of %s from %s to %s: run %s, or revert the template",
+				c.Title(v.Ordinal), u.Revision, u.Next, remedy.Roll())
 		}
 	}
 	return ""

@@ -17,8 +17,8 @@ const (
 	cutSearchLimit = 1000
 )
 
-// refuseDrainCut returns why concurrent evictions could leave no quorum connected; empty if they cannot.
-// Each eviction is given as the validators of which it may take one.
+// refuseDrainCut returns why concurrent evictions could leave no quorum connected; empty if they cannot. Each
+// element of evictions lists the validators that one eviction could hit.
 func refuseDrainCut(c *census.Census, evictions [][]census.Validator) string {
 	if len(evictions) == 0 {
 		return ""
@@ -30,7 +30,8 @@ func refuseDrainCut(c *census.Census, evictions [][]census.Validator) string {
 		}
 		next := open[len(open)-1]
 		open = open[:len(open)-1]
-		// If the chain can spare all candidates together, it can spare any choice of them.
+		// If a quorum stays connected without all candidates, it does so without any subset. Otherwise split the
+		// longest list, and check each half.
 		candidates := slices.Concat(next...)
 		if staysConnected(c, candidates...) {
 			continue

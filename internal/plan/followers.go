@@ -14,8 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the rules for the restart of a follower. It has no voting power, but the validators that
-// reach the chain only through it miss blocks meanwhile. Its restart therefore counts as theirs.
+// This file has the rules for restarting a follower: a managed node without a stake, such as a sentry. Validators
+// that reach the chain only through a follower miss blocks while it is down, so its restart counts as a restart of
+// those validators.
 
 // redialTime is how long validators may take to connect to a sentry that has returned.
 const redialTime = 30 * time.Second
@@ -25,7 +26,7 @@ func RunningFollowers(u *workload.Units) roster.Ordinals {
 	return slices.DeleteFunc(u.Order.Followers(), func(o int) bool { return !u.Each[o].Asked || u.Order.WatchOnly(o) })
 }
 
-// RefuseMisfit refuses to restart a follower that has a stake, or follows another chain.
+// RefuseMisfit returns an error for a node that is listed as a follower, but has a stake or serves another chain.
 func RefuseMisfit(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Validator) error {
 	reason, why := c.Misfit(v)
 	if reason == "" {
@@ -34,21 +35,25 @@ func RefuseMisfit(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.Valid
 	return fault.New(fault.Refused, "%s is not restarted", c.Title(v.Ordinal)).Because("%s", why).Hint("%s", c.Finding(n, v).Next())
 }
 
-// nextFollower is NextRestart once only followers are left. They go one at a time: first those that have failed,
-// and last those on which validators depend.
-func nextFollower(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals) (batch []census.Validator, waitFor string, refusal error) {
+// nextFollower selects the next restart once only followers are left. They restart one at a time: failed ones
+// first, and those on which validators depend last.
+func nextFollower(
+	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals,
+) (batch []census.Validator, waitFor string, refusal error) {
 	due := slices.DeleteFunc(c.Followers(), func(v census.Validator) bool { return !left.Has(v.Ordinal) })
 	if len(due) == 0 {
 		return nil, "", nil
 	}
 	for _, serves := range []bool{false, true} {
 		for _, v := range due {
-			if c.Serves(v) == serves && (len(Dependents(c, v)) == 0 && relaysNothing(c, v) || control.Disabled("last-sentry")) {
+			if c.Serves(v) == serves &&
+				(len(Dependents(c, v)) == 0 && mayRestartNonSigning(c, v) || control.Disabled("last-sentry")) {
 				return []census.Validator{v}, "", nil
 			}
 		}
 	}
-	if waitFor, refusal = refuseLastSentry(n, c, due[0]); waitFor != "" || refusal != nil {
+	waitFor, refusal = refuseLastSentry(n, c, due[0])
+	if waitFor != "" || refusal != nil {
 		return nil, waitFor, refusal
 	}
 	return due[:1], "", nil
@@ -85,7 +90,8 @@ func refuseLastSentry(n *v1alpha1.ValidatorNetwork, c *census.Census, v census.V
 
 // pausesChain reports whether a quorum of signing validators is known to be connected only through a follower.
 func pausesChain(c *census.Census, v census.Validator) bool {
-	return v.Follower() && !c.Halted() && staysConnected(c) && !staysConnected(c, v)
+	return v.Follower() && !c.Halted() &&
+		staysConnected(c) && !staysConnected(c, v)
 }
 
 func anotherSentry(c *census.Census, dependents roster.Ordinals) remedy.Advice {
@@ -102,7 +108,8 @@ func RefuseLongOutage(c *census.Census, v census.Validator) error {
 	if len(dependents) == 0 {
 		return RefuseRelay(c, v)
 	}
-	return fault.New(fault.Refused, "%s would miss blocks until %s has synced again", fault.Names(c.Units.Order.Names(dependents)), c.Title(v.Ordinal)).
+	return fault.New(fault.Refused, "%s would miss blocks until %s has synced again",
+		fault.Names(c.Units.Order.Names(dependents)), c.Title(v.Ordinal)).
 		Because("no other connection to the chain is known").Hint("%s", anotherSentry(c, dependents))
 }
 
@@ -125,7 +132,8 @@ func withoutSilentSentries(c *census.Census) mesh.Mesh {
 	return known
 }
 
-// In returns a recorded roll, which may be nil, with the present ordinals of its followers.
+// In returns a copy of a recorded rolling restart with the followers' current ordinals, which change when the
+// spec's list is edited. r may be nil.
 func (r *Rolling) In(order roster.Order) *Rolling {
 	if r == nil {
 		return nil

@@ -24,8 +24,8 @@ func HaltUpgrade(height int64, image string) v1alpha1.UpgradeSpec {
 	return v1alpha1.UpgradeSpec{Name: fmt.Sprint("halt-height-", height), Image: image, HaltHeight: height}
 }
 
-// NextHaltHeight returns the lowest halt height of spec.upgrades that has not started and is not
-// below a height; 0 if there is none.
+// NextHaltHeight returns the lowest halt height at or above height among the upgrades in spec.upgrades that have
+// not started; 0 if there is none.
 func NextHaltHeight(n *v1alpha1.ValidatorNetwork, height int64) (next int64) {
 	for _, entry := range rollout.FutureUpgrades(n) {
 		if entry.HaltHeight >= max(1, height) && (next == 0 || entry.HaltHeight < next) {
@@ -35,26 +35,30 @@ func NextHaltHeight(n *v1alpha1.ValidatorNetwork, height int64) (next int64) {
 	return next
 }
 
-// HaltVariable returns the chain binary's variable for a halt height if the network names it.
+// HaltVariable returns the environment variable that sets the chain binary's halt height, if spec.chain.options
+// specifies it.
 func HaltVariable(n *v1alpha1.ValidatorNetwork) string {
 	return strings.TrimSpace(n.Spec.Chain.Options[chain.HaltVariableOption])
 }
 
-// ReplacesHaltVariable reports whether the network names another variable than the one that Rollcall has set.
+// ReplacesHaltVariable reports whether the spec now specifies another variable than set, which Rollcall has
+// written earlier.
 func ReplacesHaltVariable(n *v1alpha1.ValidatorNetwork, set string) bool {
 	return set != "" && HaltVariable(n) != "" && HaltVariable(n) != set
 }
 
-// HaltHeightChange is what a roll must do so that the nodes' halt height matches spec.upgrades.
+// HaltHeightChange is what a roll (a rolling restart) must do so that the nodes' halt height matches
+// spec.upgrades.
 type HaltHeightChange struct {
 	Height int64 // 0 removes the setting
-	// Abandoned is a halt height of spec.upgrades that is too near to reach every node. The change
+	// Abandoned is a halt height of spec.upgrades that is too near to be set on every node in time. The change
 	// removes it, because the nodes without it would execute that block with the previous binary.
 	Abandoned int64
-	// Templates and Pods are the validators whose pod template, or pod, has another value. A pod
-	// whose node ignores the value counts too.
+	// Templates and Pods are the nodes whose pod template or pod has another halt height. Pods includes nodes that
+	// ignore the setting.
 	Templates, Pods roster.Ordinals
-	// Variables has the chain binary's own variable for the Templates without rollcall-node. The admission sets it.
+	// Variables has the environment variable to set for each of the Templates that does not use the rollcall-node
+	// wrapper. The checks before the roll fill it in.
 	Variables map[int]string
 }
 
@@ -66,30 +70,33 @@ func (h HaltHeightChange) Removes() bool {
 	return h.Height == 0 && !h.Empty() && !control.Disabled("halt-height-removal")
 }
 
-// Urgent reports whether no stalled transition may delay the change: it is a removal, or all validators will halt,
-// and their sentries would pass the height with the previous binary.
+// Urgent reports whether the change must proceed even if another node's restart has stalled. That applies to a
+// removal. It also applies if all validators have the halt height, but their sentries would pass it with the
+// previous binary.
 func (h HaltHeightChange) Urgent() bool {
-	return h.Removes() || h.Height > 0 && len(h.Pods) > 0 && roster.IsFollower(h.Pods[0])
+	return h.Removes() ||
+		h.Height > 0 && len(h.Pods) > 0 && roster.IsFollower(h.Pods[0])
 }
 
-// PendingHaltHeight compares the nodes' halt height with spec.upgrades. On a halted chain it
-// has only the rest of a removal. The setting of a started upgrade leaves with that upgrade.
+// PendingHaltHeight returns the change that makes the nodes' halt height match spec.upgrades. On a halted chain,
+// it only completes a removal. It ignores the halt height of a started upgrade, which that upgrade removes.
 func PendingHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) HaltHeightChange {
 	height := NextHaltHeight(n, c.Height)
-	if stopped := haltedInVain(c); len(stopped) > 0 {
+	if stopped := stoppedAtAbandonedHeight(c); len(stopped) > 0 {
 		return HaltHeightChange{Abandoned: haltHeightOf(*c.Get(stopped[0])), Pods: stopped}
 	}
 	if c.Halted() || c.Height == height { // a roll would only keep the lock from the upgrade
 		return HaltHeightChange{Height: height}
 	}
-	set, removal := changeTo(n, c, wanted, height), changeTo(n, c, wanted, 0)
+	set, removal := haltHeightChangeTo(n, c, wanted, height), haltHeightChangeTo(n, c, wanted, 0)
 	if len(set.Pods) == 0 || height == 0 {
 		return set
 	}
-	// A roll starts only while there is time to restart every node, so that the way back is open if
-	// it fails. Once it is too late for both directions, the shorter one is the better chance.
+	// Set the height only while there is time to restart every node, so that it can still be removed after a
+	// failure. If it is too late both to finish and to undo the change, choose the option with fewer restarts.
 	left, lacking, having := height-c.Height, len(set.Pods), len(removal.Pods.Without(set.Pods))
-	// A follower without it is no reason to abandon the upgrade, unless the quorum is connected only through that node.
+	// A follower (a node without a stake) that lacks the height is no reason to abandon the upgrade, unless the
+	// quorum is connected only through it.
 	if roster.IsFollower(set.Pods[0]) && len(Indispensable(c, set.Pods)) == 0 {
 		if left < restartBlocks(n, c, 1) {
 			return HaltHeightChange{Height: height}
@@ -112,23 +119,27 @@ func restartBlocks(n *v1alpha1.ValidatorNetwork, c *census.Census, pods int) int
 	return int64(time.Duration(pods) * each / c.Interval)
 }
 
-func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) HaltHeightChange {
+func haltHeightChangeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) HaltHeightChange {
 	h := HaltHeightChange{Height: height}
 	wrong := func(set int64) bool { return set != height && !startedAt(n, set) }
 	for _, o := range HaltingNodes(n, c, wanted, height) {
 		unit := c.Units.Each[o]
-		if unit.Image != "" && (wrong(unit.HaltHeight) || unit.HaltHeight == height && ReplacesHaltVariable(n, unit.HaltVariable)) {
+		otherVariable := unit.HaltHeight == height && ReplacesHaltVariable(n, unit.HaltVariable)
+		if unit.Image != "" && (wrong(unit.HaltHeight) || otherVariable) {
 			h.Templates = append(h.Templates, o)
 		}
-		// A stalled validator waits for a user, and the removal from the others cannot.
+		// Skip a validator whose restart has stalled: it needs a user, and the removal from the others cannot
+		// wait.
 		if t := network.Transition(n, o); height == 0 && t != nil && t.Stalled != "" {
 			continue
 		}
-		if unit.Pod != nil && wrong(workload.HaltHeight(workload.NodeContainer(unit.Pod))) || height > 0 && c.HaltIgnored[o] != "" {
+		ignored := height > 0 && c.HaltIgnored[o] != ""
+		if unit.Pod != nil && wrong(workload.HaltHeight(workload.NodeContainer(unit.Pod))) || ignored {
 			h.Pods = append(h.Pods, o)
 		}
 	}
-	// A failed follower keeps its pod, but no restart would help while its template has a withdrawn height.
+	// A failed follower is not restarted, but its template must lose a cancelled halt height, or no later restart
+	// would help.
 	for _, o := range c.Units.Order.Followers() {
 		if height == 0 && wrong(c.Units.Each[o].HaltHeight) {
 			h.Templates = h.Templates.And(roster.Ordinals{o})
@@ -137,9 +148,12 @@ func changeTo(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordi
 	return h
 }
 
-// startedAt reports whether an upgrade has started at a halt height. Its height is one block higher if its nodes halted late.
+// startedAt reports whether an upgrade has started at a halt height. The recorded height is one block higher if
+// the nodes halted late.
 func startedAt(n *v1alpha1.ValidatorNetwork, height int64) bool {
-	return height > 0 && slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool { return u.Height == height || u.Height == height+1 })
+	return height > 0 && slices.ContainsFunc(n.Status.Upgrades, func(u v1alpha1.UpgradeStatus) bool {
+		return u.Height == height || u.Height == height+1
+	})
 }
 
 // RefuseLate returns the refusal of an abandoned halt height.
@@ -148,12 +162,15 @@ func (h HaltHeightChange) RefuseLate(n *v1alpha1.ValidatorNetwork, c *census.Cen
 		return nil
 	}
 	pods := len(c.Units.Pods())
-	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s", h.Abandoned, Count(pods, "node"), Count(int(restartBlocks(n, c, pods)), "block")).
-		Hint("choose a later height; if spec.upgrades has an entry for this height, %s: %s", remedy.RemoveUpgrade.As("remove it first"), edit.Network(n))
+	return fault.New(fault.Refused, "halt height %d is too near to restart %s with the setting, which takes up to %s",
+		h.Abandoned, Count(pods, "node"), Count(int(restartBlocks(n, c, pods)), "block")).
+		Hint("choose a later height; if spec.upgrades has an entry for this height, %s: %s",
+			remedy.RemoveUpgrade.As("remove it first"), edit.Network(n))
 }
 
-// MissedHaltHeight returns an entry of spec.upgrades whose halt height the chain has passed without the
-// upgrade, or nil. A later upgrade or a pod with its image shows that only the record is missing.
+// MissedHaltHeight returns an entry of spec.upgrades whose halt height the chain has passed without upgrading, or
+// nil. If a later upgrade is recorded, or a pod has the entry's image, the upgrade took place and the result is
+// nil.
 func MissedHaltHeight(n *v1alpha1.ValidatorNetwork, c *census.Census) *v1alpha1.UpgradeSpec {
 	var last v1alpha1.UpgradeSpec
 	for _, entry := range rollout.FutureUpgrades(n) {

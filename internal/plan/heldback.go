@@ -10,8 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// HeldBack returns the members whose lost pods OrderedReady does not recreate, because an operation has left
-// a lower pod unready: its transition has stalled, or its key has moved to another network.
+// HeldBack returns the members of the consensus set whose lost pods an OrderedReady StatefulSet does not recreate,
+// because Rollcall has left a pod with a lower ordinal unready. That pod's restart or key change has stalled, or
+// its key has moved to another network.
 func HeldBack(n *v1alpha1.ValidatorNetwork, u *workload.Units) roster.Ordinals {
 	held := u.HeldBack()
 	if len(held) == 0 {
@@ -21,7 +22,9 @@ func HeldBack(n *v1alpha1.ValidatorNetwork, u *workload.Units) roster.Ordinals {
 	for _, e := range n.Status.Roster {
 		o := int(e.Ordinal)
 		members[o] = InSet(e)
-		if left := e.Transition != nil && e.Transition.Stalled != "" || chain.Status(e.State) == chain.Moved; left && !workload.Ready(u.Each[o].Pod) {
+		stalled := e.Transition != nil && e.Transition.Stalled != ""
+		moved := chain.Status(e.State) == chain.Moved
+		if (stalled || moved) && !workload.Ready(u.Each[o].Pod) {
 			lowest = min(lowest, o)
 		}
 	}

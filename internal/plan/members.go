@@ -17,15 +17,17 @@ import (
 func Holders(c *census.Census) (holders roster.Ordinals) {
 	for _, v := range c.Validators {
 		staked := v.Staked() && v.Record.Status != chain.Tombstoned
-		if (staked || v.Member != nil || v.Elsewhere()) && !c.Units.Order.IsRetired(v.Ordinal) {
+		if (staked || v.Member != nil || v.Elsewhere()) &&
+			!c.Units.Order.IsRetired(v.Ordinal) {
 			holders = append(holders, v.Ordinal)
 		}
 	}
 	return holders
 }
 
-// Contradiction returns an error if the network has no accepted members, and a validator with a
-// stake follows one without. Applying the count to such an order would exchange the two.
+// Contradiction returns an error if status.members is not recorded yet, and a staked validator comes after an
+// unstaked one in the network's order. A count selects the first validators in that order, so it would stake the
+// one and unstake the other.
 func Contradiction(c *census.Census) *fault.Error {
 	order, holders := c.Units.Order, Holders(c)
 	if order.HasMembers() || len(holders) == 0 || control.Disabled("order-matches-chain") {
@@ -40,7 +42,8 @@ func Contradiction(c *census.Census) *fault.Error {
 		return nil
 	}
 	names := strings.Join(order.Names(unstaked), ", ")
-	err := fault.New(fault.Refused, "the order of the validators contradicts the chain: %s has a stake but follows %s, without a stake", order.Name(last), names)
+	err := fault.New(fault.Refused, "the order of the validators contradicts the chain: %s has a stake but follows %s, without a stake",
+		order.Name(last), names)
 	fix := "add " + names + " to spec.retired and set the count to"
 	if order.Named() {
 		fix = "move " + names + " after " + order.Name(last) + " in spec.workload.names and set the count to"
@@ -48,9 +51,9 @@ func Contradiction(c *census.Census) *fault.Error {
 	return err.Hint("%s %d; or stake all of them with: %s", fix, len(holders), remedy.Scale(len(holders)+len(unstaked)))
 }
 
-// CheckFirstPlan refuses a plan for a network without accepted members that would move the stake
-// of a validator by accident. explicit is true when the run was given its count as a parameter.
-// order is the run's order, in which the validators that it names are retired.
+// CheckFirstPlan returns an error if a network's first operation, before status.members is recorded, would move a
+// validator's stake by accident. explicit is true if the count was given as a parameter. In order, the validators
+// that the operation removes by name are already retired.
 func CheckFirstPlan(c *census.Census, order roster.Order, wanted roster.Ordinals, explicit bool) error {
 	if order.HasMembers() {
 		return nil
@@ -61,7 +64,8 @@ func CheckFirstPlan(c *census.Census, order roster.Order, wanted roster.Ordinals
 		return err
 	}
 	if !explicit && len(dropped) > 0 && slices.ContainsFunc(holders, order.IsRetired) {
-		return fault.New(fault.Refused, "this run would also unstake %s: %d validators have a stake, more than the network's count", strings.Join(order.Names(dropped), ", "), len(holders)).
+		return fault.New(fault.Refused, "this run would also unstake %s: %d validators have a stake, more than the network's count",
+			strings.Join(order.Names(dropped), ", "), len(holders)).
 			Hint("accept the current validators first with: %s", remedy.Scale(len(holders)))
 	}
 	return nil

@@ -9,22 +9,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// MakeMove plans the move of a validator to another member cluster. It refuses the move unless the chain
-// and the validator can bear its silence. That holds for a remote signer too: whether the signer serves the
-// new node shows only after the old node has stopped.
+// MakeMove plans the move of a validator to another cluster. It returns an error if the downtime would halt the
+// chain or get the validator jailed. This applies with a remote signer too, because its connection to the new node
+// can only be checked after the old node has stopped.
 func MakeMove(n *v1alpha1.ValidatorNetwork, c *census.Census, m Moving, old Old) (*Plan, error) {
 	v, after := c.Get(m.Ordinal), c.Power
 	if stops := c.Units.Order.Cluster(m.Ordinal) != m.To; stops && c.Voting(*v) {
-		if err := mayBeSilent(n, c, v, old.MayMiss, handoverBlocks(n, c), "a move"); err != nil {
+		if err := refuseDowntime(n, c, v, old.MayMiss, handoverBlocks(n, c), "a move"); err != nil {
 			return nil, err
 		}
 		if !old.Remote && c.Alive(v.Identity.Address) {
 			after.Live -= v.Power()
 		}
 	}
-	p := &Plan{Operation: operation.Handover, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Moving: &m}
-	p.change(c, *v, "move to "+m.To, v.Power())
-	p.batch(c, []census.Validator{*v}, c.Power, after, c.Power)
+	p := &Plan{
+		Operation: operation.Handover,
+		Wanted:    c.Running(),
+		Replicas:  c.Running(),
+		Height:    c.Height,
+		Interval:  c.Interval.Round(time.Millisecond).String(),
+		Moving:    &m,
+	}
+	p.addChange(c, *v, "move to "+m.To, v.Power())
+	p.addBatch(c, []census.Validator{*v}, c.Power, after, c.Power)
 	return p, nil
 }
 
@@ -36,7 +43,8 @@ func RefusePlacement(n *v1alpha1.ValidatorNetwork, before, after *census.Census)
 	return Membership{Network: n, Census: before}.refuse(after.UsualPlacement(), remedy.Text("choose another cluster"))
 }
 
-// mayTakeKey reports whether a stalled move has got its key, and no process signs with that key.
+// mayTakeKey reports whether a stalled move can continue: its Secret now has the key, and no process signs with
+// that key.
 func mayTakeKey(c *census.Census, v *census.Validator) bool {
 	return v.KeySupplied && !c.SignedLately(v.Identity.Address)
 }

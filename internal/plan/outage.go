@@ -30,11 +30,12 @@ func OwnGrace(p *corev1.Pod) time.Duration {
 	return time.Duration(*p.Spec.TerminationGracePeriodSeconds) * time.Second
 }
 
-// StopsSlowly reports whether a pod's spec suggests that its node needs time to stop. That is assumed
-// in a Deployment, whose controller always grants the whole grace period.
+// StopsSlowly reports whether a pod's spec suggests that its node needs time to stop. That is always assumed for a
+// Deployment's pod, because its controller grants the whole grace period.
 func StopsSlowly(p *corev1.Pod) bool {
 	hooks := workload.NodeContainer(p).Lifecycle
-	return OwnGrace(p) > usualGrace || hooks != nil && hooks.PreStop != nil || workload.DeploymentOf(p) != ""
+	return OwnGrace(p) > usualGrace ||
+		hooks != nil && hooks.PreStop != nil || workload.DeploymentOf(p) != ""
 }
 
 // NeedsGrace reports whether a pod seems to need its whole grace period, and spec.safety.restartSeconds
@@ -43,8 +44,9 @@ func NeedsGrace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod) bool {
 	return StopsSlowly(p) && n.Spec.Safety.RestartSeconds == 0
 }
 
-// Grace is the grace period with which a pod is deleted if its validator is jailed after an outage of
-// untilJail. It is shortened so that the stop and a restart take half of that time, unless NeedsGrace.
+// Grace returns the grace period for deleting a validator's pod. untilJail is the downtime after which the
+// validator is jailed. Unless NeedsGrace is true, the period is shortened so that the stop and the restart fit
+// into half of that time.
 func Grace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod, untilJail time.Duration) time.Duration {
 	own := OwnGrace(p)
 	switch {
@@ -56,7 +58,7 @@ func Grace(n *v1alpha1.ValidatorNetwork, p *corev1.Pod, untilJail time.Duration)
 	return min(own, max(RestartTime(n), untilJail/2-RestartTime(n)))
 }
 
-// LeastOutage is the outage that a validator must be able to afford for the restart of its pod.
+// LeastOutage returns the minimum downtime to allow for the restart of a validator's pod.
 func LeastOutage(n *v1alpha1.ValidatorNetwork, p *corev1.Pod) time.Duration {
 	return max(RestartTime(n), Grace(n, p, 0))
 }

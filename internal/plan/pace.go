@@ -11,7 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Pace divides a roll into batches. The plan and the run each step through a Pace, so the plan shows the run's batches.
+// Pace divides a roll (a rolling restart) into batches. Planning and execution both use it, so the printed plan
+// shows the actual batches.
 type Pace struct {
 	AtOnce operation.AtOnce
 	// DataUnknown reports whether a restart might lose a node's data; nil if none might.
@@ -20,8 +21,8 @@ type Pace struct {
 	Tried bool
 }
 
-// Size returns the limit of the next batch. The first member restarts alone, and so does every node while the data of
-// one of them might not survive.
+// Size returns the size limit of the next batch. The first member of the consensus set restarts alone. All nodes
+// restart one at a time while any of them might lose its data.
 func (p Pace) Size(c *census.Census, left roster.Ordinals) operation.AtOnce {
 	if !p.Tried || p.AtOnce == 1 || p.risksData(c, left) {
 		return 1
@@ -38,21 +39,23 @@ func (p Pace) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, le
 	size := p.Size(c, left)
 	member := func(o int) bool { return c.Get(o) != nil && c.Get(o).Member != nil }
 	if r.Fresh && !p.Tried && slices.ContainsFunc(left, member) {
-		// The working node of an arriving validator waits for the trial: no rollback would reach its own StatefulSet,
-		// and its handover cannot be undone.
+		// A validator that is being handed over to this network waits until another validator has tested the
+		// template. A rollback would not reach its own StatefulSet, and its handover cannot be undone.
 		left = slices.DeleteFunc(slices.Clone(left), func(o int) bool {
-			return Arriving(n, o) && !member(o) && !c.Units.Shared(o) && workload.Ready(c.Units.Each[o].Pod)
+			return Arriving(n, o) && !member(o) &&
+				!c.Units.Shared(o) && workload.Ready(c.Units.Each[o].Pod)
 		})
 	}
 	return r.Next(n, c, left, size)
 }
 
-// Pass notes a batch that has returned.
+// Pass records that a batch has restarted successfully.
 func (p *Pace) Pass(batch []census.Validator) {
 	p.Tried = p.Tried || slices.ContainsFunc(batch, ProvesTemplate)
 }
 
-// ProvesTemplate reports whether a node's return shows that its pod signs. With a shared signer, another node may sign.
+// ProvesTemplate reports whether signatures after a node's restart show that its pod template works. They do not
+// if the node shares a remote signer, because another node may have sent them.
 func ProvesTemplate(v census.Validator) bool { return v.Member != nil && !v.SharesSigner }
 
 // warnings explains batches that are smaller than requested.

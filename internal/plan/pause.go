@@ -40,14 +40,18 @@ func PauseOf(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinals roster.Ord
 }
 
 func (p *Pause) write(w io.Writer) {
-	fmt.Fprintf(w, "Pause: no blocks for about %s during each restart of %s; longer if a node fails to sign\n", p.Each, strings.Join(p.Validators, ", "))
+	fmt.Fprintf(w, "Pause: no blocks for about %s during each restart of %s; longer if a node fails to sign\n",
+		p.Each, strings.Join(p.Validators, ", "))
 }
 
-// Indispensable returns the signing validators among ordinals without which the others have no
-// quorum, even if all of them sign. With a mesh, it also returns the followers that alone connect the quorum.
+// Indispensable returns the given signing validators without which the others have no quorum, even if all of them
+// sign. If the peer connections were read, it also returns the followers (nodes without a stake) that are the
+// quorum's only connection.
 func Indispensable(c *census.Census, ordinals roster.Ordinals) (found []census.Validator) {
 	for _, v := range c.Nodes() {
-		if ordinals.Has(v.Ordinal) && (!powerless(c, v) && indispensable(c.Power, v) && c.Alive(v.Identity.Address) || pausesChain(c, v)) {
+		if ordinals.Has(v.Ordinal) &&
+			(!powerless(c, v) && indispensable(c.Power, v) && c.Alive(v.Identity.Address) ||
+				pausesChain(c, v)) {
 			found = append(found, v)
 		}
 	}
@@ -58,7 +62,7 @@ func indispensable(p quorum.Power, v census.Validator) bool {
 	return !quorum.Power{Total: p.Total, Live: p.Total - v.Power()}.OK()
 }
 
-// pauseError is the cause of a refusal that the consent to a pause lifts.
+// pauseError is the cause of a refusal that the user can override with --allow-pause.
 type pauseError struct {
 	ordinal int
 	title   string
@@ -76,21 +80,25 @@ func refusePause(c *census.Census, v census.Validator) *fault.Error {
 	return fault.New(fault.Refused, "%s", wouldHalt(c, v)).Because("%w", &pauseError{v.Ordinal, c.Title(v.Ordinal)})
 }
 
-// RefuseIndispensable refuses to start restarts of which one would pause the chain. command gives the consent.
+// RefuseIndispensable returns an error if restarting any of the given nodes would pause the chain. The hint
+// suggests command, which accepts the pause.
 func RefuseIndispensable(c *census.Census, ordinals roster.Ordinals, command remedy.Command) error {
 	needed := Indispensable(c, ordinals)
 	if len(needed) == 0 {
 		return nil
 	}
 	if needed[0].Follower() {
-		return refusePause(c, needed[0]).Hint("repair or add another sentry first; or, to accept that blocks pause during its restart, run: %s", command)
+		return refusePause(c, needed[0]).
+			Hint("repair or add another sentry first; or, to accept that blocks pause during its restart, run: %s", command)
 	}
 	return refusePause(c, needed[0]).Hint("to accept that blocks pause during its restart, run: %s", command)
 }
 
-// Next is NextRestart for this roll. With the consent to a pause, a validator that the chain cannot
-// spare restarts alone, under every other rule.
-func (r Rolling) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce) (batch []census.Validator, waitFor string, refusal error) {
+// Next is like NextRestart. If AllowPause is set, a validator without which the chain pauses is restarted alone.
+// All other checks still apply.
+func (r Rolling) Next(
+	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce,
+) (batch []census.Validator, waitFor string, refusal error) {
 	batch, waitFor, refusal = NextRestart(n, c, left, atOnce)
 	var pause *pauseError
 	switch {
@@ -106,7 +114,8 @@ func (r Rolling) Next(n *v1alpha1.ValidatorNetwork, c *census.Census, left roste
 func (r Rolling) withConsent(c *census.Census, left roster.Ordinals) remedy.Command {
 	values := operation.Values{operation.ParamAllowPause: "true", operation.ParamNoRollback: strconv.FormatBool(r.NoRollback)}
 	for _, v := range c.Nodes() {
-		if v.Pod != nil && !left.Has(v.Ordinal) && (c.Units.Each[v.Ordinal].Old || !r.Fresh) { // a roll without names could include it
+		if v.Pod != nil && !left.Has(v.Ordinal) &&
+			(c.Units.Each[v.Ordinal].Old || !r.Fresh) { // a roll without names could include it
 			values[operation.ParamNames] = strings.Join(c.Units.Order.Names(left), ",")
 			break
 		}

@@ -1,9 +1,10 @@
-// Package plan decides, from a census, who joins and who leaves, in which
-// batches, and whether the network stays alive meanwhile. It is pure.
+// Package plan decides which validators join, leave or restart, in which batches, and whether the chain keeps its
+// quorum meanwhile. Its input is a census: a snapshot of the network's pods and chain. It performs no I/O.
 //
-// It guarantees that every batch of a plan satisfies the quorum rules if the
-// census is true and every earlier batch was proven. It doesn't guarantee that
-// the facts stay as they are: the steps plan again before every batch.
+// Every batch of a plan satisfies the quorum rules, provided that the census is accurate and every earlier batch
+// was verified. The state can change at any time, so the workflow steps plan again before every batch.
+//
+// An ordinal is the number that identifies a node within its network.
 package plan
 
 import (
@@ -28,18 +29,18 @@ type Change struct {
 	Address string `json:"address"`
 	Power   int64  `json:"power"`
 	State   string `json:"state"`
-	// Transaction to be sent: stake, unjail, unstake, or none.
+	// Transaction is the planned action, such as stake, unjail, unstake, restart or none.
 	Transaction string `json:"transaction"`
 }
 
 // Batch is a group of changes that may be in flight together.
 type Batch struct {
 	Ordinals []int `json:"ordinals"`
-	// Names, where each validator has one and a workload of its own.
+	// Names are the nodes' names. They are omitted if the network has only numbered validators.
 	Names  []string     `json:"names,omitempty"`
 	Before quorum.Power `json:"before"`
-	// During is the worst moment: newcomers are in the set but don't sign yet;
-	// leavers still are and do, since their pods go only after the proof.
+	// During is the power at the worst moment. Joining validators are in the set, but do not sign yet. Leaving
+	// validators still sign, because their pods stop only after their removal is verified.
 	During quorum.Power `json:"during"`
 	After  quorum.Power `json:"after"`
 }
@@ -55,37 +56,37 @@ type Plan struct {
 	// Removed are pods that will be deleted; their volumes and keys stay.
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
-	// Missing is what others have to do before the validators can join.
+	// Missing lists what a user or another tool must provide before the validators can join.
 	Missing []string `json:"missing,omitempty"`
-	// Idle pods run on without a stake: one StatefulSet can't leave out an ordinal.
+	// Idle are pods that keep running without a stake, because a StatefulSet cannot skip an ordinal.
 	Idle []string `json:"idle,omitempty"`
 	// Delegations are the stakes of other accounts that a removal affects.
 	Delegations []Delegation `json:"delegations,omitempty"`
 	// Domains are the failure domains afterwards. The recorded plan omits them.
 	Domains []Forecast `json:"domains,omitempty"`
-	// Rolling is what a roll restarts.
+	// Rolling describes the restarts of a roll (a rolling restart), an upgrade or a key rotation.
 	Rolling *Rolling `json:"rolling,omitempty"`
 	// Pause is set if a restart stops the production of blocks.
 	Pause *Pause `json:"pause,omitempty"`
-	// Moving is the key that a handover moves.
+	// Moving describes a handover, which moves a consensus key to another signer.
 	Moving *Moving `json:"moving,omitempty"`
 	// Resyncing is the chain data that a resync replaces.
 	Resyncing *Resyncing `json:"resyncing,omitempty"`
 	// Recovering is the restart of a halted chain.
 	Recovering *Recovering `json:"recovering,omitempty"`
-	// Asked is what a roll or an upgrade was asked to do, recorded before its plan is made.
+	// Asked has the parameters of a roll or an upgrade. It is recorded before the rest of the plan is made.
 	Asked *Request `json:"asked,omitempty"`
-	// Key is the address of the new consensus key that a rotation brings.
+	// Key is the address of the new consensus key in a key rotation.
 	Key string `json:"key,omitempty"`
-	// Waiting is bounded by blocks of Interval.
+	// Interval is the average time between blocks, which determines how long the operation waits.
 	Interval string `json:"blockInterval"`
 	// TrialSeconds is how long the first validator of a roll must stay ready.
 	TrialSeconds int32 `json:"trialSeconds,omitempty"`
-	// LaterTrialSeconds is the longest such time of the other nodes.
+	// LaterTrialSeconds is the longest time that any later node must stay ready.
 	LaterTrialSeconds int32 `json:"laterTrialSeconds,omitempty"`
 	// Warnings are printed with the plan, and not recorded.
 	Warnings []remedy.Advice `json:"-"`
-	// Takes is how long the changes of the set take on a slow chain.
+	// Takes is an estimate of the duration. For changes of the validator set, it is set only on a slow chain.
 	Takes string `json:"takes,omitempty"`
 }
 
@@ -94,19 +95,20 @@ func (p *Plan) Empty() bool {
 	return len(p.Changes) == 0 && len(p.Removed) == 0 && len(p.Added) == 0
 }
 
-// Joining returns the wanted validators that aren't in consensus yet. Those that are bonded
-// already and only wait for the set to change are left out, and those whose key another network has.
+// Joining returns the desired validators that are not in the consensus set. It omits those that are already bonded
+// and about to enter it, and those whose key has moved to another network.
 func Joining(c *census.Census, wanted roster.Ordinals) (out []census.Validator) {
 	for _, v := range c.Validators {
-		if wanted.Has(v.Ordinal) && v.Member == nil && v.Record.Status != chain.Bonded && !v.Elsewhere() {
+		if wanted.Has(v.Ordinal) && v.Member == nil &&
+			v.Record.Status != chain.Bonded && !v.Elsewhere() {
 			out = append(out, v)
 		}
 	}
 	return out
 }
 
-// JoinPower is the voting power that a joining validator brings, with a new stake of
-// that power: what the chain holds for it already comes back with it.
+// JoinPower returns the voting power with which a validator will join. stake is the power of a new stake, which is
+// added to any stake that the validator still has. A jailed validator returns with its existing stake only.
 func JoinPower(v census.Validator, stake int64) int64 {
 	if v.Record.Status != chain.Jailed {
 		return stake + v.Record.Power
@@ -133,14 +135,14 @@ func Leaving(c *census.Census, wanted roster.Ordinals) []census.Validator {
 	return append(waiting, others...)
 }
 
-// Settling returns the validators whose place in the set is about to change:
-// bonded but not in it yet, or unstaked but still in it. A new change waits
-// until they have arrived.
+// Settling returns the validators that are about to enter or leave the set: bonded but not in it yet, or unstaked
+// or jailed but still in it. A new change must wait for them.
 func Settling(c *census.Census) (out []census.Validator) {
 	for _, v := range c.Validators {
 		switch {
 		case v.Member == nil && v.Record.Status == chain.Bonded,
-			v.Member != nil && (v.Record.Status == chain.Unstaked || v.Record.Status == chain.Unstaking || v.Record.Status == chain.Jailed):
+			v.Member != nil &&
+				(v.Record.Status == chain.Unstaked || v.Record.Status == chain.Unstaking || v.Record.Status == chain.Jailed):
 			out = append(out, v)
 		}
 	}
@@ -161,7 +163,7 @@ func Remaining(c *census.Census, leaving []census.Validator) (powers []int64) {
 	return powers
 }
 
-// Powers returns the validators' powers in the set, and what of it signs.
+// Powers returns each validator's voting power. Live is 0 for a validator that does not sign.
 func Powers(c *census.Census, vs []census.Validator) (powers []quorum.Power) {
 	for _, v := range vs {
 		p := quorum.Power{Total: v.Power()}
@@ -173,7 +175,8 @@ func Powers(c *census.Census, vs []census.Validator) (powers []quorum.Power) {
 	return powers
 }
 
-// Budget is the fault budget of the safety settings.
+// Budget returns spec.safety.faultBudget: how many validators may fail during a change without halting the chain.
+// The default is 1.
 func Budget(s v1alpha1.SafetySpec) int {
 	if s.FaultBudget == nil {
 		return 1
@@ -185,13 +188,16 @@ func Budget(s v1alpha1.SafetySpec) int {
 func Replacing(c *census.Census, wanted roster.Ordinals) bool {
 	order, members := c.Units.Order, c.Units.Order.Members()
 	former := func(v census.Validator) bool {
-		return (v.Member != nil || v.Staked()) && (order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal))
+		removed := order.IsRetired(v.Ordinal) || order.HasMembers() && !members.Has(v.Ordinal)
+		return (v.Member != nil || v.Staked()) && removed
 	}
-	// A jailed or waiting successor has its stake, and a scale-up may be unable to bring it in.
+	// A jailed or waiting replacement already has its stake, and a scale-up may be unable to bring it into the
+	// set.
 	unstaked := func(v census.Validator) bool {
 		return !v.Staked() && (v.Record.Status == chain.Unstaked || !control.Disabled("unbonding-successor"))
 	}
-	return slices.ContainsFunc(c.Validators, former) && slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
+	return slices.ContainsFunc(c.Validators, former) &&
+		slices.ContainsFunc(Joining(c, wanted), unstaked) && !control.Disabled("replacement-first")
 }
 
 // RefuseUnreplaced refuses a removal that would also unstake a validator whose replacement has no stake yet.
@@ -230,11 +236,17 @@ func Direction(op string, c *census.Census, wanted roster.Ordinals) error {
 
 // Make plans an operation. power is the voting power of one new stake.
 func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted roster.Ordinals, power int64) (*Plan, error) {
-	p := &Plan{Operation: op, Wanted: len(wanted), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String()}
+	p := &Plan{
+		Operation: op,
+		Wanted:    len(wanted),
+		Replicas:  c.Running(),
+		Height:    c.Height,
+		Interval:  c.Interval.Round(time.Millisecond).String(),
+	}
 	if err := Direction(op, c, wanted); err != nil {
 		return nil, err
 	}
-	if err := listed(c); err != nil {
+	if err := refuseUnlisted(c); err != nil {
 		return nil, err
 	}
 	if err := RefuseCopy(n, c.Units, wanted); err != nil {
@@ -243,7 +255,7 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 	if err := RefuseStakeless(op, c, wanted); err != nil {
 		return nil, err
 	}
-	p.pods(c, wanted)
+	p.addPodChanges(c, wanted)
 	now, stay := c.Power, []int64(nil)
 	if operation.Of(op).Stakes {
 		joining := Joining(c, wanted)
@@ -256,19 +268,19 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 				return nil, err
 			}
 			stay = append(stay, JoinPower(v, power))
-			p.change(c, v, tx, stay[len(stay)-1])
+			p.addChange(c, v, tx, stay[len(stay)-1])
 		}
 		var err error
-		if now, err = p.up(joining, stay, c); err != nil {
+		if now, err = p.planJoins(joining, stay, c); err != nil {
 			return p, err
 		}
 	}
 	if !operation.Of(op).OnlyStakes() {
 		leaving := Leaving(c, wanted)
 		for _, v := range leaving {
-			p.change(c, v, "unstake", v.Power())
+			p.addChange(c, v, "unstake", v.Power())
 		}
-		if err := p.down(Depart(n, c, leaving).afterJoining(now, stay)); err != nil {
+		if err := p.planDepartures(Depart(n, c, leaving).afterJoining(now, stay)); err != nil {
 			return p, err
 		}
 	}
@@ -276,9 +288,9 @@ func Make(n *v1alpha1.ValidatorNetwork, c *census.Census, op string, wanted rost
 	return p, nil
 }
 
-// listed refuses a network that has taken a validator with a stake out of its list of names:
-// no network would manage it any more.
-func listed(c *census.Census) error {
+// refuseUnlisted returns an error if a staked validator was removed from spec.workload.names. Its stake would no
+// longer be managed.
+func refuseUnlisted(c *census.Census) error {
 	for _, v := range c.Validators {
 		if c.Units.Order.Unlisted(v.Ordinal) && v.Staked() {
 			return fault.New(fault.Config, "%s is staked, but not listed in spec.workload.names", c.Title(v.Ordinal)).
@@ -288,8 +300,8 @@ func listed(c *census.Census) error {
 	return nil
 }
 
-// pods describes which pods start and stop, and which ones run on without a stake.
-func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
+// addPodChanges describes which pods start and stop, and which ones run on without a stake.
+func (p *Plan) addPodChanges(c *census.Census, wanted roster.Ordinals) {
 	order, asked, after := c.Units.Order, c.Units.Asked(), c.Units.After(wanted)
 	for _, o := range after.Without(asked) {
 		p.Added = append(p.Added, order.Name(o))
@@ -305,13 +317,15 @@ func (p *Plan) pods(c *census.Census, wanted roster.Ordinals) {
 		}
 	}
 	for _, o := range wanted {
-		if lacks := c.Units.Each[o].Lacks; lacks != "" && !after.Has(o) && (c.Get(o) == nil || !c.Get(o).Elsewhere()) {
+		lacks := c.Units.Each[o].Lacks
+		if lacks != "" &&
+			!after.Has(o) && (c.Get(o) == nil || !c.Get(o).Elsewhere()) {
 			p.Missing = append(p.Missing, lacks)
 		}
 	}
 }
 
-func (p *Plan) change(c *census.Census, v census.Validator, tx string, power int64) {
+func (p *Plan) addChange(c *census.Census, v census.Validator, tx string, power int64) {
 	if roster.IsFurther(v.Ordinal) {
 		power = 0 // it is listed with the validator
 	}
@@ -322,22 +336,24 @@ func (p *Plan) change(c *census.Census, v census.Validator, tx string, power int
 	p.Changes = append(p.Changes, Change{v.Ordinal, c.Units.Order.Name(v.Ordinal), v.Identity.Address, power, state, tx})
 }
 
-// slow is from which block time on people want to know how long an operation takes.
-const slow = 5 * time.Second
+// slowBlockInterval is the block interval from which a plan includes an estimate of its duration.
+const slowBlockInterval = 5 * time.Second
 
-// BatchBlocks is how long a batch takes at best: a block to be included in, two until that is
-// effective, and three signatures before the next batch.
+// BatchBlocks is the minimum number of blocks for a batch: one to include the transactions, two until the set
+// changes, and three signed blocks before the next batch.
 const BatchBlocks = 1 + 2 + 3
 
-// estimate describes how long the batches take at best, with the whole proof at last.
+// estimate sets Takes to the minimum duration of all batches, including the full signature check after the last
+// one.
 func (p *Plan) estimate(n *v1alpha1.ValidatorNetwork, c *census.Census) {
-	if c.Interval < slow || len(p.Batches) == 0 {
+	if c.Interval < slowBlockInterval || len(p.Batches) == 0 {
 		return
 	}
 	p.Takes = census.Blocks(BatchBlocks*len(p.Batches)+max(0, census.ProofBlocks(n)-3), c.Interval)
 }
 
-// Admit describes which transaction brings a validator in, or why none may.
+// Admit returns the transaction that brings a validator into the set, "stake" or "unjail", or an error if neither
+// is allowed.
 func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	title := roster.OrderOf(n).Title(v.Ordinal)
 	switch v.Record.Status {
@@ -361,8 +377,8 @@ func Admit(n *v1alpha1.ValidatorNetwork, v census.Validator) (string, error) {
 	return "stake", nil
 }
 
-// up plans the batches in which validators join, and returns the power afterwards.
-func (p *Plan) up(joining []census.Validator, powers []int64, c *census.Census) (now quorum.Power, err error) {
+// planJoins plans the batches in which validators join, and returns the power afterwards.
+func (p *Plan) planJoins(joining []census.Validator, powers []int64, c *census.Census) (now quorum.Power, err error) {
 	now = c.Power
 	for len(joining) > 0 {
 		k := now.StakeBatch(powers)
@@ -371,16 +387,17 @@ func (p *Plan) up(joining []census.Validator, powers []int64, c *census.Census) 
 		}
 		sum := total(powers[:k])
 		after := quorum.Power{Total: now.Total + sum, Live: now.Live + sum}
-		p.batch(c, joining[:k], now, quorum.Power{Total: now.Total + sum, Live: now.Live}, after)
+		p.addBatch(c, joining[:k], now, quorum.Power{Total: now.Total + sum, Live: now.Live}, after)
 		joining, powers, now = joining[k:], powers[k:], after
 	}
 	return now, nil
 }
 
-// down plans the batches in which validators leave.
-func (p *Plan) down(d Departure) error {
+// planDepartures plans the batches in which validators leave.
+func (p *Plan) planDepartures(d Departure) error {
 	if len(d.leaving) > 0 && len(d.stay) == 0 {
-		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently", p.Operation, p.Wanted).
+		return fault.New(fault.Refused, "%s to %d would remove the last validator from consensus: the chain would halt permanently",
+			p.Operation, p.Wanted).
 			Hint("add another validator first: %s", remedy.ScaleN())
 	}
 	for len(d.leaving) > 0 {
@@ -389,13 +406,13 @@ func (p *Plan) down(d Departure) error {
 			return d.Refusal()
 		}
 		next := d.After(k)
-		p.batch(d.c, d.leaving[:k], d.power, d.power, next.power)
+		p.addBatch(d.c, d.leaving[:k], d.power, d.power, next.power)
 		d = next
 	}
 	return nil
 }
 
-func (p *Plan) batch(c *census.Census, vs []census.Validator, before, during, after quorum.Power) {
+func (p *Plan) addBatch(c *census.Census, vs []census.Validator, before, during, after quorum.Power) {
 	b := Batch{Before: before, During: during, After: after}
 	for _, v := range vs {
 		b.Ordinals = append(b.Ordinals, v.Ordinal)

@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Recorded returns the plan that an operation has recorded; an empty one without any.
+// Recorded returns the plan that is stored in an operation's status, or an empty plan if there is none.
 func Recorded(op *v1alpha1.Operation) (p Plan, err error) {
 	if op == nil || op.Plan == "" {
 		return p, nil

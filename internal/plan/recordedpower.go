@@ -7,8 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// HoldAThird reports whether some of the nodes in all have a third of their recorded voting power. It
-// serves on a halted chain, where no census may be possible. Without recorded power, the nodes count equally.
+// HoldAThird reports whether the nodes in some have at least a third of the voting power of the nodes in all. It
+// uses status.roster, so it works when the chain cannot be queried. If no power is recorded, the nodes count
+// equally.
 func HoldAThird(n *v1alpha1.ValidatorNetwork, some, all roster.Ordinals) bool {
 	order := roster.OrderOf(n)
 	sum := func(nodes roster.Ordinals) (power int64) {

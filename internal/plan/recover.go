@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Recovering is the restart of a halted chain.
+// Recovering describes a recovery: the simultaneous restart of the validators of a halted chain.
 type Recovering struct {
 	// Image replaces that of the pod template; empty keeps it.
 	Image string `json:"image,omitempty"`
@@ -32,10 +32,11 @@ type Recovering struct {
 	Warnings []remedy.Advice `json:"-"`
 }
 
-// InSet reports whether a validator was in the consensus set when the roster was last written.
-// Without a census the roster is all that is known.
+// InSet reports whether a validator was in the consensus set according to its entry in status.roster. It is for
+// use when the chain cannot be queried.
 func InSet(e v1alpha1.RosterEntry) bool {
-	return chain.Status(e.State) != chain.Moved && (e.Power > 0 || e.JoinedHeight > 0 && e.LeftHeight == 0)
+	return chain.Status(e.State) != chain.Moved &&
+		(e.Power > 0 || e.JoinedHeight > 0 && e.LeftHeight == 0)
 }
 
 // MissingPods returns the validators whose pods must be started so that every member of the
@@ -50,8 +51,8 @@ func MissingPods(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.
 	return u.After(members.And(u.Asked())).Without(u.Asked())
 }
 
-// LacksPods reports whether the chain is halted while members have no pod. No other validator's state may
-// delay their start.
+// LacksPods reports whether the chain is halted while members of the consensus set have no pod. Starting those
+// pods must not wait for any other validator.
 func LacksPods(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) bool {
 	return c.Halted() && len(MissingPods(n, c.Units, wanted)) > 0
 }
@@ -61,7 +62,9 @@ func LacksPods(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ord
 func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Ordinals) (all roster.Ordinals) {
 	for _, o := range u.AskedNodes().And(MissingPods(n, u, wanted)) {
 		e := network.Entry(n, o)
-		if e != nil && (u.AmongValidators(o) || wanted.Has(int(e.Ordinal)) || InSet(*e)) && !keepsPod(e, network.Transition(n, o), u.Each[o]) &&
+		if e != nil &&
+			(u.AmongValidators(o) || wanted.Has(int(e.Ordinal)) || InSet(*e)) &&
+			!keepsPod(e, network.Transition(n, o), u.Each[o]) &&
 			rollout.PodPredates(n, u.Each[o]) == nil {
 			all = append(all, o)
 		}
@@ -69,8 +72,9 @@ func Recovered(n *v1alpha1.ValidatorNetwork, u *workload.Units, wanted roster.Or
 	return all
 }
 
-// keepsPod reports whether a recovery must not supersede a transition. A rotation or a handover that has
-// changed the key and replaced the pod only lacks its proof, which the recovery provides.
+// keepsPod reports whether a recovery must skip a node because of its transition: an unfinished change of its key
+// or data. A node whose key and pod are already replaced is not skipped. It only has to sign, which the recovery
+// verifies.
 func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Unit) bool {
 	switch {
 	case t == nil:
@@ -81,16 +85,18 @@ func keepsPod(e *v1alpha1.RosterEntry, t *v1alpha1.Transition, unit workload.Uni
 	return transition.Of(t).ReplacesData && t.Stalled == "" // a stalled resync has withdrawn its request
 }
 
-// RefuseRecovery returns why the validators must not get their pod template with an image.
+// RefuseRecovery returns an error if a recovery must not deploy the validators' pod templates. image replaces the
+// templates' image, and may be empty.
 func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, image string) error {
 	if len(n.Status.Upgrades) > 0 && !n.Status.Upgrades[0].Applied {
 		return fault.New(fault.Refused, "upgrade %q has started and is not applied", n.Status.Upgrades[0].Name).
 			Hint("finish it, with another image if necessary: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	if len(ordinals) == 0 {
-		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").Hint("find the cause with: %s", remedy.Doctor())
+		return fault.New(fault.Refused, "the roster has no validator that a recovery could restart").
+			Hint("find the cause with: %s", remedy.Doctor())
 	}
-	// A recovery with an image leaves a failed template out.
+	// A recovery with an image does not deploy a pod template that has failed, so skip those nodes.
 	facts := rollout.Of(n, u)
 	deployed := slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return facts.Withheld(o, image) != "" })
 	if err := RefuseWithoutTrial(facts, deployed, "a recovery would give it to all validators"); err != nil {
@@ -112,8 +118,8 @@ func RefuseRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals ro
 	return RefuseCopy(n, u, ordinals)
 }
 
-// RefuseScaledDown refuses the recovery of foreign StatefulSets if the quorum needs those that have no replica.
-// total is the voting power of the consensus set.
+// RefuseScaledDown returns an error if the quorum needs validators whose StatefulSets are scaled down, and another
+// tool manages those. total is the voting power of the consensus set.
 func RefuseScaledDown(n *v1alpha1.ValidatorNetwork, u *workload.Units, total int64) error {
 	able, running := quorum.Power{Total: total, Live: total}, u.Order.ValidatorsOf(u.AskedNodes())
 	var stopped roster.Ordinals
@@ -126,7 +132,8 @@ func RefuseScaledDown(n *v1alpha1.ValidatorNetwork, u *workload.Units, total int
 	if able.Live == total || able.OK() {
 		return nil
 	}
-	return fault.New(fault.Refused, "the chain cannot resume while validators with %d of %d voting power have no pod", total-able.Live, total).
+	return fault.New(fault.Refused, "the chain cannot resume while validators with %d of %d voting power have no pod",
+		total-able.Live, total).
 		Because("without spec.workload.template, Rollcall neither creates nor scales their workloads").
 		Hint("start them, and %s if the chain stays halted: %s", remedy.CommandAgain, scaleUp(u.Order, stopped))
 }
@@ -142,7 +149,8 @@ func scaleUp(order roster.Order, nodes roster.Ordinals) (commands remedy.Advice)
 		for ; len(left) > 0 && left[0].Kind == first.Kind && replicas[left[0]] == replicas[first]; left = left[1:] {
 			names = append(names, left[0].Name)
 		}
-		scale := remedy.Kubectl("scale %s %s --replicas=%d", first.Resource(), strings.Join(names, " "), replicas[first]).In(order.Namespace())
+		scale := remedy.Kubectl("scale %s %s --replicas=%d",
+			first.Resource(), strings.Join(names, " "), replicas[first]).In(order.Namespace())
 		commands = remedy.Join("; ", commands, scale.Advice())
 	}
 	return commands
@@ -150,7 +158,13 @@ func scaleUp(order roster.Order, nodes roster.Ordinals) (commands remedy.Advice)
 
 // MakeRecovery plans the restart of a chain that is halted at a height; 0 if no node responds.
 func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals roster.Ordinals, height int64, r Recovering) *Plan {
-	p := &Plan{Operation: operation.Recover, Wanted: len(u.Order.ValidatorsOf(ordinals)), Replicas: len(u.Asked()), Height: height, Recovering: &r}
+	p := &Plan{
+		Operation:  operation.Recover,
+		Wanted:     len(u.Order.ValidatorsOf(ordinals)),
+		Replicas:   len(u.Asked()),
+		Height:     height,
+		Recovering: &r,
+	}
 	for _, o := range ordinals {
 		e, what := cmp.Or(network.Entry(n, o), &v1alpha1.RosterEntry{}), "restart" // a follower has no entry
 		switch unit := u.Each[o]; {
@@ -160,7 +174,7 @@ func MakeRecovery(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinals rost
 			what = "new template"
 		}
 		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
-		p.change(&census.Census{Units: u}, v, what, e.Power)
+		p.addChange(&census.Census{Units: u}, v, what, e.Power)
 	}
 	return p
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// RefuseStake explains with numbers why power may not join now.
+// RefuseStake returns the error for a validator whose power cannot be added now without risking the quorum. The
+// message includes the calculation.
 func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) error {
 	largest := max(0, (3*p.Live-1)/2-p.Total)
 	action, reduce := "staking", remedy.New("%s to that power", remedy.Field("lower", "spec.stake.amount"))
@@ -24,13 +25,14 @@ func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) err
 		action, reduce = "unjailing", remedy.Text("undelegate from the validator with the chain's CLI until it has that power")
 		alone = remedy.New("%s, then %s; or replace the validator: %s", reduce, remedy.Again, remedy.Replace(c.Units.Order.Name(ordinal)))
 	}
-	hint := remedy.New("%s, %s, or %s", remedy.FixNode.As("fix the validators that are not signing"), remedy.Wait.As("wait until the chain has jailed them"), reduce)
+	hint := remedy.New("%s, %s, or %s",
+		remedy.FixNode.As("fix the validators that are not signing"), remedy.Wait.As("wait until the chain has jailed them"), reduce)
 	if p.Live == p.Total {
 		hint = alone
 	}
 	return fault.New(fault.Refused,
 		"%s %s (power %d) could halt the chain: the live power of %d must be more than two thirds of %d, but 3*%d = %d is not above 2*%d = %d; not signing: %s; the largest power that may join now is %d",
-		action, c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silent(c), largest).
+		action, c.Title(ordinal), power, p.Live, p.Total+power, p.Live, 3*p.Live, p.Total+power, 2*(p.Total+power), silentNames(c), largest).
 		Hint("%s", hint)
 }
 
@@ -38,15 +40,17 @@ func RefuseStake(p quorum.Power, power int64, ordinal int, c *census.Census) err
 func RefuseStakedOperators(c *census.Census, wanted roster.Ordinals) error {
 	for _, v := range c.Validators {
 		if wanted.Has(v.Ordinal) && v.OperatorStakedElsewhere() {
-			return fault.New(fault.Refused, "the operator of %s, %s, already has a validator with another consensus key", c.Title(v.Ordinal), v.Identity.Operator).
-				Hint("put a new operator key into the Secret, or move that validator to this network: %s", remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in"))
+			return fault.New(fault.Refused, "the operator of %s, %s, already has a validator with another consensus key",
+				c.Title(v.Ordinal), v.Identity.Operator).
+				Hint("put a new operator key into the Secret, or move that validator to this network: %s",
+					remedy.Handover(c.Units.Order.Name(v.Ordinal)).With(operation.ParamSide, "in"))
 		}
 	}
 	return nil
 }
 
-// RefuseBesideJailed refuses a replacement while another validator is jailed with a pod that crashes. That
-// validator may need a replacement too, and each of two runs would be refused because of the other.
+// RefuseBesideJailed returns an error for a replacement while another validator is jailed and its pod crashes.
+// That validator may need a replacement too, and two separate replacements would block each other.
 func RefuseBesideJailed(n *v1alpha1.ValidatorNetwork, c *census.Census, op operation.Name, wanted roster.Ordinals, named []string) error {
 	if op != operation.Replace || n.Spec.Safety.Unjail {
 		return nil
@@ -61,8 +65,8 @@ func RefuseBesideJailed(n *v1alpha1.ValidatorNetwork, c *census.Census, op opera
 	return nil
 }
 
-// silent names the members that didn't sign the last commits.
-func silent(c *census.Census) string {
+// silentNames lists the members of the consensus set that are not signing.
+func silentNames(c *census.Census) string {
 	var names []string
 	for _, v := range c.Validators {
 		if v.Member != nil && !c.Alive(v.Identity.Address) {

@@ -7,19 +7,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Request is what a run was told to restart, or to upgrade to.
+// Request has the parameters of a roll (a rolling restart) or an upgrade.
 type Request struct {
 	Names      []string `json:"names,omitempty"`
 	Image      string   `json:"image,omitempty"`
 	Height     int      `json:"height,omitempty"`
 	HaltHeight int      `json:"haltHeight,omitempty"`
 	NoRollback bool     `json:"noRollback,omitempty"`
-	// Entered is true when the release that recorded the request keeps upgrades in spec.upgrades.
+	// Entered is true if the Rollcall version that recorded the request stores upgrades in spec.upgrades.
 	Entered bool `json:"entered,omitempty"`
 }
 
-// Record is the plan of a roll or an upgrade before it is made, for whoever finishes it if its
-// run dies. Other operations need none, and a list too long for the record isn't kept.
+// Record encodes the request as a preliminary plan, so that another run can finish the operation if this run dies
+// before planning. It is empty for operations that are not resumed, and if the result exceeds MaxRecord.
 func (r Request) Record(name string) string {
 	if !operation.Of(name).Resumes {
 		return ""
@@ -35,8 +35,8 @@ func (r Request) Record(name string) string {
 // MaxRecord is the CRD's limit for a recorded plan, in bytes.
 const MaxRecord = 8192
 
-// Subject returns the validator of a rotation, a handover or a resync. The plan's name counts, because an
-// edit of spec.workload.names changes ordinals.
+// Subject returns the ordinal of the single validator that a key rotation, handover or resync changes. It resolves
+// the recorded name first, because an edit of spec.workload.names changes ordinals.
 func (p *Plan) Subject(order roster.Order) int {
 	if o, ok := order.Ordinal(p.Changes[0].Pod); ok {
 		return o

@@ -20,7 +20,9 @@ func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.
 	}
 	c = c.Confirmed()
 	if kind == v1alpha1.TxUnstake {
-		leaving := slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool { return !batch.Has(v.Ordinal) || v.Member == nil })
+		leaving := slices.DeleteFunc(slices.Clone(c.Validators), func(v census.Validator) bool {
+			return !batch.Has(v.Ordinal) || v.Member == nil
+		})
 		d := Depart(n, c, leaving)
 		if k := d.Batch(); k < len(leaving) {
 			d.leaving = leaving[k:]
@@ -36,7 +38,8 @@ func RefuseResend(n *v1alpha1.ValidatorNetwork, c *census.Census, kind v1alpha1.
 	}
 	for _, v := range Joining(c, batch) {
 		if synced, why := c.Synced(&v); !synced {
-			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", c.Title(v.Ordinal), why).Hint("find the cause with: %s", remedy.Status())
+			return fault.New(fault.Refused, "the node of %s %s, so the validator would not sign", c.Title(v.Ordinal), why).
+				Hint("find the cause with: %s", remedy.Status())
 		}
 		power := JoinPower(v, stake)
 		if !after.MayStake(power) {

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Resyncing is the replacement of one validator's chain data.
+// Resyncing describes a resync: the replacement of one node's chain data.
 type Resyncing struct {
 	// Source names where the data comes from. It has no credentials and no query of a URL.
 	Source  string `json:"source"`
@@ -28,7 +28,7 @@ type Resyncing struct {
 	DeleteFirst bool `json:"deleteFirst,omitempty"`
 	// MayMiss is how many blocks a validator that signs may miss; 0 if it does not sign, or that is unknown.
 	MayMiss int64 `json:"mayMiss,omitempty"`
-	// Pause is true if the chain cannot spare the validator, and a user has accepted that.
+	// Pause is true if the chain produces no blocks without the validator, and a user has accepted that.
 	Pause bool `json:"pause,omitempty"`
 	// Run is the UID of the run that planned this, and Synced is true once its node has synced
 	// with the new data. A retry of that run then replaces nothing.
@@ -50,11 +50,13 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 		}
 		return fault.New(fault.Refused, "another network has the key of %s", title).Hint("%s", advice)
 	case v.Record.Status == chain.Tombstoned:
-		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).Hint("run: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
+		return fault.New(fault.Refused, "%s is tombstoned: its key can never sign again", title).
+			Hint("run: %s", remedy.Replace(c.Units.Order.Name(v.Ordinal)))
 	case control.Disabled("resync-quorum"):
 		return nil
 	case c.Halted() && workload.Ready(v.Pod) && v.Divergence == "":
-		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).Hint("%s", soundNodeAdvice(c))
+		return fault.New(fault.Refused, "the chain is halted at height %d, and may need %s, whose node shows no fault", c.Height, title).
+			Hint("%s", soundNodeAdvice(c))
 	case c.Halted():
 		return nil
 	case !c.Signs(*v) || !workload.Ready(v.Pod) || c.Redundant(*v):
@@ -64,20 +66,23 @@ func RefuseResync(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Vali
 	if c.Interval > 0 { // the shortest sync, and the restart that ends one which is too slow
 		need = max(need, c.BlocksIn(3*LeastOutage(n, v.Pod)))
 	}
-	return mayBeSilent(n, c, v, mayMiss, need, "a resync")
+	return refuseDowntime(n, c, v, mayMiss, need, "a resync")
 }
 
-// soundNodeAdvice is for the resync of a node that has the app hash of most voting power, which may still be wrong.
+// soundNodeAdvice returns the advice for a refused resync of a node that shows no fault. Its app hash matches most
+// of the voting power, but may still be wrong.
 func soundNodeAdvice(c *census.Census) remedy.Advice {
 	advice := remedy.New("find the cause with: %s", remedy.Doctor())
 	if !slices.ContainsFunc(c.Validators, func(v census.Validator) bool { return v.Node != nil && v.Divergence != "" }) {
 		return advice
 	}
-	return remedy.New("if its app hash is the wrong one, specify --keep-old with --from or --snapshot, or %s; %s", remedy.RestoreData.As("restore its data from a backup"), advice)
+	return remedy.New("if its app hash is the wrong one, specify --keep-old with --from or --snapshot, or %s; %s",
+		remedy.RestoreData.As("restore its data from a backup"), advice)
 }
 
-// DataMayWork reports whether a member of the consensus set, or a follower, may work with its present chain data. Silence
-// alone is no evidence against the data: a lost Kubernetes node or a partition silences a validator, too.
+// DataMayWork reports whether the current chain data of a validator in the consensus set, or of a follower (a node
+// without a stake), may be intact. Missing signatures alone are no evidence of damage: a lost Kubernetes node or a
+// network partition has the same effect.
 func DataMayWork(c *census.Census, v census.Validator) bool {
 	if c.Signs(v) {
 		return true
@@ -88,7 +93,9 @@ func DataMayWork(c *census.Census, v census.Validator) bool {
 		return v.Divergence == "" && !crashes
 	}
 	silentAmongPeers := v.Node != nil && v.Node.Peers > 0
-	return v.Member != nil && !c.Halted() && v.Divergence == "" && !crashes && !silentAmongPeers && !control.Disabled("resync-of-unknown-data")
+	showsNoFault := v.Divergence == "" && !crashes && !silentAmongPeers
+	return v.Member != nil && !c.Halted() && showsNoFault &&
+		!control.Disabled("resync-of-unknown-data")
 }
 
 // ResyncPauses applies a user's consent to the result of RefuseResync, and reports whether the resync pauses the chain.
@@ -99,17 +106,27 @@ func ResyncPauses(c *census.Census, v census.Validator, refusal error, consent b
 	// The validator has signed the blocks after any snapshot, and cannot decide them again.
 	case len(c.Observers(v.Ordinal)) == 0 && !slices.ContainsFunc(c.Witnesses, c.Follows):
 		return false, fault.New(fault.Refused, "the chain cannot continue without %s, and no other node is known to have its latest blocks", c.Title(v.Ordinal)).
-			Hint("add a validator, or connect a node and %s; then %s", remedy.Field("list it in", "spec.chain.witnesses"), remedy.CommandAgain)
+			Hint("add a validator, or connect a node and %s; then %s",
+				remedy.Field("list it in", "spec.chain.witnesses"), remedy.CommandAgain)
 	case !consent:
-		return false, refusePause(c, v).Hint("to accept that blocks pause until it has its new data, %s", remedy.Parameter(operation.ParamAllowPause, "run the command again with --allow-pause"))
+		return false, refusePause(c, v).
+			Hint("to accept that blocks pause until it has its new data, %s",
+				remedy.Parameter(operation.ParamAllowPause, "run the command again with --allow-pause"))
 	}
 	return true, nil
 }
 
 // MakeResync plans the resync of a validator.
 func MakeResync(c *census.Census, v census.Validator, r Resyncing) *Plan {
-	p := &Plan{Operation: operation.Resync, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Resyncing: &r}
-	p.change(c, v, "new data", v.Power())
+	p := &Plan{
+		Operation: operation.Resync,
+		Wanted:    c.Running(),
+		Replicas:  c.Running(),
+		Height:    c.Height,
+		Interval:  c.Interval.Round(time.Millisecond).String(),
+		Resyncing: &r,
+	}
+	p.addChange(c, v, "new data", v.Power())
 	return p
 }
 

@@ -20,29 +20,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Rolling is what a roll is to restart. It is recorded, so that a run that follows a killed
-// one leaves out who has been restarted already.
+// Rolling describes a roll: a rolling restart of nodes. It is stored in the status, so that another run can
+// continue an interrupted roll without repeating restarts.
 type Rolling struct {
 	Ordinals roster.Ordinals `json:"ordinals"`
 	// Followers names the followers among Ordinals, whose ordinals change with an edit of spec.workload.followers.
 	Followers []string `json:"followers,omitempty"`
-	// Fresh: the pods are to get the present template. Otherwise they are only restarted.
+	// Fresh is true if the pods get the current pod template. Otherwise each pod keeps its revision.
 	Fresh bool `json:"fresh"`
 	// NoRollback keeps the template on a validator that does not sign with it.
 	NoRollback bool `json:"noRollback,omitempty"`
-	// AllowPause is the consent of the run that planned this. A run that continues the roll needs its own.
+	// AllowPause is true if the user of the planning run accepts pauses in block production. A run that continues
+	// the roll needs its own consent.
 	AllowPause bool `json:"allowPause,omitempty"`
-	// Template stands for the templates that Fresh pods are to get.
+	// Template identifies the pod templates that are deployed if Fresh is true.
 	Template string `json:"template,omitempty"`
-	// Revisions are those templates. status.rollouts records them, because a plan has no room.
+	// Revisions are the revisions of those templates. They are stored in status.rollouts, because a plan's size is
+	// limited.
 	Revisions []string `json:"-"`
-	// Since is when the newest pod was made before the first restart, by the cluster's clock.
+	// Since is the creation time of the newest pod before the first restart. A pod that is newer has been
+	// restarted.
 	Since time.Time `json:"since"`
 	// Run is the UID of the run that planned this.
 	Run string `json:"run,omitempty"`
 	// Resumptions counts the runs that have continued this roll.
 	Resumptions int `json:"resumptions,omitempty"`
-	// Upgrade is set when all are to go together, at the height of an upgrade.
+	// Upgrade is set if all nodes restart together at an upgrade height.
 	Upgrade *Upgrading `json:"upgrade,omitempty"`
 }
 
@@ -71,13 +74,13 @@ func (r Rolling) pending(c *census.Census, nodes roster.Ordinals) (revisions []s
 	return revisions
 }
 
-// Plain returns the roll as one that keeps each pod's revision.
+// Plain returns a copy of the roll that keeps each pod's revision.
 func (r Rolling) Plain() Rolling {
 	r.Fresh, r.Template = false, ""
 	return r
 }
 
-// Rest is what is left of a roll whose run died: no other node is restarted.
+// Rest returns the remainder of an interrupted roll. It never adds nodes.
 func (r Rolling) Rest(c *census.Census) Rolling {
 	if r.Fresh {
 		r.Ordinals = r.Left(c)
@@ -86,38 +89,44 @@ func (r Rolling) Rest(c *census.Census) Rolling {
 	return r
 }
 
-// Covered returns the validators that a new template must reach: the desired ones, and every
-// other pod of a shared StatefulSet or with a stake. Kubernetes advances a StatefulSet's current
-// revision only when all of its pods are updated. An idle pod that an upgrade has left behind is no
-// such pod: no roll may restart it, so it would block every roll. See RefuseStraggler.
+// Covered returns the nodes that must get a new pod template: the desired validators, and every other pod that has
+// a stake or is in a shared StatefulSet. Kubernetes advances a StatefulSet's current revision only when all of its
+// pods are updated.
+//
+// It omits an unstaked pod that still has the binary from before an upgrade. No roll may restart that pod, so it
+// would block every roll. See RefuseStraggler.
 func Covered(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals) roster.Ordinals {
 	var others roster.Ordinals
 	for _, v := range c.Validators {
-		if unit := c.Units.Each[v.Ordinal]; unit.Asked &&
-			(c.Units.AmongValidators(v.Ordinal) && rollout.PodPredates(n, unit) == nil || v.Staked()) && !control.Disabled("roll-idle-pods") {
+		unit := c.Units.Each[v.Ordinal]
+		if unit.Asked &&
+			(c.Units.AmongValidators(v.Ordinal) && rollout.PodPredates(n, unit) == nil || v.Staked()) &&
+			!control.Disabled("roll-idle-pods") {
 			others = append(others, v.Ordinal)
 		}
 	}
 	return c.Units.NodesOf(wanted.And(others)).Without(c.Units.Unknown()).Without(StoppedSources(n, c.Units))
 }
 
-// RefuseStraggler returns why a roll of the whole network cannot bring the pod template to every pod: an upgrade
-// has left behind an idle pod of a shared StatefulSet, which Covered omits.
+// RefuseStraggler returns an error if a shared StatefulSet has an unstaked pod with the binary from before an
+// upgrade. Covered omits that pod, so a roll cannot update the whole StatefulSet.
 func RefuseStraggler(n *v1alpha1.ValidatorNetwork, units *workload.Units) error {
 	for _, o := range units.Asked() {
 		unit := units.Each[o]
 		upgrade := rollout.PodPredates(n, unit)
-		if upgrade == nil || unit.Pod == nil || !unit.Old || !units.AmongValidators(o) {
+		if upgrade == nil || unit.Pod == nil ||
+			!unit.Old || !units.AmongValidators(o) {
 			continue
 		}
-		return fault.New(fault.Refused, "the roll does not give %s the pod template, because it still runs the binary from before upgrade %q", units.Order.Title(o), upgrade.Name).
+		return fault.New(fault.Refused, "the roll does not give %s the pod template, because it still runs the binary from before upgrade %q",
+			units.Order.Title(o), upgrade.Name).
 			Hint("%s", UpgradeRemedy(n, units.Order, o))
 	}
 	return nil
 }
 
-// StartRoll decides which validators are restarted: the named ones; else those that lack the
-// template; else all desired ones. before is what an unfinished roll has recorded.
+// StartRoll selects the nodes to restart. These are the named nodes if there are any, or else the nodes without
+// the current pod template, or else all desired nodes. before is the record of an unfinished roll, and may be nil.
 func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named roster.Ordinals, before *Rolling) Rolling {
 	r := Rolling{Ordinals: named}
 	var old roster.Ordinals
@@ -147,16 +156,20 @@ func StartRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted, named ros
 	return r
 }
 
-// NextRestart returns the validators that may be restarted now, of those that are left, or what
-// must be waited for. Members that do not sign go first, one at a time, since they take no power
-// away; then those outside of the set; then the others, the weakest first, and of equal ones
-// those that joined first: later ones often know the network through them. No validator that
-// signs is restarted while another member of this deployment is not Available. Followers go last, so that
-// their failure holds up no validator.
+// NextRestart returns the nodes among left that may restart now, or a description of what to wait for. The order
+// is:
+//
+//  1. Members of the consensus set that do not sign, one at a time. They take no signing power away.
+//  2. Validators outside the set.
+//  3. Signing validators, by ascending power and then by ordinal. Later ones often have earlier ones as peers.
+//  4. Followers (nodes without a stake), so that their failure delays no validator.
+//
+// No signing validator restarts while another member of this network is not Available.
 func NextRestart(
 	n *v1alpha1.ValidatorNetwork, c *census.Census, left roster.Ordinals, atOnce operation.AtOnce,
 ) (batch []census.Validator, waitFor string, refusal error) {
-	if batch, waitFor, refusal = nextValidators(n, c, left, atOnce); len(batch) > 0 || waitFor != "" || refusal != nil {
+	batch, waitFor, refusal = nextValidators(n, c, left, atOnce)
+	if len(batch) > 0 || waitFor != "" || refusal != nil {
 		return batch, waitFor, refusal
 	}
 	return nextFollower(n, c, left)
@@ -170,7 +183,8 @@ func nextValidators(
 		switch {
 		case powerless(c, v) && left.Has(v.Ordinal):
 			outside = append(outside, v)
-		case v.Member == nil && v.Record.Status == chain.Bonded && !v.Record.Foreign && !control.Disabled("joining-member"):
+		case v.Member == nil && v.Record.Status == chain.Bonded &&
+			!v.Record.Foreign && !control.Disabled("joining-member"):
 			unavailable = append(unavailable, v) // it enters the set within two blocks, and may not sign yet
 		case v.Member == nil:
 		case !c.Alive(v.Identity.Address) && left.Has(v.Ordinal):
@@ -185,9 +199,9 @@ func nextValidators(
 	case len(silent) > 0 && len(silent)+len(unavailable) > 1 && justReady(c, silent[0]):
 		return nil, c.Title(silent[0].Ordinal) + " to sign: its pod has just started or signed, and the chain may depend on it", nil
 	case len(silent) > 0:
-		return idleBatch(c, silent, 1)
+		return nonSigningBatch(c, silent, 1)
 	case len(outside) > 0:
-		return idleBatch(c, outside, len(outside))
+		return nonSigningBatch(c, outside, len(outside))
 	case len(unavailable) == 1 && left.Has(unavailable[0].Ordinal): // it signs from a pod that is not ready
 		signing = unavailable
 	case len(signing) == 0 && !slices.ContainsFunc(unavailable, func(v census.Validator) bool { return left.Has(v.Ordinal) }):
@@ -205,18 +219,21 @@ func nextValidators(
 // powerless reports whether a node's restart takes no voting power away, whatever its validator signs.
 func powerless(c *census.Census, v census.Validator) bool { return v.Member == nil || c.Redundant(v) }
 
-// idleBatch returns up to most of the validators that do not sign. Their nodes may still relay votes.
-func idleBatch(c *census.Census, idle []census.Validator, most int) (batch []census.Validator, waitFor string, refusal error) {
-	free := slices.DeleteFunc(slices.Clone(idle), func(v census.Validator) bool { return !relaysNothing(c, v) })
+// nonSigningBatch selects a batch of validators that do not sign, with most as its size limit. It checks
+// connectivity, because their nodes may still relay votes.
+func nonSigningBatch(c *census.Census, idle []census.Validator, most int) (batch []census.Validator, waitFor string, refusal error) {
+	free := slices.DeleteFunc(slices.Clone(idle), func(v census.Validator) bool { return !mayRestartNonSigning(c, v) })
 	if len(free) == 0 {
 		return nil, "", refuseDisconnect(c, idle[0])
 	}
-	return connectedPrefix(c, free[:min(most, len(free))], relaysNothing), "", nil
+	return connectedPrefix(c, free[:min(most, len(free))], mayRestartNonSigning), "", nil
 }
 
 // signingBatch returns the signing validators that restart together. Those that connect others wait
 // until the others have restarted, and have dialed their peers again.
-func signingBatch(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce) ([]census.Validator, error) {
+func signingBatch(
+	n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator, atOnce operation.AtOnce,
+) ([]census.Validator, error) {
 	if mayStop(n, c, signing) == 0 {
 		return nil, refuseStop(c, signing[0])
 	}
@@ -245,44 +262,51 @@ func justReady(c *census.Census, v census.Validator) bool {
 	// A slow node is ready long after its start.
 	recently := c.Taken.Sub(workload.Readiness(v.Pod).LastTransitionTime.Time) < lagBlocks*c.Interval
 	missedAVote := c.SignedLately(v.Identity.Address) && !c.Halted()
-	return (c.Streak(v.Identity.Address) > 0 || recently || missedAVote) && !control.Disabled("returning-member")
+	return (c.Streak(v.Identity.Address) > 0 || recently || missedAVote) &&
+		!control.Disabled("returning-member")
 }
 
-// dependable reports whether a member is Available beyond doubt. While the chain pauses, its last
-// commits still show a validator whose node was lost or has no peers, or whose new process has not voted yet.
+// dependable is a stricter form of Available. While the chain pauses, its last commits still include a validator
+// whose node was lost, has no peers, or has restarted without voting yet.
 func dependable(c *census.Census, v census.Validator) bool {
-	isolated := v.Node != nil && v.Node.Peers == 0 && len(c.Set.Members) > 1 && !control.Disabled("restart-connectivity")
-	return Available(c, v) && v.NodeErr == nil && !isolated && c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	isolated := v.Node != nil && v.Node.Peers == 0 &&
+		len(c.Set.Members) > 1 && !control.Disabled("restart-connectivity")
+	return Available(c, v) && v.NodeErr == nil && !isolated &&
+		c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
-// RefuseRestart returns why the chain cannot spare one validator now. It counts only the confirmed voting power.
+// RefuseRestart returns an error if restarting a validator now would risk the quorum. It counts only the power in
+// census.Census.Confirmed.
 func RefuseRestart(n *v1alpha1.ValidatorNetwork, c *census.Census, ordinal int) error {
 	_, waitFor, err := NextRestart(n, c.Confirmed(), roster.Ordinals{ordinal}, 1)
 	if waitFor != "" {
-		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).Hint("%s", remedy.Status())
+		return fault.New(fault.Refused, "%s cannot be restarted safely: waited for %s", c.Title(ordinal), waitFor).
+			Hint("%s", remedy.Status())
 	}
 	return err
 }
 
-// RestartsWhileHalted returns the validators that may be restarted on a halted chain: those whose
-// pods are not ready, or have an abandoned halt height. They go together, since no block can prove one
-// of them alone. Any other node may be one that the chain needs to continue.
+// RestartsWhileHalted returns the nodes that may restart on a halted chain: those whose pods are not ready, or
+// that stopped at a cancelled halt height. They restart together, because no block can verify a single restart.
+// The chain may need any other node to continue.
 func RestartsWhileHalted(c *census.Census, left roster.Ordinals) (batch []census.Validator, refusal error) {
 	// A sentry whose consensus has failed stays ready, and may be what the chain lacks.
-	stopped, onlyFollowers := haltedInVain(c), len(roster.WithoutFollowers(left)) == 0
+	stopped, onlyFollowers := stoppedAtAbandonedHeight(c), len(roster.WithoutFollowers(left)) == 0
 	for _, v := range c.Nodes() {
-		if left.Has(v.Ordinal) && v.Pod != nil && (!workload.Ready(v.Pod) || stopped.Has(v.Ordinal) || onlyFollowers) {
+		if left.Has(v.Ordinal) && v.Pod != nil &&
+			(!workload.Ready(v.Pod) || stopped.Has(v.Ordinal) || onlyFollowers) {
 			batch = append(batch, v)
 		}
 	}
 	if len(batch) == 0 {
 		return nil, fault.New(fault.Refused, "the chain is halted at height %d, so no restart of a ready validator can be proven", c.Height).
-			Hint("find the cause with %s; to restart all validators together with the pod template, run: %s", remedy.Doctor(), remedy.Recover())
+			Hint("find the cause with %s; to restart all validators together with the pod template, run: %s",
+				remedy.Doctor(), remedy.Recover())
 	}
 	return batch, nil
 }
 
-// mayStop is how many of those that sign may be stopped at once, in order.
+// mayStop returns how many of the first validators in signing may be stopped at once.
 func mayStop(n *v1alpha1.ValidatorNetwork, c *census.Census, signing []census.Validator) int {
 	going := map[string]bool{}
 	var powers, others []int64
@@ -313,16 +337,24 @@ func wouldHalt(c *census.Census, v census.Validator) string {
 func refuseStop(c *census.Census, v census.Validator) error {
 	if indispensable(c.Power, v) {
 		return refusePause(c, v).
-			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s", 3*v.Power(), remedy.ScaleN())
+			Hint("this operation needs blocks while the validator is down, so add validators until the total power exceeds %d: %s",
+				3*v.Power(), remedy.ScaleN())
 	}
-	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silent(c)).
+	return fault.New(fault.Refused, "%s; not signing: %s", wouldHalt(c, v), silentNames(c)).
 		Hint("%s and %s, or add validators: four of equal power tolerate one restart",
 			remedy.FixNode.As("fix the validators that are not signing"), remedy.Again)
 }
 
-// MakeRoll plans a roll: the batches as they come if each one signs again.
+// MakeRoll plans the batches of a roll, assuming that every restart succeeds.
 func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, pace Pace) (*Plan, error) {
-	p := &Plan{Operation: operation.Roll, Wanted: c.Running(), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String(), Rolling: &r}
+	p := &Plan{
+		Operation: operation.Roll,
+		Wanted:    c.Running(),
+		Replicas:  c.Running(),
+		Height:    c.Height,
+		Interval:  c.Interval.Round(time.Millisecond).String(),
+		Rolling:   &r,
+	}
 	what := "restart"
 	if r.Fresh {
 		what = "new template"
@@ -330,7 +362,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, pace Pa
 	left := r.Left(c)
 	for _, v := range c.Nodes() {
 		if left.Has(v.Ordinal) {
-			p.change(c, v, what, v.Power())
+			p.addChange(c, v, what, v.Power())
 		}
 	}
 	r.Revisions, r.Followers = r.pending(c, left), c.Units.Order.Names(roster.FollowersAmong(r.Ordinals))
@@ -339,16 +371,18 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, pace Pa
 		if err != nil {
 			return nil, err
 		}
-		p.batch(c, batch, c.Power, c.Power, c.Power)
+		p.addBatch(c, batch, c.Power, c.Power, c.Power)
 		return p, nil
 	}
-	if p.Pause = PauseOf(n, c, left); p.Pause != nil && !r.AllowPause {
+	p.Pause = PauseOf(n, c, left)
+	if p.Pause != nil && !r.AllowPause {
 		return nil, RefuseIndispensable(c, left, r.withConsent(c, left))
 	}
 	p.Warnings = pace.warnings(c, left)
 	for len(left) > 0 {
 		batch, waitFor, err := pace.Next(n, c, r, left)
-		// The step waits for an unavailable validator, and restarts those that depend on the next one.
+		// The later batches cannot be predicted. The workflow step waits for an unavailable validator, or first
+		// restarts the validators that depend on the next one.
 		if waitFor != "" || errors.As(err, new(*DependentsError)) {
 			return p, nil
 		}
@@ -360,7 +394,7 @@ func MakeRoll(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, pace Pa
 		}
 		left = left.Without(ordinalsOf(batch))
 		pace.Pass(batch)
-		p.batch(c, batch, c.Power, quorum.Power{Total: c.Power.Total, Live: c.Power.Live - silenced(c, batch)}, c.Power)
+		p.addBatch(c, batch, c.Power, quorum.Power{Total: c.Power.Total, Live: c.Power.Live - silenced(c, batch)}, c.Power)
 	}
 	return p, nil
 }

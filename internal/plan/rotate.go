@@ -13,10 +13,11 @@ import (
 // Outage is the default of spec.safety.restartSeconds.
 const Outage = 15 * time.Second
 
-// MakeRotation plans a new consensus key for one validator: the chain takes it first, then the
-// pod is restarted. r is that restart, remote is true if a user starts a signer with the key, which
-// takes them as long as a handover, and mayMiss is how many blocks the validator may miss
-// before it is jailed; negative if that is unknown.
+// MakeRotation plans a new consensus key for one validator. The key is first changed on the chain, and then the
+// pod is restarted as r describes.
+//
+// remote is true if a user starts a remote signer with the new key, which adds Silence blocks to the expected
+// downtime. mayMiss is how many blocks the validator may miss before it is jailed; negative if that is unknown.
 func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key string, remote bool, mayMiss int64) (*Plan, error) {
 	v := c.Get(r.Ordinals[0])
 	if err := RefuseInactiveKey(c, r.Ordinals[0], key); err != nil {
@@ -30,7 +31,7 @@ func MakeRotation(n *v1alpha1.ValidatorNetwork, c *census.Census, r Rolling, key
 		if remote {
 			need += Silence
 		}
-		if err := mayBeSilent(n, c, v, mayMiss, need, "a key rotation"); err != nil {
+		if err := refuseDowntime(n, c, v, mayMiss, need, "a key rotation"); err != nil {
 			return nil, err
 		}
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// oneNodeEach returns the node that stands for each validator in the choice of a restart, so that power
-// counts once and a validator's nodes restart one at a time. Among the nodes that are left, one that does
-// not serve goes first.
+// oneNodeEach selects one node for each validator, since several nodes may share a validator's remote signer.
+// Power then counts once, and a validator's nodes restart one at a time. Among the nodes that are left to restart,
+// a failing node goes first.
 //
-// No signature shows which node has sent it. The restart of a serving node therefore counts as the loss
-// of its validator's whole power, although the other nodes usually keep it signing.
+// A signature does not show which node sent it. Restarting a working node therefore counts as losing the
+// validator's whole power, although the other nodes usually keep signing.
 func oneNodeEach(c *census.Census, left roster.Ordinals) []census.Validator {
 	if len(c.Further) == 0 {
 		return c.Validators

@@ -15,22 +15,24 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides which nodes an upgrade or a recovery leaves behind, and who depends on them.
+// This file decides which followers an upgrade or a recovery skips, and which validators depend on them. A
+// follower is a managed node without a stake, such as a sentry.
 
-// OtherImage reports whether a follower's image is from another repository than every validator's, and than the
-// image to deploy, which may be empty. Such a node may run another binary or start script.
+// OtherImage reports whether a follower's image repository differs from those of all validators, and from that of
+// image, which may be empty. Such a node may run another binary or start script.
 func OtherImage(u *workload.Units, follower int, image string) bool {
 	own := workload.Repository(u.Each[follower].Image)
 	for o, unit := range u.Each {
-		if !roster.IsFollower(o) && (workload.Repository(unit.Image) == own || workload.Repository(workload.NodeContainer(unit.Pod).Image) == own) {
+		if !roster.IsFollower(o) &&
+			(workload.Repository(unit.Image) == own || workload.Repository(workload.NodeContainer(unit.Pod).Image) == own) {
 			return false
 		}
 	}
 	return own != workload.Repository(image)
 }
 
-// LeftBehind returns why a follower does not get an image, or its pending template if the image is empty. The result is
-// empty for a follower that does, and for a validator's node.
+// LeftBehind returns why a follower is skipped when an image is deployed. An empty image means its pending pod
+// template. The result is empty for a follower that is not skipped, and for a validator's node.
 func LeftBehind(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, image string) string {
 	if !roster.IsFollower(ordinal) {
 		return ""
@@ -54,7 +56,9 @@ func Stranded(c *census.Census, followers roster.Ordinals, gone func(chain.Peer)
 	rest.Mesh = maps.Clone(c.Mesh)
 	for o, node := range c.Mesh {
 		if gone != nil && !roster.IsFollower(o) {
-			node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool { return gone(p) && !slices.Contains(identified[o].Peers, p) })
+			node.Peers = slices.DeleteFunc(slices.Clone(node.Peers), func(p chain.Peer) bool {
+				return gone(p) && !slices.Contains(identified[o].Peers, p)
+			})
 			rest.Mesh[o] = node
 		}
 	}
@@ -65,12 +69,16 @@ func Stranded(c *census.Census, followers roster.Ordinals, gone func(chain.Peer)
 	return slices.DeleteFunc(before.ordinals.Without(after.ordinals), func(o int) bool { return c.Get(o) == nil || c.Get(o).Member == nil })
 }
 
-// HaltingNodes returns the nodes that must have a halt height, or must lose theirs if the height is 0. A follower
-// that has failed is left out, because its restart could not be proven.
+// HaltingNodes returns the nodes on which to set a halt height, or from which to remove it if height is 0. It
+// omits failed followers, because their restart could not be verified.
 func HaltingNodes(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, height int64) roster.Ordinals {
 	return Covered(n, c, wanted).And(slices.DeleteFunc(RunningFollowers(c.Units), func(o int) bool {
 		unit, t := c.Units.Each[o], network.Transition(n, o)
-		failed := c.Get(o) == nil || t == nil && !c.Serves(*c.Get(o)) || t != nil && t.Stalled != "" || rollout.Of(n, c.Units).FailedBefore(o)
-		return unit.Image == "" || unit.Controller != "" || unit.Obstacle != nil || failed || height > 0 && OtherImage(c.Units, o, "")
+		stalled := t != nil && t.Stalled != ""
+		failed := c.Get(o) == nil || t == nil && !c.Serves(*c.Get(o)) ||
+			stalled || rollout.Of(n, c.Units).FailedBefore(o)
+		uneditable := unit.Image == "" || unit.Controller != "" || unit.Obstacle != nil
+		return uneditable || failed ||
+			height > 0 && OtherImage(c.Units, o, "")
 	}))
 }

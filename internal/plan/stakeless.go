@@ -7,8 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// RefuseStakeless refuses a change of the members that needs a transaction on a chain whose consensus
-// set no stake decides. A change that only follows the set, by starting or stopping pods, passes.
+// RefuseStakeless returns an error if an operation needs a staking transaction on a chain whose validator set is
+// not decided by stake, such as a proof-of-authority or consumer chain. An operation that only starts or stops
+// pods is allowed.
 func RefuseStakeless(op string, c *census.Census, wanted roster.Ordinals) error {
 	for _, v := range Joining(c, wanted) {
 		if v.Record.Stakeless && operation.Of(op).Stakes {

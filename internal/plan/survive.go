@@ -15,8 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Membership is a change of the members, which spec.safety.survive judges by its end state. The
-// states in between cannot be judged: four validators in four zones become eight by way of five.
+// Membership checks a change of the validator set against spec.safety.survive, which requires the chain to survive
+// the loss of one failure domain. Only the end state is checked. Growing from four validators in four zones to
+// eight passes through five, which would violate the rule.
 type Membership struct {
 	Network   *v1alpha1.ValidatorNetwork
 	Census    *census.Census
@@ -26,7 +27,7 @@ type Membership struct {
 	Stake int64
 }
 
-// Newcomers are the joining validators whose stake is no repair.
+// Newcomers returns the joining validators, except those that return after a failure.
 func (m Membership) Newcomers() []census.Validator {
 	return slices.DeleteFunc(m.joining(), m.returns)
 }
@@ -55,7 +56,8 @@ func (m Membership) After() domains.Set {
 	}
 	set.Holders = slices.DeleteFunc(set.Holders, func(h domains.Holder) bool {
 		if leaves[h.Name] {
-			if set.Power.Total -= h.Power; h.Signs {
+			set.Power.Total -= h.Power
+			if h.Signs {
 				set.Power.Live -= h.Power
 			}
 		}
@@ -69,8 +71,8 @@ func (m Membership) After() domains.Set {
 	return set
 }
 
-// Judged reports whether the rule applies: it is set, and the change is more than a repair or the
-// rest of an accepted removal.
+// Judged reports whether spec.safety.survive applies to the change. It does not apply to a repair, or to the
+// remainder of a removal that was already accepted.
 func (m Membership) Judged() bool {
 	if m.Network.Spec.Safety.Survive == "" || m.Census.Halted() {
 		return false
@@ -83,7 +85,7 @@ func (m Membership) Judged() bool {
 			if len(members) == 0 || slices.Contains(members, c.Units.Order.Name(v.Ordinal)) {
 				return true
 			}
-		// A tombstoned record stays for ever, and must not excuse every later scale-up.
+		// A tombstoned record stays forever. It must not make every later scale-up count as a repair.
 		case v.Record.Status != chain.Tombstoned || operation.Of(m.Operation).Replaces():
 			failed++
 		}
@@ -95,7 +97,9 @@ func (m Membership) Judged() bool {
 // scheduled. A scale-up that also repairs a validator is left to RefuseStake, which lets the repair pass.
 func (m Membership) RefusePlan() error {
 	repairs := func(v census.Validator) bool {
-		return m.Wanted.Has(v.Ordinal) && (v.Member != nil && !m.Census.MayRun(v) || v.Member == nil && m.returns(v))
+		return m.Wanted.Has(v.Ordinal) &&
+			(v.Member != nil && !m.Census.MayRun(v) ||
+				v.Member == nil && m.returns(v))
 	}
 	if !m.Judged() || operation.Of(m.Operation).OnlyStakes() && slices.ContainsFunc(m.Census.Validators, repairs) {
 		return nil

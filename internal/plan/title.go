@@ -14,8 +14,8 @@ import (
 // Title names a recorded operation, such as "scale-up to 5" or "roll".
 func Title(op *v1alpha1.Operation) string { return operation.Of(op.Type).Headline(int(op.Validators)) }
 
-// DescribeRun identifies the run of an operation, such as "Workflow scale-up-x, token 7". A run outside a cluster has
-// only its token.
+// DescribeRun identifies the run of an operation, such as "Workflow scale-up-x, token 7". The token is the lock's
+// fencing token. A run outside a cluster has only a token.
 func DescribeRun(op *v1alpha1.Operation) string {
 	if op.Run.Kind == "" && op.Run.Name == "" {
 		return fmt.Sprintf("token %d", op.Token)
@@ -45,7 +45,8 @@ func WithoutRollback(op *v1alpha1.Operation) bool {
 }
 
 func (p *Plan) noRollback() bool {
-	return p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback
+	return p.Asked != nil && p.Asked.NoRollback ||
+		p.Rolling != nil && p.Rolling.NoRollback
 }
 
 // retryValues recovers a run's parameters from its record; nil if the record lacks them.
@@ -84,7 +85,8 @@ func retryValues(source operation.RetrySource, op *v1alpha1.Operation, order ros
 	return nil
 }
 
-// rollValues has no names for a roll of all validators, and is nil if the plan has no roll.
+// rollValues returns the parameters that repeat a roll (a rolling restart); nil if the plan has none. The names
+// are empty for a roll of all validators.
 func (p *Plan) rollValues(order roster.Order) operation.Values {
 	var names []string
 	switch {
@@ -93,7 +95,8 @@ func (p *Plan) rollValues(order roster.Order) operation.Values {
 	case p.Rolling == nil:
 		return nil
 	case len(roster.WithoutFollowers(p.Rolling.Ordinals)) < p.Wanted:
-		if names = order.Names(p.Rolling.In(order).Ordinals); len(names) == 0 && len(p.Rolling.Ordinals) > 0 {
+		names = order.Names(p.Rolling.In(order).Ordinals)
+		if len(names) == 0 && len(p.Rolling.Ordinals) > 0 {
 			return nil // its followers are gone
 		}
 	}
@@ -115,7 +118,7 @@ func (p *Plan) image() string {
 	return ""
 }
 
-// values omits oldIsStopped: only a user can confirm that.
+// values returns the parameters that repeat a key handover. It omits oldIsStopped, which only a user can confirm.
 func (m *Moving) values(order roster.Order) operation.Values {
 	if m == nil {
 		return nil

@@ -14,7 +14,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// FinishCommand returns the command that finishes the transition of a node. A roll needs no name, and then continues with the other nodes.
+// FinishCommand returns the command that finishes a node's transition: a restart, key change or data replacement
+// that is recorded in the status until it is verified. The roll command needs no node name, and then continues
+// with the other nodes.
 func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 	if op := transition.OfKind(kind).Finisher; op != operation.Roll {
 		return remedy.On(op, name)
@@ -26,10 +28,13 @@ func FinishCommand(kind v1alpha1.TransitionKind, name string) remedy.Command {
 // since. A shared StatefulSet keeps its pod, but nothing depends on that pod.
 func Obsolete(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	v, order := c.Get(ordinal), c.Units.Order
-	// Other transitions still have a key to silence, or a request to withdraw.
+	// Other transitions are never obsolete: their key must still stop signing, or their request to the node must
+	// be withdrawn.
 	released := t.Kind == v1alpha1.TransitionHandover && t.ToCluster == "" && t.MinSigningHeight > 0
-	removed := v != nil && v.Member == nil && !v.Staked() && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
-	return (transition.Of(t).OnlyNeedsPod || released) && t.Stalled != "" && removed
+	unstaked := v != nil && v.Member == nil && !v.Staked()
+	removed := unstaked && slices.Contains(order.RetiredNames(), order.Name(order.ValidatorOf(ordinal)))
+	return (transition.Of(t).OnlyNeedsPod || released) &&
+		t.Stalled != "" && removed
 }
 
 // Unblocked reports whether a stalled transition can continue, because its validator works again
@@ -47,7 +52,8 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 		return true
 	case t.AwaitsRelease():
 		return false // the key signs although it must not
-	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 && (t.Height > 0 || c.Taken.Sub(c.BlockTime) < lagBlocks*c.Interval):
+	case t.Kind == v1alpha1.TransitionRecover && !c.Halted() && c.Height > t.Height+1 &&
+		(t.Height > 0 || c.Taken.Sub(c.BlockTime) < lagBlocks*c.Interval):
 		return true // it has stalled for a halt that is over
 	case t.Kind == v1alpha1.TransitionRotate && c.Streak(t.ToKey) > 0:
 		return true
@@ -60,15 +66,18 @@ func Unblocked(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	return synced
 }
 
-// KeyChanged reports whether the roster has the key and the signer that a rotation, or a handover to a
-// remote signer or to this pod, was to bring. The transition then lacks only a node that signs.
+// KeyChanged reports whether a roster entry already has the key and the signer that a rotation or a handover was
+// meant to set. It covers handovers to a remote signer or to this pod. Only the check that the node signs then
+// remains.
 func KeyChanged(e *v1alpha1.RosterEntry, t *v1alpha1.Transition) bool {
-	released := t.Kind == v1alpha1.TransitionHandover && (t.Side == In || t.Side == "" && t.ToCluster == "") && t.MinSigningHeight > 0
-	return (released || t.Kind == v1alpha1.TransitionRotate) && e.Address == t.ToKey && e.RemoteSigner == t.RemoteSigner
+	endsHere := t.Side == In || t.Side == "" && t.ToCluster == ""
+	released := t.Kind == v1alpha1.TransitionHandover && endsHere && t.MinSigningHeight > 0
+	return (released || t.Kind == v1alpha1.TransitionRotate) &&
+		e.Address == t.ToKey && e.RemoteSigner == t.RemoteSigner
 }
 
-// RequireUnjailed is the last check of a key that has moved or changed. Outside the consensus set, its proof is
-// only that the node has the key and is synced.
+// RequireUnjailed returns an error if a validator is jailed after its key has moved or changed. The earlier checks
+// can miss that: outside the consensus set, they only verify that the node has the key and is synced.
 func RequireUnjailed(c *census.Census, ordinal int, change string) error {
 	if v := c.Get(ordinal); v == nil || v.Record.Status != chain.Jailed {
 		return nil

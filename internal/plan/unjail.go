@@ -24,7 +24,8 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 	case v == nil || !wanted.Has(ordinal):
 		return nil, fault.New(fault.Refused, "%s is not a member of the network", title).Hint("list the members: %s", remedy.Status())
 	case v.Elsewhere():
-		return nil, fault.New(fault.Refused, "another network has the key of %s", title).Hint("run %s in that network", remedy.Unjail("NAME").Elsewhere())
+		return nil, fault.New(fault.Refused, "another network has the key of %s", title).
+			Hint("run %s in that network", remedy.Unjail("NAME").Elsewhere())
 	case v.Record.Status == chain.Tombstoned:
 		return nil, refuseTombstoned(c.Units.Order, ordinal)
 	case !v.Staked() && v.Record.Stakeless:
@@ -32,13 +33,19 @@ func MakeUnjail(c *census.Census, wanted roster.Ordinals, ordinal int) (*Plan, e
 	case !v.Staked():
 		return nil, fault.New(fault.Refused, "%s is not jailed: it has no stake", title).Hint("stake it: %s", remedy.Scale(len(wanted)))
 	}
-	p := &Plan{Operation: operation.Unjail, Wanted: len(wanted), Replicas: c.Running(), Height: c.Height, Interval: c.Interval.Round(time.Millisecond).String()}
+	p := &Plan{
+		Operation: operation.Unjail,
+		Wanted:    len(wanted),
+		Replicas:  c.Running(),
+		Height:    c.Height,
+		Interval:  c.Interval.Round(time.Millisecond).String(),
+	}
 	if v.Record.Status != chain.Jailed {
-		p.change(c, *v, "none", v.Power())
+		p.addChange(c, *v, "none", v.Power())
 		return p, nil
 	}
-	p.change(c, *v, "unjail", v.Record.Power)
-	_, err := p.up([]census.Validator{*v}, []int64{v.Record.Power}, c)
+	p.addChange(c, *v, "unjail", v.Record.Power)
+	_, err := p.planJoins([]census.Validator{*v}, []int64{v.Record.Power}, c)
 	return p, err
 }
 
@@ -58,7 +65,8 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 	if !synced {
 		problem = "its node " + why
 	}
-	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).Because("%s", problem)
+	refusal := fault.New(fault.Refused, "%s is not unjailed, because the chain would jail it again", c.Title(v.Ordinal)).
+		Because("%s", problem)
 	if reason == census.ReasonPodCrashing { // no wait helps
 		return refusal.Hint("%s and run %s, or, if its log shows damaged chain data: %s",
 			remedy.FixNode.As("fix the pod"), remedy.Roll(c.Units.Order.Name(v.Ordinal)), remedy.Resync(c.Units.Order.Name(v.Ordinal)))
@@ -67,8 +75,9 @@ func RefuseUnsynced(c *census.Census, v *census.Validator) error {
 		remedy.Status(), remedy.CommandAgain, remedy.Roll(c.Units.Order.Name(v.Ordinal)))
 }
 
-// Displacing returns the rule by which validators with the given total power may enter a full
-// active set: only external validators leave it, and the remaining live power keeps the quorum.
+// Displacing returns the check for validators that enter a full active set, and so push others out. joining is
+// their total power. Only external validators may be pushed out, and the remaining signing power must keep the
+// quorum.
 func Displacing(c *census.Census, joining int64) chain.Displace {
 	return func(addresses []string) error {
 		if err := DisplacingExternal(c)(addresses); err != nil {
@@ -77,12 +86,14 @@ func Displacing(c *census.Census, joining int64) chain.Displace {
 		var out quorum.Power
 		for _, address := range addresses {
 			m, _ := c.Set.Find(address)
-			if out.Total += m.Power; c.Alive(address) {
+			out.Total += m.Power
+			if c.Alive(address) {
 				out.Live += m.Power
 			}
 		}
 		if rest := c.Power.Less(out); !rest.MayStake(joining) {
-			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain", rest.Live, rest.Total+joining).
+			return fault.New(fault.Refused, "without it, %d of %d voting power is proven to sign, which could halt the chain",
+				rest.Live, rest.Total+joining).
 				Hint("%s", remedy.Wait.As("wait until more validators sign"))
 		}
 		return nil
@@ -103,8 +114,9 @@ func DisplacingExternal(c *census.Census) chain.Displace {
 	}
 }
 
-// FailedJoins counts the runs since the last success that have waited in vain for the signatures of a validator's pod. refused counts
-// those that were refused between two batches: they may have let the validator join, and have never reached the proof.
+// FailedJoins counts the failed operations since the last success and since the validator's pod was created.
+// failed counts those that waited for its signatures without success. refused counts those that were refused
+// between two batches: the validator may have joined, but its signatures were never checked.
 func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) (failed, refused int) {
 	for _, op := range network.Operations(n) {
 		switch {
@@ -119,8 +131,9 @@ func FailedJoins(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Valid
 	return failed, refused
 }
 
-// RefuseUnfixed refuses to unjail a pod that did not sign after it had joined, or whose template has failed, while
-// a changed template is pending for it. That template is the likely fix, and another jailing would slash the stake again.
+// RefuseUnfixed returns an error for unjailing a validator whose pod has failed to sign, or has a failed template,
+// while a newer pod template is pending. The newer template is the likely fix, and another jailing would slash the
+// stake again.
 func RefuseUnfixed(n *v1alpha1.ValidatorNetwork, c *census.Census, v *census.Validator) error {
 	unit := c.Units.Each[v.Ordinal]
 	if unit.Old && network.Failed(n, unit.Revision) {

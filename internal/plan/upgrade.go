@@ -18,21 +18,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Upgrading is what an upgrade is about. It is recorded: after its height the chain doesn't
-// tell of it any more.
+// Upgrading describes a chain upgrade. It is stored in the status, because x/upgrade no longer reports the plan
+// after its height.
 type Upgrading struct {
 	chain.Upgrade
-	// Image to bring into the template; empty when the template has it already.
+	// Image is the image to write into the pod template; empty if the template already has it.
 	Image string `json:"image,omitempty"`
 	From  string `json:"from,omitempty"` // the template's image before
-	// Requested is the image of the entry in spec.upgrades, and Entered is true when the release
-	// that made the plan writes such entries.
+	// Requested is the image of the entry in spec.upgrades. Entered is true if the Rollcall version that made the
+	// plan writes such entries.
 	Requested string `json:"requested,omitempty"`
 	Entered   bool   `json:"entered,omitempty"`
-	// Itself: the programs change by themselves, and no pod is replaced.
+	// Itself is true if the nodes switch binaries themselves, as with Cosmovisor, and no pod is replaced.
 	Itself bool  `json:"itself,omitempty"`
-	Ours   int64 `json:"ours"`  // power of the validators here
-	Total  int64 `json:"total"` // power of the whole set; 0 while nobody tells
+	Ours   int64 `json:"ours"`  // voting power of this network's validators
+	Total  int64 `json:"total"` // power of the whole set; 0 if it is unknown
 	// LockSeconds shortens the lock's TTL for this run; 0 keeps it.
 	LockSeconds int32 `json:"lockSeconds,omitempty"`
 	// Vote describes the proposal and the votes that the run sends first; empty if the chain plans the upgrade.
@@ -45,21 +45,22 @@ type Upgrading struct {
 	cosmovisor []remedy.Advice
 }
 
-// Asked is what is known when it is decided which upgrade a run is for.
+// Asked has the inputs for selecting the upgrade that a run performs.
 type Asked struct {
-	Height     int64         // that is asked for; 0: whichever is next
-	Planned    chain.Upgrade // by the chain; zero when it plans none, or doesn't answer
+	Height     int64         // the requested height; 0 for the next upgrade
+	Planned    chain.Upgrade // the chain's plan; zero if there is none, or no node responds
 	Unfinished chain.Upgrade // of the last run, if that was an upgrade that didn't succeed
 	Head       int64         // the highest block; 0 when no node answers
 }
 
-// Next returns the upgrade that a run is for. One that is past counts only if somebody names
-// it or has begun it: then validators may be left that stopped there.
+// Next returns the upgrade to perform. A past upgrade is selected only if the user specifies its height or an
+// earlier run has started it, because some validators may still be stopped at that height.
 func (a Asked) Next() (chain.Upgrade, error) {
 	past := func(u chain.Upgrade) bool { return u.Height > 0 && (a.Head == 0 || a.Head >= u.Height) }
 	switch {
 	case a.Planned.Height > 0 && a.Height > 0 && a.Height != a.Planned.Height:
-		return chain.Upgrade{}, fault.New(fault.Config, "the chain plans upgrade %s at height %d, not at %d", strconv.Quote(a.Planned.Name), a.Planned.Height, a.Height).
+		return chain.Upgrade{}, fault.New(fault.Config, "the chain plans upgrade %s at height %d, not at %d",
+			strconv.Quote(a.Planned.Name), a.Planned.Height, a.Height).
 			Hint("omit the height, or specify the planned height")
 	case a.Planned.Height > 0:
 		return a.Planned, nil
@@ -88,7 +89,8 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 		if found := c.Get(o); found != nil {
 			v = *found
 		}
-		if up.From = cmp.Or(up.From, unit.Image); !roster.IsFurther(o) {
+		up.From = cmp.Or(up.From, unit.Image)
+		if !roster.IsFurther(o) {
 			up.Ours += v.Power()
 		}
 		lacks := image != "" && unit.Image != image
@@ -102,9 +104,10 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 				itself = append(itself, v)
 			}
 		case v.Node == nil || v.Node.Height <= u.Height:
-			p.change(c, v, "new binary", v.Power())
+			p.addChange(c, v, "new binary", v.Power())
 		case !begun:
-			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d", c.Title(o), v.Node.Height, u.Height).
+			return nil, fault.New(fault.Config, "%s is at height %d, and has already passed the upgrade at height %d",
+				c.Title(o), v.Node.Height, u.Height).
 				Hint("to deploy a new pod template after the upgrade, run: %s", remedy.Roll())
 		}
 	}
@@ -114,12 +117,14 @@ func MakeUpgrade(c *census.Census, scope roster.Ordinals, u chain.Upgrade, begun
 			up.cosmovisor = append(up.cosmovisor, remedy.Text(UnconfirmedCosmovisor))
 		}
 		for _, v := range itself {
-			p.change(c, v, "self-upgrade", v.Power())
+			p.addChange(c, v, "self-upgrade", v.Power())
 		}
 	}
 	if p.Empty() && !begun && c.Height <= u.Height {
-		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s", strconv.Quote(u.Name), u.Height, up.From).
-			Hint("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true", stagingAdvice(c.Units.Order))
+		return nil, fault.New(fault.Config, "there is nothing to deploy for upgrade %s at height %d: all pods have the current pod template, with image %s",
+			strconv.Quote(u.Name), u.Height, up.From).
+			Hint("specify the new image, %s; if cosmovisor switches the binary, set spec.workload.cosmovisor to true",
+				stagingAdvice(c.Units.Order))
 	}
 	if left := u.Height - c.Height; left > 0 && c.Interval > 0 {
 		p.Takes = census.Blocks(int(left), c.Interval)
@@ -154,10 +159,12 @@ func (u *Upgrading) write(w io.Writer, p *Plan) {
 	if u.Itself {
 		fmt.Fprintf(w, "Image: %s switches to the new binary itself; no pod is replaced\n", u.From)
 	} else {
-		fmt.Fprintf(w, "Image: %s; %s replaced concurrently, and cannot be rolled back after that block\n", image, CountAre(len(p.Changes), "pod"))
+		fmt.Fprintf(w, "Image: %s; %s replaced concurrently, and cannot be rolled back after that block\n",
+			image, CountAre(len(p.Changes), "pod"))
 	}
 	if u.Total > 0 {
-		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n", u.Ours, u.Total, 2*u.Total/3)
+		fmt.Fprintf(w, "Power: this network has %d of %d; the chain continues when more than %d runs the new version\n",
+			u.Ours, u.Total, 2*u.Total/3)
 	}
 	writeWarnings(w, u.cosmovisor)
 	writeWarnings(w, u.Warnings)
@@ -186,7 +193,8 @@ func (p *Plan) Repeats(earlier *Plan) bool {
 	}
 	now, then := p.Rolling.Upgrade, earlier.Rolling.Upgrade
 	sameAction := func(a, b Change) bool { return a.Pod == b.Pod && a.Transaction == b.Transaction }
-	return now.Name == then.Name && now.Height == then.Height && now.Image == then.Image &&
+	sameUpgrade := now.Name == then.Name && now.Height == then.Height && now.Image == then.Image
+	return sameUpgrade &&
 		slices.EqualFunc(p.Changes, earlier.Changes, sameAction) && sets.New(earlier.AllWarnings()...).HasAll(p.AllWarnings()...)
 }
 

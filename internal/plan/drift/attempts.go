@@ -10,21 +10,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides whether a repair that has run before runs again, backs off or stalls.
+// This file decides whether a repair that has run before runs again, backs off or stalls. A repair is an operation
+// that reconcile starts to remove drift. Reconcile runs from a CronJob, or continuously in the watcher.
 
 const (
 	// stallAfter is the number of runs with equal inputs after which a user must act.
 	stallAfter = 2
-	// deferral is how long a stalled repair that waits leaves the lock to the user.
+	// deferral is how long a stalled repair is postponed if its runs hold the lock while waiting. A user can take
+	// the lock meanwhile.
 	deferral = 10 * time.Minute
 
 	firstBackoff = 2 * time.Second
 	maxBackoff   = 5 * time.Minute
-	// acceptedBackoff is the limit for accepted work, whose delay can keep the chain halted.
+	// acceptedBackoff is the maximum backoff for resumed or urgent work, whose delay can keep the chain halted.
 	acceptedBackoff = 10 * time.Second
 )
 
-// deferralNote is the answer while a repair is deferred.
+// deferralNote is the action that is reported while a repair is deferred.
 var deferralNote = remedy.New("deferred for up to 10 minutes, because two runs have not helped: find the cause with %s", remedy.Doctor())
 
 // decision is what becomes of a repair, given its earlier runs.
@@ -37,14 +39,17 @@ type decision struct {
 	backoff time.Duration
 }
 
-// decideRetry is the only place that gives up on a repair. An urgent repair is never deferred.
+// decideRetry decides from the earlier attempts when a repair may run again. No other code stalls a repair. An
+// urgent repair is never deferred.
 func decideRetry(a v1alpha1.Attempt, r *Repair, urgent bool, now time.Time) decision {
 	if a.Count == 0 || a.FinishedAt == nil {
 		return decision{}
 	}
 	d := decision{stalled: a.Count >= stallAfter}
 	since := max(0, now.Sub(a.FinishedAt.Time))
-	if d.stalled && a.Waited && !urgent && since < deferral && !control.Disabled("defer-failing-repairs") {
+	if d.stalled && a.Waited &&
+		!urgent && since < deferral &&
+		!control.Disabled("defer-failing-repairs") {
 		d.deferred = true
 		return d
 	}
@@ -62,7 +67,7 @@ func (f *finder) retryOf(r *Repair) (v1alpha1.Attempt, decision) {
 	return attempt, decideRetry(attempt, r, f.urgent(r), f.o.Now)
 }
 
-// defers notes that a repair is needed, and reports whether it is deferred.
+// defers adds a repair to the report's Needed and Stalled fields, and reports whether the repair is deferred.
 func (f *finder) defers(r *Repair) bool {
 	attempt, d := f.retryOf(r)
 	if !slices.Contains(f.Needed, r.Operation) {

@@ -11,11 +11,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// The differences of a network in several clusters.
+// The kinds of drift in a multi-cluster network.
 const (
-	// ClusterUnknown: a validator's cluster cannot be read.
+	// ClusterUnknown means that a validator's cluster cannot be read.
 	ClusterUnknown Kind = v1alpha1.ReasonClusterUnknown
-	// ClusterChanged: the spec gives a validator another cluster than the one in which it runs.
+	// ClusterChanged means that the spec assigns a validator to another cluster than the one in which it runs.
 	ClusterChanged Kind = v1alpha1.ReasonClusterChanged
 )
 
@@ -26,7 +26,8 @@ func (f *finder) clusters() {
 	}
 	for _, o := range f.c.Units.Unknown() {
 		unit := f.c.Units.Each[o]
-		answer := remedy.New("not repaired: do not start its key elsewhere; restore the cluster, or if it is lost, run %s", remedy.Replace(f.order.Name(f.order.ValidatorOf(o))))
+		answer := remedy.New("not repaired: do not start its key elsewhere; restore the cluster, or if it is lost, run %s",
+			remedy.Replace(f.order.Name(f.order.ValidatorOf(o))))
 		if !fault.Is(unit.Unknown, fault.Transient) {
 			answer = remedy.New("not repaired: renew the credentials and permissions with %s", remedy.AddCluster(unit.Cluster))
 		}

@@ -1,10 +1,11 @@
-// Package drift compares a network's desired state with its observed state, and selects at most
-// one operation to repair the differences. It performs no I/O.
+// Package drift compares a network's desired state with its observed state, and selects at most one operation to
+// repair the differences. It performs no I/O. The observed state is a census: a snapshot of the network's pods and
+// chain.
 //
-// Every difference is reported with its cause and the resulting action. A repair affects only
-// validators in the roster, and stays within the network's limits and the caller's budget. A
-// network in its desired state yields no differences. The package does not check that a repair
-// is safe for consensus: the steps refuse unsafe changes.
+// Every difference is reported with its cause and the resulting action. A repair affects only validators in
+// status.roster, and stays within the network's limits and the caller's budget. A network in its desired state
+// yields no differences. The package does not check that a repair is safe for consensus: the workflow steps refuse
+// unsafe changes.
 package drift
 
 import (
@@ -25,7 +26,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Kind of a difference.
+// Kind classifies a difference.
 type Kind string
 
 // The kinds of differences.
@@ -42,9 +43,9 @@ const (
 	PodMissing    Kind = "PodMissing"
 	PodStuck      Kind = "PodStuck"         // can't start by itself
 	Foreign       Kind = "ForeignValidator" // in the consensus set, but not of this deployment
-	StateLost     Kind = "StateLost"        // the record lacks validators that are in consensus
+	StateLost     Kind = "StateLost"        // the status lacks validators that are in consensus
 	RunDied       Kind = "RunDied"          // an operation's run ended without reporting a result
-	TemplateWaits Kind = "TemplateWaits"    // pods lack their StatefulSet's present template, and it is parked
+	TemplateWaits Kind = "TemplateWaits"    // pods lack their StatefulSet's current template, and its rollout is paused
 
 	TransitionPending  Kind = "TransitionPending"  // a restart or key change is not proven, and no run continues it
 	MixedRevisions     Kind = "MixedRevisions"     // a lost pod would be recreated from an earlier revision
@@ -63,48 +64,48 @@ var Kinds = []Kind{
 	KeyMismatch,
 }
 
-// Options of a comparison.
+// Options are the inputs of Find besides the network and its census.
 type Options struct {
-	// Budget is the largest number of validators that one repair may change. A roll has none:
-	// it restarts one after another.
+	// Budget is the maximum number of validators that one repair may change. It does not apply to a roll (a
+	// rolling restart), which restarts one validator at a time.
 	Budget int
-	// Dead is how the run that holds the lock ended; empty if the lock is free.
+	// Dead describes how the run that still holds the lock ended; empty if the lock is free.
 	Dead string
-	// Token is the highest one that the lock remembers.
+	// Token is the highest fencing token that the lock has issued.
 	Token    int64
 	Upgrades Upgrades
 	Restarts Restarts
 	Now      time.Time
 	// Units are the workloads if no census could be taken; nil if they are unknown.
 	Units *workload.Units
-	// Watching is true for the watcher, which must back off between the runs of a repair.
+	// Watching is true in the watcher, which reconciles continuously and must back off between the runs of a
+	// repair.
 	Watching bool
 }
 
-// finder makes one report.
+// finder builds one Report.
 type finder struct {
 	n *v1alpha1.ValidatorNetwork
 	c *census.Census
 	o Options
 	Report
 	order  roster.Order
-	wanted roster.Ordinals // the validators that Target comes to
-	// heldBack are the members whose lost pods only a run creates.
+	wanted roster.Ordinals // the Target validators that the network should have
+	// heldBack are the validators whose lost pods the StatefulSet controller will not recreate; see plan.HeldBack.
 	heldBack roster.Ordinals
 	// up and down are the ordinals that a scale-up or a scale-down changes.
 	up, down map[int]bool
 	// needed is true when an operation is to run even if no validator changes.
 	needed bool
-	// stops are reasons why a scale-up can't succeed.
-	stops []remedy.Advice
-	// stalled is true when a transition waits for a user.
+	// scaleUpBlockers are reasons why a scale-up can't succeed.
+	scaleUpBlockers []remedy.Advice
+	// stalled is true if a node's unfinished restart or key change needs a user.
 	stalled bool
-	// inputs is the digest of the facts; nil until a repair needs it.
+	// inputs caches the result of digestFacts.
 	inputs []byte
 }
 
-// Find compares the network with the facts. The caller has made sure that no run
-// is in progress.
+// Find compares the network's desired state with the census. The caller must ensure that no operation is running.
 func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 	f := &finder{n: n, c: c, o: o, order: c.Units.Order, up: map[int]bool{}, down: map[int]bool{}}
 	f.Height, f.Interval, f.Power = c.Height, c.Interval, c.Power
@@ -123,7 +124,7 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.add(Foreign, m.Address, fmt.Sprintf("has voting power %d of %d and is not managed by this network",
 			m.Power, c.Power.Total), remedy.Text("none: external validator"))
 	}
-	f.record()
+	f.compareStatus()
 	f.transactions()
 	accepted := f.accepted()
 	f.decide()
@@ -131,9 +132,11 @@ func Find(n *v1alpha1.ValidatorNetwork, c *census.Census, o Options) Report {
 		f.Repair, f.Blocked = accepted, remedy.None
 	}
 	if f.Repair != nil && !f.Repair.Resume && f.stopping() {
-		f.Repair, f.Blocked = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s", n.Spec.Workload.StatefulSet, remedy.Scale(f.Target))
+		f.Repair, f.Blocked = nil, remedy.New("StatefulSet %s has no replica; to start it again, run %s",
+			n.Spec.Workload.StatefulSet, remedy.Scale(f.Target))
 	}
-	// Last: a network with only these differences works as it should, and the first one is the reason.
+	// These checks come last, because the first difference becomes the condition's reason. A network with only
+	// these differences still works.
 	f.keys()
 	f.followers()
 	f.restarts()
@@ -175,24 +178,26 @@ func (f *finder) add(k Kind, subject, found string, answer remedy.Advice) {
 	f.Differences = append(f.Differences, Difference{Kind: k, Subject: subject, Found: found, Answer: answer})
 }
 
-// report adds a difference that only a user can remove, with the remedy of its finding.
+// report adds a difference that only a user can fix, with the advice from a health finding.
 func (f *finder) report(k Kind, subject, found string, finding census.Finding) {
 	f.Differences = append(f.Differences, Difference{k, subject, found, remedy.New("not repaired: %s", finding.Next()), finding.Next()})
 }
 
-// answer is what is done, by the policy.
-func (f *finder) answer(does string) remedy.Advice {
+// actionByPolicy returns the action to report: does, unless the drift policy only reports differences.
+func (f *finder) actionByPolicy(does string) remedy.Advice {
 	if f.n.Spec.Drift.Policy == v1alpha1.DriftReport {
 		return remedy.Text("reported only (drift policy is report)")
 	}
 	return remedy.Text(does)
 }
 
-// record compares what is written down with the facts.
-func (f *finder) record() {
+// compareStatus reports validators that are missing from the status, and an operation that ended without a result.
+func (f *finder) compareStatus() {
 	var lost []string
 	for _, v := range f.c.Validators {
-		if e := network.Entry(f.n, v.Ordinal); v.Member != nil && f.wanted.Has(v.Ordinal) && (e == nil || e.JoinedHeight == 0) {
+		e := network.Entry(f.n, v.Ordinal)
+		if v.Member != nil &&
+			f.wanted.Has(v.Ordinal) && (e == nil || e.JoinedHeight == 0) {
 			lost = append(lost, f.order.Name(v.Ordinal))
 		}
 	}
@@ -201,15 +206,15 @@ func (f *finder) record() {
 	if len(lost) > 0 && !adopted {
 		f.needed = true
 		f.add(StateLost, f.n.Kind+" "+f.n.Name, "has no status for these members of the consensus set: "+strings.Join(lost, ", "),
-			f.answer("repair: rebuild the status from the chain"))
+			f.actionByPolicy("repair: rebuild the status from the chain"))
 	}
 	if op := f.n.Status.LastOperation; resumes(op) || op != nil && op.Phase == v1alpha1.OperationRunning {
-		f.died(op)
+		f.reportDeadRun(op)
 	}
 }
 
-// died reports an operation whose run ended without a result.
-func (f *finder) died(op *v1alpha1.Operation) {
+// reportDeadRun reports an operation whose run ended without a result.
+func (f *finder) reportDeadRun(op *v1alpha1.Operation) {
 	what := plan.Title(op)
 	found := fmt.Sprintf("%s by %s ended unexpectedly in step %s", what, op.User, op.Step)
 	if f.o.Dead != "" {
@@ -218,7 +223,7 @@ func (f *finder) died(op *v1alpha1.Operation) {
 	f.needed = true
 	answer := remedy.Text("repair: take over the lock and finish the operation")
 	if !f.mayFinish(op) {
-		answer = f.answer("")
+		answer = f.actionByPolicy("")
 	}
 	f.add(RunDied, strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), found, answer)
 }
@@ -228,17 +233,16 @@ func (f *finder) mayFinish(op *v1alpha1.Operation) bool {
 	return f.n.Spec.Drift.Policy != v1alpha1.DriftReport || op.Type == operation.Roll && f.n.Spec.Drift.Rolls()
 }
 
-// resumes reports whether an operation's run died, and its own kind is to finish it.
+// resumes reports whether an operation's run has died, and an operation of the same type must finish it.
 func resumes(op *v1alpha1.Operation) bool { return network.Died(op) && operation.Of(op.Type).Resumes }
 
-// Resume reports the work that must continue although no census can be taken: at an upgrade's
-// height the previous binary may not even start, and a restarted validator may be the only node.
-// ok is false when there is none.
+// Resume reports the work that must continue when the chain cannot be queried; ok is false if there is none. At an
+// upgrade height the previous binary may not start, and a restarted validator may be the only node.
 func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 	f := &finder{n: n, o: o, Report: Report{Target: int(network.Target(n, network.Facts{}))}}
 	if op := n.Status.LastOperation; resumes(op) && operation.Of(op.Type).WaitsForHeight && n.Spec.Drift.Policy != v1alpha1.DriftReport {
-		f.died(op)
-		f.Repair = rest(op)
+		f.reportDeadRun(op)
+		f.Repair = finishRepair(op)
 	}
 	f.Repair = cmp.Or(f.accepted(), f.Repair)
 	if f.Repair == nil || !operation.Of(f.Repair.Operation).WaitsForHeight || o.Upgrades.Below { // the chain needs its pods to reach the height
@@ -249,13 +253,13 @@ func Resume(n *v1alpha1.ValidatorNetwork, o Options) (r Report, ok bool) {
 	return f.Report, f.Repair != nil
 }
 
-// rest is the repair that finishes an operation whose run died.
-func rest(op *v1alpha1.Operation) *Repair {
+// finishRepair is the repair that finishes an operation whose run died.
+func finishRepair(op *v1alpha1.Operation) *Repair {
 	return &Repair{Operation: op.Type, Wanted: int(op.Validators), Resume: true}
 }
 
-// decide picks the one operation: a validator to be staked comes before one that is
-// to go, since more power makes the rest safer.
+// decide selects the repair. Staking comes before unstaking, because more voting power makes the later changes
+// safer.
 func (f *finder) decide() {
 	if !f.needed && len(f.up) == 0 && len(f.down) == 0 {
 		return
@@ -265,29 +269,33 @@ func (f *finder) decide() {
 		return
 	}
 	if op := f.n.Status.LastOperation; resumes(op) && f.mayFinish(op) {
-		// First: its plan is lost once another operation begins.
-		f.Repair = rest(op)
-		f.defers(f.Repair) // only for the record: the run of a dead holder is always taken over
+		// Finish this operation first, because the next operation would overwrite its plan.
+		f.Repair = finishRepair(op)
+		f.defers(f.Repair) // only to list it as needed: a dead run is always taken over
 		return
 	}
 	r := &Repair{Operation: operation.ScaleUp, Wanted: f.Target, Changes: len(f.up)}
-	is := f.c.Running()
-	if surplus := is > f.Target || is == f.Target && len(f.down) > 0 && len(f.up) == 0; surplus && !plan.Replacing(f.c, f.wanted) {
+	running := f.c.Running()
+	onlyRemovals := len(f.down) > 0 && len(f.up) == 0
+	surplus := running > f.Target || running == f.Target && onlyRemovals
+	if surplus && !plan.Replacing(f.c, f.wanted) {
 		r = &Repair{Operation: operation.ScaleDown, Wanted: f.Target, Changes: len(f.down)}
 	}
 	switch {
 	case f.n.Spec.Drift.Policy == v1alpha1.DriftReport:
 		f.Blocked = remedy.Text("the drift policy is report")
-	case f.stopped(r):
-		f.Blocked = remedy.Join("; ", f.stops...)
-	case is > f.Target && network.PodsRestored(f.n, f.Target):
-		f.Blocked = remedy.New("the chain halted when the surplus pods were last stopped: find the cause, then run %s", remedy.Scale(f.Target))
+	case f.scaleUpBlocked(r):
+		f.Blocked = remedy.Join("; ", f.scaleUpBlockers...)
+	case running > f.Target && network.PodsRestored(f.n, f.Target):
+		f.Blocked = remedy.New("the chain halted when the surplus pods were last stopped: find the cause, then run %s",
+			remedy.Scale(f.Target))
 	case !f.needsUser(r).Empty():
 		f.Blocked = f.needsUser(r)
-	case f.onlyNeedsBlocks(r):
+	case f.blockedByHalt(r):
 		f.Blocked = remedy.New("no transaction is sent to a halted chain: find the cause with %s", remedy.Doctor())
 	case r.Changes > f.o.Budget:
-		f.Blocked = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually", r.Changes, f.o.Budget, r.Operation, r.Wanted)
+		f.Blocked = remedy.New("%d validators would change, which exceeds the budget of %d: run %s to %d manually",
+			r.Changes, f.o.Budget, r.Operation, r.Wanted)
 	case f.defers(r):
 		f.Blocked = deferralNote
 	default:
@@ -295,7 +303,8 @@ func (f *finder) decide() {
 	}
 }
 
-// stopped reports whether a scale-up is not worth a run. One that cannot succeed may still resume a halted chain.
-func (f *finder) stopped(r *Repair) bool {
-	return operation.Of(r.Operation).OnlyStakes() && len(f.stops) > 0 && !plan.LacksPods(f.n, f.c, f.wanted)
+// scaleUpBlocked reports whether r is a scale-up that cannot succeed. It is false if the scale-up would start pods
+// that a halted chain needs.
+func (f *finder) scaleUpBlocked(r *Repair) bool {
+	return operation.Of(r.Operation).OnlyStakes() && len(f.scaleUpBlockers) > 0 && !plan.LacksPods(f.n, f.c, f.wanted)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// FollowerDown is the difference of a follower that does not follow the chain, or is no follower.
+// FollowerDown is the kind for a follower (a managed node without a stake) that does not follow the chain, or is
+// wrongly listed as a follower.
 const FollowerDown Kind = v1alpha1.ReasonFollowerDown
 
 // followers reports the followers that need a user. They block no repair.
@@ -39,14 +40,16 @@ func (f *finder) followerWaits(v census.Validator) string {
 		return "none: its " + transition.Of(t).Noun + " is unfinished"
 	case f.unknown(v.Ordinal):
 		return "deferred while " + f.c.Units.Each[v.Ordinal].Lacks
-	case v.Node != nil && v.Node.CatchingUp && v.Node.Peers > 0 && v.Divergence == "":
+	case v.Node != nil && v.Node.CatchingUp &&
+		v.Node.Peers > 0 && v.Divergence == "":
 		return "none: its node is catching up"
 	}
 	return ""
 }
 
-// rolled returns the nodes whose pending templates come next: the validators', or else those of the working followers.
-func (f *finder) rolled() roster.Ordinals {
+// nextToRoll returns the nodes whose pending pod templates are deployed next: the validators if any is outdated,
+// and otherwise the healthy followers.
+func (f *finder) nextToRoll() roster.Ordinals {
 	if covered := plan.Covered(f.n, f.c, f.wanted); slices.ContainsFunc(covered, func(o int) bool { return f.c.Units.Each[o].Old }) {
 		return covered
 	}

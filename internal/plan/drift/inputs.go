@@ -12,8 +12,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// work identifies a repair by the facts whose change may give it another result. It leaves out what every run or
-// every block changes, such as the UIDs of pods and the height of a running chain.
+// work identifies a repair by a digest of the inputs that could change its result, so that repeated attempts can
+// be counted. It omits what changes with every run or block, such as pod UIDs and the height of a running chain.
 func (f *finder) work(r *Repair) network.Work {
 	if f.inputs == nil {
 		f.inputs = f.digestFacts()
@@ -24,7 +24,8 @@ func (f *finder) work(r *Repair) network.Work {
 
 func (f *finder) digestFacts() []byte {
 	digest := sha256.New()
-	// The generation differs between member clusters, and each run that scales raises it.
+	// Hash the spec instead of using the generation, which differs between clusters and rises with each scaling
+	// run.
 	spec := f.n.Spec
 	spec.Token = 0
 	encoded, _ := json.Marshal(spec) //nolint:errchkjson // it was decoded from JSON

@@ -16,15 +16,16 @@ import (
 
 // The kinds of differences in the membership.
 const (
-	// OrderChanged: an edit of spec.retired or spec.workload.names does not match the members.
+	// OrderChanged means that an edit of spec.retired or spec.workload.names contradicts status.members.
 	OrderChanged Kind = "OrderChanged"
-	// OrderContradicted: the network has no members yet, and its spec does not match the chain.
+	// OrderContradicted means that status.members is not recorded yet, and the spec does not match the chain.
 	OrderContradicted Kind = "OrderContradictsChain"
 )
 
-// unverified reports a network without accepted members whose spec would move stake by accident,
-// and blocks the repair. The validators are then compared as they are on the chain.
-func (f *finder) unverified(asked network.Desired, count, running int) bool {
+// reportUnverifiedOrder handles a network without status.members whose spec would move stake by accident. It
+// reports the difference, blocks the repair and returns true. The validators with a stake then count as the
+// desired ones.
+func (f *finder) reportUnverifiedOrder(asked network.Desired, count, running int) bool {
 	if f.order.HasMembers() {
 		return false
 	}
@@ -41,30 +42,31 @@ func (f *finder) unverified(asked network.Desired, count, running int) bool {
 		return false
 	}
 	f.add(OrderContradicted, f.n.Kind+" "+f.n.Name, "has no accepted members, and "+found, remedy.New("no stake is moved: %s", next))
-	// With these values the only possible repair is a scale-up, which the stop blocks.
+	// With these values the only possible repair is a scale-up, which the entry in scaleUpBlockers prevents.
 	f.Target, f.wanted, f.needed = running, holders, true
 	for _, v := range f.c.Validators {
 		if v.Staked() {
 			f.wanted = f.wanted.And(roster.Ordinals{v.Ordinal})
 		}
 	}
-	f.stops = append(f.stops, remedy.Text(found))
+	f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(found))
 	return true
 }
 
-// membership reports edits that do not change the members, and puts a pending replacement
-// before the removal of the validator that it replaces.
+// membership reports edits of the spec that contradict status.members. It also schedules the staking of a
+// replacement before the removal of the validator that it replaces.
 func (f *finder) membership() {
 	for _, o := range f.order.Skipped().Without(f.wanted) {
 		name := f.order.Name(o)
 		f.add(OrderChanged, name, "is neither a member nor retired, but precedes a member",
-			remedy.New("no stake is moved: add it with %s, or undo the edit of spec.retired or spec.workload.names", remedy.Reinstate(name)))
+			remedy.New("no stake is moved: add it with %s, or undo the edit of spec.retired or spec.workload.names",
+				remedy.Reinstate(name)))
 	}
 	for _, o := range f.wanted {
 		if name := f.order.Name(o); f.order.Unlisted(o) {
 			f.add(OrderChanged, name, "is a member, but is missing from spec.workload.names",
 				remedy.New("no stake is moved: list it again, then run %s", remedy.Remove(name)))
-			f.stops = append(f.stops, remedy.Text(name+" is missing from spec.workload.names"))
+			f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" is missing from spec.workload.names"))
 		}
 	}
 	leaving := func(v census.Validator) bool { return v.Member != nil && !f.wanted.Has(v.Ordinal) }
@@ -88,10 +90,10 @@ func (f *finder) unstaked(v *census.Validator, name string) {
 		found = "is running, but was unstaked outside Rollcall"
 	}
 	f.up[v.Ordinal] = true
-	f.add(Unstaked, name, found, f.changesSet(v, "repair: stake"))
+	f.add(Unstaked, name, found, f.setChangeAction(v, "repair: stake"))
 }
 
-func (f *finder) leaver(v *census.Validator, name string) {
+func (f *finder) reportSurplus(v *census.Validator, name string) {
 	if !v.Record.Status.Eligible() {
 		return
 	}
@@ -107,5 +109,5 @@ func (f *finder) leaver(v *census.Validator, name string) {
 	if f.n.Spec.Safety.ProtectDelegations {
 		answer = "not repaired: spec.safety.protectDelegations is set"
 	}
-	f.add(Staked, name, found, f.changesSet(v, answer))
+	f.add(Staked, name, found, f.setChangeAction(v, answer))
 }

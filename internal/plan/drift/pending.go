@@ -27,20 +27,21 @@ type Upgrades struct {
 	Due     bool
 	// Below is true if no census could be taken, and the nodes that respond are still below Height.
 	Below bool
-	// Started names an upgrade that is incomplete, and Remaining is what it lacks. Actionable is
-	// true when a run can do something about that.
+	// Started names an incomplete upgrade, and Remaining describes what is left to do. Actionable is true if a run
+	// can make progress on it.
 	Started, Remaining string
 	Actionable         bool
 	// HaltRefusal is why the next halt height of spec.upgrades must not be set; empty if it may.
 	HaltRefusal remedy.Advice
-	// Hold is why a pod template may belong to an upgrade that is not planned yet; empty if it cannot.
+	// Hold explains why a pending pod template may be meant for an upgrade that the chain has not planned yet. It
+	// is empty otherwise.
 	Hold string
-	// Trying is the image of an entry of spec.upgrades whose trial has no result yet.
+	// Trying is the image of an entry of spec.upgrades whose advance test has no result yet.
 	Trying string
 }
 
-// accepted reports the work that a user has requested and that no run is doing, and returns the
-// run that continues it. Such work is finished under every drift policy.
+// accepted reports the unfinished work that a user has requested, and returns the repair that continues it. Such
+// work is finished under every drift policy.
 func (f *finder) accepted() (next *Repair) {
 	u, next := f.o.Upgrades, f.transitions()
 	roll, upgrade := f.resume(operation.Roll), f.resume(operation.Upgrade)
@@ -59,18 +60,20 @@ func (f *finder) accepted() (next *Repair) {
 		next = roll
 	}
 	// An upgrade would hold the lock that the roll needs.
-	if u.Due && !urgent && !f.defers(upgrade) || u.Actionable {
+	if u.Due && !urgent && !f.defers(upgrade) ||
+		u.Actionable {
 		return upgrade
 	}
-	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) && mayRoll && !f.defers(roll) {
+	if f.c != nil && (f.strategies() || len(f.heldBack) > 0) &&
+		mayRoll && !f.defers(roll) {
 		next = roll
 	}
 	return next
 }
 
-// precedes reports whether accepted work comes before the repair of the members. A halted chain may need
-// its pods back before anything can be proven. Work that was refused takes turns with that repair, which
-// may restore the margin that it lacks.
+// precedes reports whether unfinished requested work runs before the repair of the validator set. On a halted
+// chain the repair goes first, because nothing can be verified until the pods are back. Work that was refused
+// alternates with the repair, which may restore the voting power that it needs.
 func (f *finder) precedes(accepted *Repair) bool {
 	if f.Repair == nil || operation.Of(accepted.Operation).WaitsForHeight {
 		return true
@@ -82,10 +85,12 @@ func (f *finder) precedes(accepted *Repair) bool {
 // lastFailed reports whether the last operation is of a type, and has failed with a code.
 func (f *finder) lastFailed(name string, code fault.Code) bool {
 	op, stalled := f.n.Status.LastOperation, meta.FindStatusCondition(f.n.Status.Conditions, v1alpha1.ConditionStalled)
-	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed && stalled != nil && stalled.Reason == code.String()
+	return op != nil && op.Type == name && op.Phase == v1alpha1.OperationFailed &&
+		stalled != nil && stalled.Reason == code.String()
 }
 
-// transitions reports the pending transitions, and returns the run that continues the first one that can continue.
+// transitions reports each node's transition: a restart, key change or data replacement that has started and is
+// not verified. It returns the repair for the first transition that can continue.
 func (f *finder) transitions() (next *Repair) {
 	order := roster.OrderOf(f.n)
 	for _, o := range network.InTransition(f.n) {
@@ -97,7 +102,7 @@ func (f *finder) transitions() (next *Repair) {
 		case t.Stalled != "" && (f.c == nil || !plan.Unblocked(f.c, o, t)):
 			f.add(TransitionPending, order.Name(o), found, network.Advice(f.n, t.Stalled))
 			if f.wanted.Has(order.ValidatorOf(o)) && !f.halted() {
-				f.stops = append(f.stops, remedy.Text(order.Name(o)+" "+found))
+				f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(order.Name(o)+" "+found))
 			}
 			f.stalled = f.stalled || !roster.IsFollower(o)
 		case f.defers(f.resume(transition.Of(t).Finisher)):
@@ -121,8 +126,8 @@ func (f *finder) resume(name string) *Repair {
 
 func (f *finder) halted() bool { return f.c != nil && f.c.Halted() }
 
-// strategies reports StatefulSets that would give a lost pod another revision than it has, apart
-// from a template that waits. It returns whether a run can correct an update strategy.
+// strategies reports StatefulSets whose update strategy is unsafe or left over from a run, such as one that would
+// recreate a lost pod from an earlier revision. It returns whether a run can correct a strategy.
 func (f *finder) strategies() (correctable bool) {
 	units := f.c.Units
 	if units.Unobserved() || len(network.InBlockingTransition(f.n)) > 0 {
@@ -140,8 +145,10 @@ func (f *finder) strategies() (correctable bool) {
 		case unit.OverrideEnded():
 			f.add(StrategyOverridden, set, "still has the OnDelete strategy that a run set", remedy.Text("repair: restore the partition"))
 			correctable = true
-		case f.n.Spec.Drift.Templates != "" && units.Order.Editable(o) && slices.Contains(pauses, workload.SetPlan{Node: o, Strategy: workload.Pause}):
-			f.add(RolloutUnpaused, set, "would restart its pods without a quorum check if its pod template changed", remedy.Text("repair: pause the rollout"))
+		case f.n.Spec.Drift.Templates != "" && units.Order.Editable(o) &&
+			slices.Contains(pauses, workload.SetPlan{Node: o, Strategy: workload.Pause}):
+			f.add(RolloutUnpaused, set, "would restart its pods without a quorum check if its pod template changed",
+				remedy.Text("repair: pause the rollout"))
 			correctable = true
 		case !facts.Exposed(o):
 			continue
@@ -158,9 +165,10 @@ func (f *finder) strategies() (correctable bool) {
 	return correctable
 }
 
-// upgradeAwaitsUser reports whether the chain is halted in an upgrade that has stalled. No block can then
-// prove a restart. Each attempt would hide the upgrade's remedy, and keep the lock from it.
+// upgradeAwaitsUser reports whether the chain is halted in an upgrade that has stalled. No restart can be verified
+// without blocks. Attempting one would hide the upgrade's error, and hold the lock that the user needs to fix it.
 func (f *finder) upgradeAwaitsUser() bool {
 	u, started := f.o.Upgrades, f.n.Status.Upgrades
-	return u.Remaining != "" && !u.Actionable && len(started) > 0 && !started[0].Applied && (f.c == nil || f.halted())
+	return u.Remaining != "" && !u.Actionable && len(started) > 0 &&
+		!started[0].Applied && (f.c == nil || f.halted())
 }

@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	// Diverged is the difference of a node that has computed another app hash than the chain.
+	// Diverged is the kind for a node that has computed another app hash than the chain.
 	Diverged = Kind(census.ReasonDiverged)
-	// HaltHeightPending is the difference of nodes whose halt height does not match spec.upgrades.
+	// HaltHeightPending is the kind for nodes whose halt height does not match spec.upgrades.
 	HaltHeightPending Kind = "HaltHeightPending"
 )
 
-// diverged reports a node with another app hash, and whether that explains the validator's state.
-// No repair deletes data: only a user can know which side is right.
+// diverged reports a node with a wrong app hash, and returns whether that explains the validator's state. It is
+// never repaired automatically, because only a user can decide which node's data is right.
 func (f *finder) diverged(v *census.Validator, name string) bool {
 	if v.Divergence == "" {
 		return false
 	}
 	f.report(Diverged, name, "has diverged: "+v.Divergence, f.c.Subject(f.n, *v).Finding(census.Verdict{Reason: census.ReasonDiverged}))
-	f.stops = append(f.stops, remedy.Text(name+" has diverged"))
+	f.scaleUpBlockers = append(f.scaleUpBlockers, remedy.Text(name+" has diverged"))
 	return v.Member != nil
 }
 
-// haltHeight reports nodes that lack the halt height of spec.upgrades, or keep a cancelled one. That is
-// urgent unless the halt height follows the next upgrade.
+// haltHeight reports nodes that lack the halt height of spec.upgrades, or keep a cancelled one. urgent is true if
+// that height is not above the height of the next upgrade.
 func (f *finder) haltHeight() (urgent, repairable bool) {
 	if f.c == nil {
 		return false, false
@@ -57,7 +57,8 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 		answer = remedy.New("not repaired: %s", fault.Message(late))
 	case !refusal.Empty() && h.Height > 0:
 		answer = remedy.New("not repaired: %s", refusal)
-	case f.stalled && !h.Urgent() || len(h.Templates) == 0 && failed:
+	case f.stalled && !h.Urgent() ||
+		len(h.Templates) == 0 && failed:
 		answer = remedy.New("not repaired: a restart has failed; fix its cause, then run %s", f.roll(h.Pods))
 	default:
 		repairable = true
@@ -66,8 +67,9 @@ func (f *finder) haltHeight() (urgent, repairable bool) {
 	return max(h.Height, h.Abandoned) <= f.o.Upgrades.Height, repairable
 }
 
-// onlyNeedsBlocks reports whether a change of the members would hold the lock in vain, which the remedy
-// of a halt needs. It is of use if it starts missing pods, or takes over from a run that has died.
-func (f *finder) onlyNeedsBlocks(r *Repair) bool {
-	return f.halted() && r.Changes > 0 && !network.Died(f.n.Status.LastOperation) && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
+// blockedByHalt reports whether a change of the validator set could only wait for blocks, while holding the lock
+// that a recovery needs. It is false if the change starts missing pods, or takes over from a run that has died.
+func (f *finder) blockedByHalt(r *Repair) bool {
+	return f.halted() && r.Changes > 0 && !network.Died(f.n.Status.LastOperation) &&
+		len(plan.MissingPods(f.n, f.c.Units, f.wanted)) == 0
 }

@@ -14,27 +14,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Difference is one thing that isn't as it should be.
+// Difference is one deviation from the desired state.
 type Difference struct {
 	Kind Kind
 	// Subject is what differs: a validator's pod, an address, or an object.
 	Subject string
-	// Found is what is there, and why as far as that is known.
+	// Found describes the observed state, with its cause if that is known.
 	Found string
-	// Answer is what reconcile does about it.
+	// Answer is the action that reconcile takes.
 	Answer remedy.Advice
-	// Next is the remedy of its finding, if it has one.
+	// Next is the advice for the user, and may be empty.
 	Next remedy.Advice
 }
 
-// Repair is the operation that brings the network to where it should be.
+// Repair is the operation that brings the network to its desired state.
 type Repair struct {
-	Operation string // an operation of the table that has the trait Repairs
+	Operation string // an operation whose definition in package operation sets Repairs
 	Wanted    int
-	// Changes is how many validators are started, stopped, staked or unstaked; by a roll,
-	// restarted.
+	// Changes is the number of validators that are started, stopped, staked, unstaked or restarted.
 	Changes int
-	// Resume: only work that was accepted before and that no run continues.
+	// Resume is true if the repair only continues unfinished work that was accepted earlier.
 	Resume bool
 }
 
@@ -58,17 +57,18 @@ type Report struct {
 	Faults      int
 	Target      int // number of validators that the network should have
 	Differences []Difference
-	// Repair is nil when there is nothing to repair or it may not be.
+	// Repair is nil if no repair is needed or allowed.
 	Repair *Repair
-	// Work identifies Repair in status.attempts, and Backoff is how long the watcher must wait before it.
+	// Work identifies Repair in status.attempts. Backoff is how long a continuously running reconciler must wait
+	// before it starts Repair.
 	Work    network.Work
 	Backoff time.Duration
 	// Needed are the operations that reconcile starts now or later.
 	Needed []string
 	// Stalled is the message of such an operation if two runs with the same inputs have not helped.
 	Stalled remedy.Advice
-	// Others is how many validators of others are in consensus, if that was reported before:
-	// it is no drift then.
+	// Others is the number of external validators in the consensus set, once they have been reported. They then no
+	// longer count as drift.
 	Others int
 	// Blocked is why there is no repair although one is needed; empty otherwise.
 	Blocked remedy.Advice
@@ -92,7 +92,8 @@ func (r Report) Message() remedy.Advice {
 	subjects := map[Difference][]string{}
 	for _, d := range r.Differences {
 		same := Difference{Kind: d.Kind, Found: d.Found, Next: d.Next}
-		if subjects[same] = append(subjects[same], d.Subject); len(subjects[same]) == 1 {
+		subjects[same] = append(subjects[same], d.Subject)
+		if len(subjects[same]) == 1 {
 			distinct = append(distinct, same)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // RestartRefused is the kind for a node that would not return after the loss or the roll of its pod.
 const RestartRefused Kind = v1alpha1.ReasonRestartRefused
 
-// Restarts are the refusals of the restart checks for the nodes with a pending pod template.
+// Restarts has the failed restart checks of the nodes with a pending pod template.
 type Restarts struct {
-	// Lost concerns the revision that a lost pod would get, and Roll the pending template.
+	// Lost has the failures for the revision that a lost pod would get, and Roll those for the pending template.
 	Lost, Roll []restartcheck.Result
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// needsUser returns why only a user can continue a repair; empty if nothing is in its way.
+// needsUser returns why a repair cannot continue without a user; empty if it can.
 func (f *finder) needsUser(r *Repair) remedy.Advice {
 	if err := plan.RefuseStakeless(r.Operation, f.c, f.wanted); err != nil {
 		return fault.Message(err)
@@ -16,7 +16,8 @@ func (f *finder) needsUser(r *Repair) remedy.Advice {
 	changing := plan.Leaving(f.c, f.wanted)
 	switch {
 	case operation.Of(r.Operation).ScalesDown() && plan.ProtectDelegations(f.n, f.c, f.wanted, false) != nil:
-		return remedy.New("spec.safety.protectDelegations is set: run %s", remedy.Scale(r.Wanted).With(operation.ParamAbandonDelegations, true))
+		return remedy.New("spec.safety.protectDelegations is set: run %s",
+			remedy.Scale(r.Wanted).With(operation.ParamAbandonDelegations, true))
 	case operation.Of(r.Operation).OnlyStakes() && f.c.Running() < r.Wanted:
 		return remedy.None // starting pods needs no signature
 	case operation.Of(r.Operation).OnlyStakes():

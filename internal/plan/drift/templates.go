@@ -19,14 +19,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// commitTime is how long a GitOps tool may take for the other objects of a commit, such as the entry of an upgrade's image.
+// commitTime is how long a GitOps tool may take to apply the other objects of a Git commit, such as the
+// spec.upgrades entry for a new image.
 const commitTime = 15 * time.Second
 
-// template reports pending templates, and chooses a roll if there is nothing else to repair.
+// template reports pod templates that are not deployed yet. It selects a roll (a rolling restart) if there is
+// nothing else to repair.
 func (f *finder) template() {
 	lack := map[string]int{} // by StatefulSet
 	var waiting roster.Ordinals
-	for _, o := range f.rolled() {
+	for _, o := range f.nextToRoll() {
 		// A pod from before an upgrade is reported with that upgrade.
 		if unit := f.c.Units.Each[o]; unit.Old && unit.Paused && rollout.PodPredates(f.n, unit) == nil {
 			lack[f.order.Workload(o).String()]++
@@ -47,7 +49,8 @@ func (f *finder) template() {
 		found := "has a new pod template that is pending for " + plan.Count(lack[set], "pod")
 		f.Differences = append(f.Differences, Difference{Kind: TemplateWaits, Subject: set, Found: found, Answer: answer, Next: why})
 	}
-	switch f.Rollout = (network.RolloutProgress{State: state, Answer: answer}); {
+	f.Rollout = (network.RolloutProgress{State: state, Answer: answer})
+	switch {
 	case f.Repair != nil || f.needed:
 		f.Rollout.Answer = cmp.Or(obstacle, remedy.Text("deferred until the other drift is repaired"))
 	case obstacle.Empty():
@@ -57,7 +60,8 @@ func (f *finder) template() {
 	}
 }
 
-// obstacle returns why the pending templates of some nodes are not rolled out now; no advice if they are.
+// obstacle returns why the pending templates of some nodes are not deployed now. The advice is empty if they can
+// be.
 func (f *finder) obstacle(waiting roster.Ordinals) (network.RolloutState, remedy.Advice) {
 	var refusal error
 	for _, o := range waiting {
@@ -80,7 +84,7 @@ func (f *finder) obstacle(waiting roster.Ordinals) (network.RolloutState, remedy
 	return f.delay(waiting)
 }
 
-// delay is obstacle for templates that reconcile may deploy.
+// delay is the part of obstacle for templates that the drift policy allows reconcile to deploy.
 func (f *finder) delay(waiting roster.Ordinals) (network.RolloutState, remedy.Advice) {
 	outdated := func(o int) bool { return rollout.PodPredates(f.n, f.c.Units.Each[o]) != nil }
 	justApplied := func(o int) bool {
@@ -112,7 +116,7 @@ func (f *finder) delay(waiting roster.Ordinals) (network.RolloutState, remedy.Ad
 	return network.RolloutPending, remedy.None
 }
 
-// lacksFutureImage reports whether a node's pending template has another purpose than a declared upgrade.
+// lacksFutureImage reports whether a node's pending template is unrelated to the future upgrades in spec.upgrades.
 func (f *finder) lacksFutureImage(ordinal int) bool {
 	unit := f.c.Units.Each[ordinal]
 	return unit.Image == workload.NodeContainer(unit.Pod).Image || control.Disabled("upgrade-revisions") ||
@@ -124,8 +128,8 @@ func (f *finder) roll(waiting roster.Ordinals) remedy.Command {
 	return remedy.Roll().With(operation.ParamNoRollback, slices.ContainsFunc(waiting, rollout.Of(f.n, f.c.Units).Irreversible))
 }
 
-// failed reports whether a validator did not sign with one of the waiting templates. Tried again
-// and again, that would have it jailed.
+// failed reports whether a validator has failed to sign with one of the waiting templates. Repeated attempts would
+// get it jailed.
 func (f *finder) failed(waiting roster.Ordinals) bool {
 	if control.Disabled("failed-revisions") {
 		return false

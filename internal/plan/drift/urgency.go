@@ -16,27 +16,30 @@ func (f *finder) urgent(r *Repair) bool {
 	if !r.Resume {
 		return f.c == nil || operation.Of(r.Operation).Scales() && len(plan.MissingPods(f.n, f.c.Units, f.wanted)) > 0
 	}
-	if f.meetsHeight(r) {
+	if f.preparesUpgrade(r) {
 		return true
 	}
 	return slices.ContainsFunc(network.InTransition(f.n), func(o int) bool {
 		t := network.Transition(f.n, o)
-		return t.Stalled == "" && transition.Of(t).Finisher == r.Operation && (f.mayEndHalt(o, t) || f.nearsJail(o, t))
+		return t.Stalled == "" && transition.Of(t).Finisher == r.Operation &&
+			(f.mayEndHalt(o, t) || f.nearsJail(o, t))
 	})
 }
 
-// meetsHeight reports whether a repair prepares an upgrade whose height the chain has reached or can reach.
-func (f *finder) meetsHeight(r *Repair) bool {
+// preparesUpgrade reports whether a repair prepares an upgrade whose height the chain has reached or can reach.
+func (f *finder) preparesUpgrade(r *Repair) bool {
 	u := f.o.Upgrades
 	if r.Operation == operation.Roll {
 		return f.c != nil && !f.halted() && !plan.PendingHaltHeight(f.n, f.c, f.wanted).Empty()
 	}
 	started := len(f.n.Status.Upgrades) > 0 && !f.n.Status.Upgrades[0].Applied
 	outOfReach := u.Below || f.halted() && f.c.Height < u.Height
-	return r.Operation == operation.Upgrade && u.Due && !started && !outOfReach
+	return r.Operation == operation.Upgrade &&
+		u.Due && !started && !outOfReach
 }
 
-// mayEndHalt reports whether the chain may be waiting for a transition.
+// mayEndHalt reports whether the chain may be waiting for a node's transition: its unfinished restart, key change
+// or data replacement.
 func (f *finder) mayEndHalt(ordinal int, t *v1alpha1.Transition) bool {
 	if t.Pause || t.Kind == v1alpha1.TransitionRecover {
 		return true

@@ -12,39 +12,44 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides the pod templates for nodes that restart together and without a trial, by rule 5.
+// This file chooses the pod templates for an upgrade or a recovery from a halt. The nodes restart together, so no
+// template can be tested on one node first. The new image is therefore added to the revision that the nodes are
+// known to work with.
 
-// Withheld returns the revision that gets an image in place of a node's pending pod template; empty if the
-// template gets it. A deployment without an image, or a template that has the image, is a request for that template.
+// Withheld returns the revision to which an image is added, if the node's pending pod template is left out. It is
+// empty if the pending template is deployed. That happens if no image is given or the template already has it,
+// because the user has then requested that template.
 func (f *Facts) Withheld(node int, image string) string {
 	unit := f.u.Each[node]
-	// A member above the replicas of a shared StatefulSet has no unit; the members with a pod decide.
-	if image == "" || unit.Template == "" || unit.Image == image || f.Base(node) == unit.Template || control.Disabled("upgrade-failed-template") {
+	// A validator above the replicas of a shared StatefulSet has no template here. The validators with pods decide
+	// for it.
+	if image == "" || unit.Template == "" || unit.Image == image ||
+		f.Base(node) == unit.Template || control.Disabled("upgrade-failed-template") {
 		return ""
 	}
 	return f.Base(node)
 }
 
-// Rejected reports whether a node's pod template cannot be the remedy for a halt, whenever it was written: it
-// has failed, or an upgrade has replaced it.
+// Rejected reports whether a node's pod template is known not to end a halt: it has failed, or is from before an
+// upgrade.
 func (f *Facts) Rejected(node int) bool {
 	template := f.u.Each[node].Template
 	return network.Failed(f.n, template) || Predates(f.n, template, "") != nil
 }
 
-// Deployment is the state of an upgrade or a recovery.
+// Deployment is the state of an upgrade or a recovery. It is unrelated to the Kubernetes kind.
 type Deployment struct {
 	// Image is empty to deploy the templates as they are.
 	Image string
-	// Bases has the revision that gets the image, for each template that no user has requested.
+	// Bases maps each pending template that no user has requested to the revision that gets the image instead.
 	Bases map[string]string
-	// Nodes are all that need the image sooner or later. Of these, Halted restart now, Behind still need
-	// the previous binary, and Following have the new one and follow the chain.
+	// Nodes are all nodes that need the image. Of these, Halted restart now, Behind still need the previous
+	// binary, and Following already run the new binary and follow the chain.
 	Nodes, Halted, Behind, Following roster.Ordinals
-	// Applied is true once the chain has continued. A later image then stays, except on the halted
-	// nodes of a run that a user has Requested.
+	// Applied is true once the chain has continued, and Requested is true if a user has started this run. Once
+	// Applied, a later image is kept, except on the halted nodes of a Requested run.
 	Applied, Requested bool
-	// Late is true if a run without a user finishes an upgrade that was applied before the run began.
+	// Late is true if an automatic run finishes an upgrade that was applied before the run began.
 	Late bool
 	// SpentHeights are the halt heights to remove.
 	SpentHeights []int64
@@ -52,9 +57,9 @@ type Deployment struct {
 
 // Deploy returns the changes that write a deployment's image, and keep the previous revision from running again.
 func (f *Facts) Deploy(d Deployment) (plans []workload.SetPlan) {
-	index := map[*set]int{}
+	index := map[*setDecision]int{}
 	for _, o := range d.Nodes {
-		image, pin, writable := f.demands(d, o)
+		image, pin, writable := f.requiredChanges(d, o)
 		if !writable {
 			continue
 		}
@@ -74,27 +79,33 @@ func (f *Facts) Deploy(d Deployment) (plans []workload.SetPlan) {
 		f.chooseBase(d, p)
 		// Without the image, a lost pod would pass the height with the previous binary.
 		renewed := p.Image != "" || d.Image == "" || unit.Image == d.Image
-		if renewed && (slices.Contains(d.SpentHeights, unit.HaltHeight) || p.Base != "" && len(d.SpentHeights) > 0) {
+		removesHaltHeight := slices.Contains(d.SpentHeights, unit.HaltHeight) || p.Base != "" && len(d.SpentHeights) > 0
+		if renewed && removesHaltHeight {
 			p.HaltHeight = new(int64(0))
 		}
 	}
 	return slices.DeleteFunc(plans, func(p workload.SetPlan) bool { return p == workload.SetPlan{Node: p.Node} })
 }
 
-// demands returns what one node needs from its StatefulSet. writable is false if that is unknown or gone, or if its
-// operator would revert the image.
-func (f *Facts) demands(d Deployment, node int) (image, pin, writable bool) {
+// requiredChanges returns whether a node's StatefulSet needs the image, and whether it must be pinned to its
+// template with the OnDelete strategy. writable is false if the StatefulSet is unknown or deleted, or if a
+// Kubernetes operator would revert the image.
+func (f *Facts) requiredChanges(d Deployment, node int) (image, pin, writable bool) {
 	unit, halted := f.u.Each[node], d.Halted.Has(node)
-	outdated := !d.Applied || d.Requested && halted || Predates(f.n, unit.Template, unit.Image) != nil
+	outdated := !d.Applied || d.Requested && halted ||
+		Predates(f.n, unit.Template, unit.Image) != nil
 	image = d.Image != "" && unit.Image != d.Image && outdated
-	writable = (unit.Image != "" || f.u.Set != nil && halted) && (unit.Controller == "" || !image)
+	writable = (unit.Image != "" || f.u.Set != nil && halted) &&
+		(unit.Controller == "" || !image)
 	if d.Behind.Has(node) && !f.u.Shared(node) { // only a partition keeps creating the previous revision
-		return image && unit.Asked && unit.Current != "" && unit.Override == "", false, writable
+		return image && unit.Asked && unit.Current != "" &&
+			unit.Override == "", false, writable
 	}
 	return image, halted || unit.Asked && NextPredates(f.n, unit) != nil, writable
 }
 
-// chooseBase replaces a template that would otherwise reach pods without a trial and without a request.
+// chooseBase sets p.Base to an earlier revision if the pending template would otherwise reach pods untested and
+// unrequested.
 func (f *Facts) chooseBase(d Deployment, p *workload.SetPlan) {
 	unit, s, pinned := f.u.Each[p.Node], f.setOf(p.Node), p.Strategy == workload.Pin
 	switch {
@@ -103,7 +114,8 @@ func (f *Facts) chooseBase(d Deployment, p *workload.SetPlan) {
 			p.Base = d.Bases[unit.Template]
 		}
 	case slices.ContainsFunc(s.nodes, d.Halted.Has):
-		if d.Late && d.Image != "" && !f.u.Shared(p.Node) && f.FailedBefore(p.Node) {
+		if d.Late && d.Image != "" &&
+			!f.u.Shared(p.Node) && f.FailedBefore(p.Node) {
 			p.Base, p.Image = s.base, d.Image
 		}
 	case pinned && unit.Next != unit.Template && slices.ContainsFunc(s.nodes, d.Following.Has):
@@ -122,7 +134,8 @@ func (f *Facts) HaltHeights() []int64 {
 	return sets.List(all.Delete(0))
 }
 
-// Reverted describes the pending change that a plan with a Base leaves out. image is the plan's.
+// Reverted returns the message for a pending template change that a workload.SetPlan with a Base undoes. image is
+// the image of that plan.
 func Reverted(u *workload.Units, node int, image string) string {
 	again := "afterwards"
 	if image != "" {

@@ -22,8 +22,9 @@ func (f *Facts) FromGit() (nodes roster.Ordinals) {
 	return nodes
 }
 
-// Marks returns the annotations that a node's StatefulSet needs. Its hold ends once no transition is in
-// progress there: the remedy for a stalled transition may be a commit.
+// Marks returns the annotations that a node's StatefulSet needs. The Hold, which keeps the GitOps tool from
+// changing it, ends once none of its nodes has a restart or key change in progress. A stalled change does not
+// count, because its fix may be a Git commit.
 func (f *Facts) Marks(node int) workload.Marks {
 	unit := f.u.Each[node]
 	m := workload.Marks{Reported: unit.GitOps.Reported}
@@ -44,11 +45,13 @@ func (f *Facts) inProgress(node int) bool {
 	return t != nil && t.Stalled == ""
 }
 
-// Restage returns the change that stages the tool's pod template again after a rollback, if no pod can get it.
-// Otherwise the network would have no drift, and the failed commit would pass for deployed until the tool's next apply.
+// Restage returns the change that writes the GitOps tool's pod template back after a rollback, if a partition
+// keeps it from all pods. Otherwise the network would show no drift, and the failed commit would seem deployed
+// until the tool's next apply.
 func (f *Facts) Restage(node int) []workload.SetPlan {
 	unit := f.u.Each[node]
-	partitioned := unit.Asked && unit.Paused && unit.Override == "" && unit.Current == unit.Template
+	partitioned := unit.Asked && unit.Paused &&
+		unit.Override == "" && unit.Current == unit.Template
 	if revision := unit.GitOps.SetAside(); revision != "" && partitioned {
 		return []workload.SetPlan{{Node: node, Base: revision}}
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file decides about the restart of one node, by rules 1 to 3.
+// This file chooses the revision for the restart of one node, and the revision to roll back to if the node then
+// fails. It implements rules 1 to 3 of the package comment.
 
 // Request is what an operation asks of a restart. The zero value keeps the pod's revision.
 type Request struct {
@@ -27,7 +28,7 @@ type Target struct {
 	NoRollback bool
 }
 
-// Target decides a restart.
+// Target returns the revision that a restart deploys, and the revision for a rollback.
 func (f *Facts) Target(node int, r Request) Target {
 	unit := f.u.Each[node]
 	switch {
@@ -41,14 +42,17 @@ func (f *Facts) Target(node int, r Request) Target {
 	return Target{unit.Template, f.fallback(node), false}
 }
 
-// Irreversible reports whether an earlier request has given up the rollback of a node's pending pod template.
+// Irreversible reports whether a node's pending pod template was requested without a rollback, as for a change
+// that migrates data.
 func (f *Facts) Irreversible(node int) bool {
 	unit := f.u.Each[node]
 	if !unit.Old || control.Disabled("irreversible-change") {
 		return false
 	}
-	// Without the record, the nodes that have migrated show it.
-	return network.Irreversible(f.n, unit.Template) || slices.Contains(f.n.Status.SupersededRevisions, unit.Revision) && f.u.Shared(node) && f.Base(node) == unit.Template
+	// If the record is missing, infer it: other nodes already run the template, and this node's revision is
+	// superseded.
+	return network.Irreversible(f.n, unit.Template) ||
+		slices.Contains(f.n.Status.SupersededRevisions, unit.Revision) && f.u.Shared(node) && f.Base(node) == unit.Template
 }
 
 // fallback returns the revision to which a node returns if its pod template fails. A rollback may give that
@@ -85,28 +89,33 @@ func (f *Facts) Crosses(node int, revision string) *v1alpha1.UpgradeStatus {
 	return upgrade
 }
 
-// FailedBefore reports whether one of the nodes lacks a pod template that has failed.
+// FailedBefore reports whether any of the nodes has a pending pod template that is recorded as failed.
 func (f *Facts) FailedBefore(nodes ...int) bool {
 	return slices.ContainsFunc(nodes, func(o int) bool { return f.u.Each[o].Old && network.Failed(f.n, f.u.Each[o].Template) })
 }
 
-// Change returns the revisions that fail together with a node's: the pending templates of the other
-// StatefulSets usually have the same edit. Another template in its own StatefulSet is a different edit,
-// and a follower's failure holds up no validator.
+// Change returns the revisions to record as failed if a node fails with a revision. They include the pending
+// templates of the other StatefulSets, which usually have the same edit. Another template in the node's own
+// StatefulSet is a different edit. The failure of a follower (a node without a stake) never marks a validator's
+// template.
 func (f *Facts) Change(node int, revision string) []string {
 	revisions := []string{revision}
 	for _, o := range f.u.AskedNodes() {
 		unproven := f.u.Each[o].Old || f.unprovenWith(o, revision)
-		if o != node && unproven && (roster.IsFollower(o) || !roster.IsFollower(node)) && (f.u.Set == nil || !f.u.SameSet(o, node)) {
+		failsWithNode := roster.IsFollower(o) || !roster.IsFollower(node)
+		otherSet := f.u.Set == nil || !f.u.SameSet(o, node)
+		if o != node && unproven &&
+			failsWithNode && otherSet {
 			revisions = append(revisions, f.u.Each[o].Template)
 		}
 	}
 	return revisions
 }
 
-// unprovenWith reports whether a node has got its pod template in the same change as a revision, and has not proven that change.
-// A jailed validator restarts first, but cannot sign.
+// unprovenWith reports whether a node got its pod template in the same change as a revision, and that change is
+// not verified yet. This happens to a jailed validator, which restarts first but cannot sign.
 func (f *Facts) unprovenWith(node int, revision string) bool {
 	r, template := network.RolloutOf(f.n, revision), f.u.Each[node].Template
-	return r != nil && r.State == v1alpha1.RolloutAccepted && template != revision && slices.Contains(r.Revisions, template)
+	return r != nil && r.State == v1alpha1.RolloutAccepted &&
+		template != revision && slices.Contains(r.Revisions, template)
 }

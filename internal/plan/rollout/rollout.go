@@ -1,13 +1,15 @@
-// Package rollout decides which revision each node must run, now and if its pod is lost. It performs no
-// I/O, so runs, dry runs and reconcile reach the same decision. workload.Apply writes the result.
+// Package rollout decides which revision of its pod template each node must run, now and if its pod is lost. It
+// performs no I/O, so runs, dry runs and reconcile reach the same decision. workload.Apply writes the result.
 //
-// The rules, which docs/development/spec/restarts.md explains:
+// A node's proven revision is the one with which it last worked. docs/development/spec/restarts.md explains the
+// rules:
 //
-//  1. A node keeps its proven revision until a request gives it the pod template.
-//  2. Any other revision is on trial, and the node falls back to its proven revision.
-//  3. No fallback crosses an upgrade or an irreversible change. A failed change needs a new request.
-//  4. Where one StatefulSet must choose for several nodes, migrated data wins, and then voting power.
-//  5. An upgrade or a recovery adds its image to that choice, once the node has halted.
+//  1. A node keeps its proven revision until the new pod template is requested for it.
+//  2. Any other revision is on trial: if the node fails with it, the node returns to its proven revision.
+//  3. No rollback crosses an upgrade or an irreversible change. A failed change needs a new request.
+//  4. A StatefulSet gives every lost pod the same revision. If a node has migrated its data, that node's
+//     revision is chosen. Otherwise the revision with the most voting power is chosen.
+//  5. An upgrade or a recovery adds its image to the chosen revision, once the node has halted.
 package rollout
 
 import (
@@ -26,23 +28,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Facts are the records and the workloads of a network at one moment. They are not safe for concurrent use.
+// Facts holds a network's status and workloads at one moment. It is not safe for concurrent use.
 type Facts struct {
 	n    *v1alpha1.ValidatorNetwork
 	u    *workload.Units
-	sets map[int]*set // by node
+	sets map[int]*setDecision // by node
 }
 
 // Of returns the facts for a decision.
 func Of(n *v1alpha1.ValidatorNetwork, u *workload.Units) *Facts {
-	return &Facts{n: n, u: u, sets: map[int]*set{}}
+	return &Facts{n: n, u: u, sets: map[int]*setDecision{}}
 }
 
 // Proven returns the revision with which a node last worked; empty if it has neither a pod nor a record.
 //
-// It is the only function that infers a missing record, and it distrusts an outdated one: another tool
-// may have replaced the pod since the last reconciliation. So the pod's own revision counts, unless a
-// transition or a rollout shows that it is on trial.
+// The record in the status may be missing or outdated, because another tool may have replaced the pod since the
+// last reconciliation. So the pod's own revision is used, unless the node's transition (its unfinished change) or
+// status.rollouts shows that the revision is on trial. No other function infers a missing record.
 func (f *Facts) Proven(node int) string {
 	unit, t := f.u.Each[node], network.Transition(f.n, node)
 	switch {
@@ -81,17 +83,19 @@ func (f *Facts) migrated(node int) bool {
 	return network.Irreversible(f.n, revision) || network.Migrates(t) && t.ToRevision == revision
 }
 
-// Needs returns the revision that a node keeps if its trial ends now: the proven one, or an irreversible one
-// that has started. One that fails is not imposed on the other nodes of a StatefulSet.
+// Needs returns the revision that a node keeps if its trial ends now. That is the proven revision, unless an
+// irreversible one has started. An irreversible revision that fails is not imposed on the other nodes of a shared
+// StatefulSet.
 func (f *Facts) Needs(node int) string {
-	if f.migrated(node) && (!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
+	if f.migrated(node) &&
+		(!f.u.Shared(node) || f.starts(node) && !control.Disabled("migration-before-a-halt")) {
 		return f.u.Each[node].Revision
 	}
 	return f.Proven(node)
 }
 
-// starts reports whether a node runs, or has exited for a cause outside its revision: for an upgrade, or like the
-// nodes with another revision.
+// starts reports whether a node's revision can start. That is true if the node runs, has exited for an upgrade, or
+// exits in the same way as nodes with another revision.
 func (f *Facts) starts(node int) bool {
 	unit := f.u.Each[node]
 	exit := workload.LastExit(unit.Pod)
@@ -109,13 +113,16 @@ func (f *Facts) starts(node int) bool {
 	return nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached).Kind != nodelog.None
 }
 
-// sameCause reports whether two exits look alike. Exit code 1 without a message fits any invalid setting, too.
+// sameCause reports whether two containers seem to have exited for the same cause. Exit code 1 without a message
+// never matches, because any invalid setting produces it.
 func sameCause(a, b *corev1.ContainerStateTerminated) bool {
-	return b != nil && a.ExitCode == b.ExitCode && (a.Message != "" || a.ExitCode != 1) && nodelog.CrashCause(a.Message) == nodelog.CrashCause(b.Message)
+	return b != nil && a.ExitCode == b.ExitCode &&
+		(a.Message != "" || a.ExitCode != 1) &&
+		nodelog.CrashCause(a.Message) == nodelog.CrashCause(b.Message)
 }
 
-// set is the decision for one StatefulSet.
-type set struct {
+// setDecision is the decision for one StatefulSet.
+type setDecision struct {
 	nodes      roster.Ordinals
 	base       string
 	superseded []string // the revisions that may not open the data of one of its nodes
@@ -124,17 +131,19 @@ type set struct {
 // Base returns the revision that suits all nodes of a node's StatefulSet best; empty if none has a revision.
 func (f *Facts) Base(node int) string { return f.setOf(node).base }
 
-// superseded reports whether a revision would lock another node of the StatefulSet out of its data.
+// superseded reports whether a revision may be unable to open the migrated data of another node in the
+// StatefulSet.
 func (f *Facts) superseded(node int, revision string) bool {
 	s := f.setOf(node)
-	return f.u.Shared(node) && revision != s.base && slices.Contains(s.superseded, revision) && !control.Disabled("irreversible-change")
+	return f.u.Shared(node) && revision != s.base &&
+		slices.Contains(s.superseded, revision) && !control.Disabled("irreversible-change")
 }
 
-func (f *Facts) setOf(node int) *set {
+func (f *Facts) setOf(node int) *setDecision {
 	if s := f.sets[node]; s != nil {
 		return s
 	}
-	s := &set{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.n.Status.SupersededRevisions)}
+	s := &setDecision{nodes: roster.Ordinals{node}, superseded: slices.Clip(f.n.Status.SupersededRevisions)}
 	if f.u.Shared(node) {
 		s.nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(f.u.Each)), func(o int) bool { return !f.u.SameSet(o, node) })
 	}
@@ -152,7 +161,7 @@ type candidate struct {
 }
 
 // choose sets the base of a StatefulSet by rule 4.
-func (f *Facts) choose(s *set) {
+func (f *Facts) choose(s *setDecision) {
 	candidates := map[string]candidate{}
 	for _, o := range s.nodes {
 		unit, revision, e := f.u.Each[o], f.Needs(o), network.Entry(f.n, o)
@@ -163,18 +172,29 @@ func (f *Facts) choose(s *set) {
 		if proven != revision {
 			s.superseded = append(s.superseded, proven)
 		}
-		if c.nodes++; e != nil {
+		c.nodes++
+		if e != nil {
 			c.power += e.Power
 		}
 		// A change can fail for another cause than its revision.
-		c.works = c.works || !network.Failed(f.n, revision) || proven != revision || f.recorded(o) == revision || e != nil && e.Signing
+		hasWorked := proven != revision ||
+			f.recorded(o) == revision || e != nil && e.Signing
+		c.works = c.works || !network.Failed(f.n, revision) || hasWorked
 		c.upgraded, c.pending = Predates(f.n, revision, "") == nil && PodPredates(f.n, unit) == nil, revision == unit.Template
 		candidates[revision] = c
 	}
 	var best []int64
 	for _, revision := range slices.Sorted(maps.Keys(candidates)) {
 		c, opensData := candidates[revision], !slices.Contains(s.superseded, revision) || control.Disabled("migration-of-a-failed-roll")
-		rank := []int64{score(c.upgraded), score(c.works), score(opensData), score(!network.Failed(f.n, revision)), c.power, c.nodes, score(!c.pending)}
+		rank := []int64{
+			score(c.upgraded),
+			score(c.works),
+			score(opensData),
+			score(!network.Failed(f.n, revision)),
+			c.power,
+			c.nodes,
+			score(!c.pending),
+		}
 		if slices.Compare(rank, best) > 0 {
 			s.base, best = revision, rank
 		}

@@ -11,11 +11,13 @@ import (
 
 // This file decides which revision a lost pod gets.
 
-// Pauses returns the changes after which no edit of a template restarts a node of the roster, or a desired
-// one. They also end each OnDelete of Rollcall that has served its purpose.
+// Pauses returns the changes that pause the StatefulSets' rollouts, so that editing a pod template restarts no
+// managed or desired node. They also remove any OnDelete strategy that Rollcall has set and no longer needs.
 func (f *Facts) Pauses(desired roster.Ordinals) (plans []workload.SetPlan) {
 	for _, o := range f.u.AskedNodes() {
-		if unit := f.u.Each[o]; !unit.Paused && (desired.Has(o) || roster.IsFollower(o) || network.Entry(f.n, o) != nil) || unit.OverrideEnded() {
+		unit := f.u.Each[o]
+		managed := desired.Has(o) || roster.IsFollower(o) || network.Entry(f.n, o) != nil
+		if !unit.Paused && managed || unit.OverrideEnded() {
 			plans = append(plans, workload.SetPlan{Node: o, Strategy: workload.Pause})
 		}
 	}
@@ -25,13 +27,15 @@ func (f *Facts) Pauses(desired roster.Ordinals) (plans []workload.SetPlan) {
 // Exposed reports whether a node's pod would return with an earlier revision if it were lost.
 func (f *Facts) Exposed(node int) bool {
 	unit := f.u.Each[node]
-	return unit.Paused && unit.Pod != nil && unit.Next != unit.Revision && unit.Next != unit.Template
+	return unit.Paused && unit.Pod != nil &&
+		unit.Next != unit.Revision && unit.Next != unit.Template
 }
 
-// Pins returns the changes that give lost pods the template, where every node has it or migrated data needs it.
-// Kubernetes does that by itself only once all pods are updated and ready.
+// Pins returns the changes that set OnDelete, so that a lost pod is recreated from the current template. That is
+// needed if every node runs the template, or if migrated data requires it. Kubernetes does so by itself only once
+// all pods are updated and ready.
 func (f *Facts) Pins() (plans []workload.SetPlan) {
-	seen := map[*set]bool{}
+	seen := map[*setDecision]bool{}
 	for _, o := range f.u.AskedNodes() {
 		if !f.Exposed(o) || seen[f.setOf(o)] {
 			continue
@@ -48,10 +52,13 @@ func (f *Facts) Pins() (plans []workload.SetPlan) {
 	return plans
 }
 
-// Return returns the change after which a node's StatefulSet creates pods of an earlier revision; none if it
-// does. Kubernetes forgets that revision once every pod is ready with the next, and OnDelete uses only the template.
+// Return returns the change that makes a node's StatefulSet create pods from an earlier revision; none if it
+// already does. The template must be rewritten: currentRevision advances once all pods are ready, and OnDelete
+// uses only the template.
 func (f *Facts) Return(node int, revision string) []workload.SetPlan {
-	if unit := f.u.Each[node]; unit.Next == revision || unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
+	unit := f.u.Each[node]
+	if unit.Next == revision ||
+		unit.Current == revision && unit.Override == "" || control.Disabled("restore-template") {
 		return nil
 	}
 	return []workload.SetPlan{{Node: node, Base: revision, Strategy: workload.Pin}}
