@@ -8,23 +8,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Advice is Line with the commands as data.
+// Advice flattens an error into one line, like Line, and keeps the commands in its hints as structured data.
 func Advice(err error) remedy.Advice {
 	message := fault.Message(err)
 	return remedy.Attach(termination.OneLine(message.String()), message.Commands())
 }
 
-// CompleteHints makes the commands in the hints of err work as they are printed. They need this run's
-// consent again, and no user has typed the command of a repair, or of the operation behind tx submit.
+// CompleteHints rewrites the commands in the hints of err so that a user can run them as printed. It adds this run's
+// consent flags, such as --allow-pause. It also replaces "run the command again" with the actual command, because no
+// user has typed the command of a repair, or of the operation behind tx submit.
 func (s *Session) CompleteHints(err error) error {
 	if err == nil {
 		return nil
 	}
 	own := s.command()
-	return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice { return hint.Map(s.spellOut).Continuing(own) })
+	return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice { return hint.Map(s.expandCommand).Continuing(own) })
 }
 
-func (s *Session) spellOut(c remedy.Command) remedy.Advice {
+// expandCommand turns a generic command of a hint into the concrete command for this run.
+func (s *Session) expandCommand(c remedy.Command) remedy.Advice {
 	switch op := operation.Of(s.Common.Operation); {
 	case c.Type == remedy.TypeSetting && s.Common.RunKind == remedy.ViaWorkflow:
 		return remedy.Text(remedy.Caller{Via: remedy.ViaWorkflow}.Render(c.Advice()))
@@ -38,7 +40,7 @@ func (s *Session) spellOut(c remedy.Command) remedy.Advice {
 	return c.Advice()
 }
 
-// consent are the run's parameters that advice repeats, but that only some steps declare.
+// consent holds the flags by which a user accepts a risk. Hints repeat them, but only some steps declare them.
 type consent struct {
 	NoRollback         bool `split_words:"true"`
 	AbandonDelegations bool `split_words:"true"`
@@ -54,7 +56,8 @@ func (s *Session) command() remedy.Command {
 	c := remedy.On(string(s.Common.Operation), s.Common.Names...).With(operation.ParamValidators, s.Common.Wanted).
 		With(operation.ParamAllowPause, s.MayPause()).With(operation.ParamNoRollback, given.NoRollback).
 		With(operation.ParamAbandonDelegations, given.AbandonDelegations).With(operation.ParamKeepOld, given.KeepOld)
-	// A run that continues a roll has that roll's request only in the plan. A new request inherits the plan, but not its consent.
+	// When a run resumes a rolling restart, the original flags are only in the recorded plan. A new request inherits
+	// that plan, but not its consent.
 	if s.Common.Resume && s.Held != nil && s.Network != nil {
 		c = c.With(operation.ParamNoRollback, plan.WithoutRollback(s.Network.Status.LastOperation))
 	}

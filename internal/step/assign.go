@@ -21,7 +21,7 @@ func Assign(config any, parameters operation.Values) error {
 		variables[operation.Variable(name)] = value
 	}
 	var errs []error
-	fields(reflect.ValueOf(config).Elem(), func(f reflect.StructField, v reflect.Value) {
+	visitFields(reflect.ValueOf(config).Elem(), func(f reflect.StructField, v reflect.Value) {
 		if text := cmp.Or(variables[envKey(f)], f.Tag.Get("default")); text != "" {
 			if err := assign(v, text); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", envKey(f), err))
@@ -35,12 +35,12 @@ func Assign(config any, parameters operation.Values) error {
 }
 
 func assign(v reflect.Value, text string) error {
-	err := check(v, text)
+	err := validateText(v, text)
 	if err != nil {
 		return err
 	}
 	switch field := v.Addr().Interface().(type) {
-	case encoding.TextUnmarshaler: // check has set it
+	case encoding.TextUnmarshaler: // validateText has already set it
 	case *string:
 		*field = text
 	case *bool:

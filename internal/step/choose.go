@@ -10,29 +10,31 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Choose determines the validators that the run's network is to have, and sets Order and Wanted.
+// Choose determines the validators that the network should have after this run, and sets Order and Wanted.
 func (s *Session) Choose(ctx context.Context, f network.Facts) error {
-	now, err := s.Workload.Order(ctx)
+	current, err := s.Workload.Order(ctx)
 	if err != nil {
 		return err
 	}
 	validators := s.Common.Names
-	if operation.Of(s.Common.Operation).Restarts { // it may also name further nodes
-		validators = slices.DeleteFunc(slices.Clone(validators), func(name string) bool { return now.RefuseFurther(name) != nil })
+	if operation.Of(s.Common.Operation).Restarts { // the names may include nodes that are not validators, such as sentries
+		validators = slices.DeleteFunc(slices.Clone(validators), func(name string) bool { return current.RefuseFurther(name) != nil })
 	}
-	leaving, err := now.Retiring(validators)
+	afterRetiring, err := current.Retiring(validators)
 	if err != nil {
 		return err
 	}
-	if s.Order = now; s.Common.retires() {
-		s.Order = leaving
+	s.Order = current
+	if s.Common.retires() {
+		s.Order = afterRetiring
 	}
-	count := s.count(f, now)
+	count := s.count(f, current)
 	if err := network.CheckCount(s.Network, count); err != nil {
 		return err
 	}
-	// A count without enough candidates must not keep the running nodes from their repair or their upgrade.
-	if s.Wanted, err = s.Order.First(count); err == nil || operation.Of(s.Common.Operation).Restarts && len(s.Wanted) > 0 {
+	// Too few candidates for the desired count must not block the repair or the upgrade of the running nodes.
+	s.Wanted, err = s.Order.First(count)
+	if err == nil || operation.Of(s.Common.Operation).Restarts && len(s.Wanted) > 0 {
 		err = s.refuseRestarts()
 	}
 	if err != nil || !s.Common.Arrives() {
@@ -41,7 +43,7 @@ func (s *Session) Choose(ctx context.Context, f network.Facts) error {
 	return s.arrive(count)
 }
 
-// WantedNodes returns the desired validators with their further nodes.
+// WantedNodes returns the desired validators, with any additional nodes that sign for them.
 func (s *Session) WantedNodes() roster.Ordinals { return s.Order.NodesOf(s.Wanted) }
 
 // Arrives reports whether the run is the destination of a move between networks.
@@ -52,7 +54,7 @@ func (c Common) Arrives() bool {
 // retires reports whether the run retires the validators that it names.
 func (c Common) retires() bool { return operation.Of(c.Operation).Retires }
 
-// arrive adds the validator whose key comes from another network.
+// arrive adds to Wanted the validator whose key moves in from another network. It must be the next candidate.
 func (s *Session) arrive(count int) (err error) {
 	for _, name := range s.Common.Names {
 		o, _ := s.Order.Ordinal(name)
@@ -67,7 +69,9 @@ func (s *Session) arrive(count int) (err error) {
 			return err
 		}
 		if !s.Wanted.Has(o) {
-			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is", name, fault.Names(s.Order.Names(s.Wanted.Without(before)))).Hint("name the next candidate instead")
+			return fault.New(fault.Config, "%s is not the next candidate in this network: %s is",
+				name, fault.Names(s.Order.Names(s.Wanted.Without(before)))).
+				Hint("name the next candidate instead")
 		}
 	}
 	return nil

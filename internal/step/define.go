@@ -12,10 +12,10 @@ type Step interface {
 	Summary() string
 	// Help writes the table of the step's variables.
 	Help(w io.Writer) error
-	// Run reads the configuration from the environment and does the step's work.
+	// Run reads the configuration from the environment and runs the step.
 	Run(ctx context.Context, log *slog.Logger) (Result, error)
-	// In does the step's work as a part of a run that has begun in this process: with that
-	// run's parameters, whatever the environment says.
+	// In runs the step as part of a run that has started in this process. The run's common parameters override the
+	// environment.
 	In(ctx context.Context, run *Session) (Result, error)
 }
 
@@ -25,69 +25,67 @@ type Definition[C any] struct {
 	shared        func(*C) *Common
 	work          func(context.Context, *Session, C) (Result, error)
 	needs         needs
-	given         *C // instead of what the environment says
+	given         *C // set by With; replaces the environment
 }
 
-// New defines a step. Without an option its network is found, and not read: what is
-// written there may be what is wrong.
+// New defines a step. By default the step's session locates the ValidatorNetwork but does not load its spec, because an
+// invalid spec may be the problem that the step has to handle.
 func New[C any, P interface {
 	*C
 	shared() *Common
 }](name, summary string, work func(context.Context, *Session, C) (Result, error), options ...Option) Definition[C] {
 	d := Definition[C]{name: name, summary: summary, work: work, shared: func(c *C) *Common { return P(c).shared() }}
-	d.needs.depth = found
+	d.needs.level = levelNetworkFound
 	for _, o := range options {
 		o(&d.needs)
 	}
 	return d
 }
 
-// depth is how far a session is opened before a step's work begins.
-type depth int
+// sessionLevel is how much of a Session is initialized before a step starts. Each level includes the previous ones.
+type sessionLevel int
 
 const (
-	connected depth = iota // to the cluster
-	found                  // the network
-	looking                // the network is read; its chain and pods can be looked at
-	locked                 // and nobody else changes them
+	levelCluster      sessionLevel = iota // the Kubernetes clients exist
+	levelNetworkFound                     // the ValidatorNetwork is located
+	levelNetworkRead                      // its spec is loaded, so the chain and the pods can be queried
+	levelLocked                           // the run holds the network's lock
 )
 
-// needs is what a step needs of its session.
+// needs describes what a step requires of its session.
 type needs struct {
-	depth   depth
-	idle    string // what a dry run says instead of working
-	dryLook bool   // a dry run looks instead
-	byHand  bool   // without a run, too
+	level         sessionLevel
+	dryRunMessage string // if set, a dry run returns this message and skips the step
+	readsInDryRun bool   // a dry run executes the step without the lock
+	standalone    bool   // the step also works outside a run, without the lock
 
 	cleanup  bool // see Cleanup
 	noDryRun bool // see WithoutDryRun
 }
 
-// Option of a definition.
+// Option configures a Definition.
 type Option func(*needs)
 
 // OnCluster is for a step that finds its network itself, or must work before there is one.
-func OnCluster(n *needs) { n.depth = connected }
+func OnCluster(n *needs) { n.level = levelCluster }
 
 // Looking is for a step that reads the network before it holds the lock.
-func Looking(n *needs) { n.depth = looking }
+func Looking(n *needs) { n.level = levelNetworkRead }
 
-// UnderLock is for a step that works under the run's lock only. In a dry run it does
-// nothing; idle says so, such as "nothing is staked".
+// UnderLock is for a step that requires the run's lock. A dry run skips the step and reports idle, a message such as
+// "nothing is staked".
 func UnderLock(idle string) Option {
-	return func(n *needs) { n.depth, n.idle = locked, idle }
+	return func(n *needs) { n.level, n.dryRunMessage = levelLocked, idle }
 }
 
-// IdleInDryRun is for a step that needs no more than the network's name, and does nothing in
-// a dry run.
-func IdleInDryRun(idle string) Option { return func(n *needs) { n.idle = idle } }
+// IdleInDryRun is for a step that needs only the network's name. A dry run skips the step and reports the message idle.
+func IdleInDryRun(idle string) Option { return func(n *needs) { n.dryRunMessage = idle } }
 
-// UnderLockOrDry is for a step that works under the run's lock, and that only looks in a
-// dry run.
-func UnderLockOrDry(n *needs) { n.depth, n.dryLook = locked, true }
+// UnderLockOrDry is for a step that requires the run's lock, except in a dry run, where it only reads.
+func UnderLockOrDry(n *needs) { n.level, n.readsInDryRun = levelLocked, true }
 
-// ByHand is for a step that changes nothing, and works without a run, too.
-func ByHand(n *needs) { n.byHand = true }
+// ByHand is for a step that changes nothing, so a user can also start it outside a run.
+func ByHand(n *needs) { n.standalone = true }
 
 // Cleanup is for a step that must work after a failure. It ignores unknown parameters and variables,
 // which may have caused that failure.
@@ -96,11 +94,12 @@ func Cleanup(n *needs) { n.cleanup = true }
 // WithoutDryRun is for a step that has no dry run, and therefore refuses the request for one.
 func WithoutDryRun(n *needs) { n.noDryRun = true }
 
-func (n needs) reach(c Common) depth {
-	if n.depth == locked && (n.dryLook && c.DryRun || n.byHand && c.RunUID == "") {
-		return looking
+func (n needs) levelFor(c Common) sessionLevel {
+	readOnly := (n.readsInDryRun && c.DryRun) || (n.standalone && c.RunUID == "")
+	if n.level == levelLocked && readOnly {
+		return levelNetworkRead
 	}
-	return n.depth
+	return n.level
 }
 
 // Name implements Step.
@@ -109,8 +108,7 @@ func (d Definition[C]) Name() string { return d.name }
 // Summary implements Step.
 func (d Definition[C]) Summary() string { return d.summary }
 
-// With returns the step with a configuration of the caller's, for In: what the environment
-// says doesn't count then.
+// With returns a copy of the step whose method In uses the given configuration instead of the environment.
 func (d Definition[C]) With(c C) Definition[C] {
 	d.given = &c
 	return d
@@ -148,34 +146,34 @@ func (d Definition[C]) In(ctx context.Context, run *Session) (Result, error) {
 	return d.do(ctx, s, c)
 }
 
-// as is a step that works as a part of another operation than its run's.
-type as struct {
+// asOperation wraps a step so that it follows the rules of an operation other than the run's.
+type asOperation struct {
 	Step
 	operation Operation
 }
 
 // As returns a step that follows the rules of an operation within a run of another operation.
-func As(op Operation, s Step) Step { return as{s, op} }
+func As(op Operation, s Step) Step { return asOperation{s, op} }
 
 // In implements Step.
-func (a as) In(ctx context.Context, run *Session) (Result, error) {
+func (a asOperation) In(ctx context.Context, run *Session) (Result, error) {
 	part := *run
 	part.part = a.operation
 	return a.Step.In(ctx, &part)
 }
 
 func (d Definition[C]) do(ctx context.Context, s *Session, c C) (Result, error) {
-	res, err := s.within(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, s, c) })
+	res, err := s.openAndRun(ctx, d.needs, func(ctx context.Context) (Result, error) { return d.work(ctx, s, c) })
 	err = s.CompleteHints(err)
 	switch {
 	case err == nil:
-	case d.needs.depth == looking:
-		s.noteFailureBeforeLock(ctx, err)
+	case d.needs.level == levelNetworkRead:
+		s.recordFailureBeforeLock(ctx, err)
 	default:
-		s.noteFailure(ctx, err)
+		s.recordFailure(ctx, err)
 	}
 	return res, err
 }
 
-// shared is how a definition finds the parameters that every step has in a configuration.
+// shared gives a Definition access to the Common that a step's configuration embeds.
 func (c *Common) shared() *Common { return c }

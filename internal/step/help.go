@@ -30,7 +30,7 @@ func (d Definition[C]) Help(w io.Writer) error {
 func WriteVariables(w io.Writer, spec any) error {
 	t := tabwriter.NewWriter(w, 2, 4, 2, ' ', 0)
 	fmt.Fprintln(t, "VARIABLE\tTYPE\tDEFAULT\tMEANING")
-	fields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, _ reflect.Value) {
+	visitFields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, _ reflect.Value) {
 		def := f.Tag.Get("default")
 		if def == "" {
 			def = "-"

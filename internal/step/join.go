@@ -11,8 +11,8 @@ import (
 // if it is known. Without clients, the session keeps to its own cluster.
 type Reach func(context.Context, *v1alpha1.ValidatorNetwork) (own string, members map[string]*kube.Clients)
 
-// Join connects a session of the plugin to the member clusters of a network, and reports whether the
-// store now reads more clusters than before. A pod has its members from the start.
+// Join connects a session of the kubectl plugin to the member clusters of a network, and reports whether it has added
+// clusters. A session in a pod is connected to them from the start.
 func (s *Session) Join(ctx context.Context, n *v1alpha1.ValidatorNetwork) bool {
 	if s.Reach == nil || s.joined != nil || n.Spec.Clusters == nil {
 		return false
@@ -32,8 +32,8 @@ func (s *Session) join(own string, members map[string]*kube.Clients) {
 	}
 }
 
-// Discover reads the network, and joins the members that this cluster's copy lists. If their majority
-// cannot be read, it returns that copy together with the error.
+// Discover reads the local copy of the network, connects to the member clusters that it lists, and reads the network
+// from their majority. If that fails, it returns the local copy together with the error.
 func (s *Session) Discover(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	own, err := s.Store.Get(ctx)
 	if err != nil || !s.Join(ctx, own) {

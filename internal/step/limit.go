@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Limit bounds a wait for something that takes blocks: it is over when the chain has
-// made so many of them, and not before Floor. A wait for a chain that makes none is
-// over at Floor. Without Blocks it is a plain duration.
+// Limit is the timeout of a wait that depends on blocks. It expires once the chain has produced Blocks blocks and at
+// least Floor has elapsed. If the chain has stopped, or Blocks is 0, it expires after Floor.
 type Limit struct {
 	Blocks int64
 	Floor  time.Duration
@@ -18,7 +17,7 @@ type Limit struct {
 
 var limitForm = regexp.MustCompile(`^([1-9][0-9]{0,5}) blocks, at least (\S+)$`)
 
-// UnmarshalText takes a duration such as 5m, or "20 blocks, at least 2m".
+// UnmarshalText parses a duration such as 5m, or "20 blocks, at least 2m".
 func (l *Limit) UnmarshalText(b []byte) (err error) {
 	text := string(b)
 	var blocks int64
@@ -36,7 +35,7 @@ func (l *Limit) UnmarshalText(b []byte) (err error) {
 	return nil
 }
 
-// String is what UnmarshalText takes.
+// String returns the form that UnmarshalText parses.
 func (l Limit) String() string {
 	if l.Blocks == 0 {
 		return l.Floor.String()
@@ -44,7 +43,7 @@ func (l Limit) String() string {
 	return fmt.Sprintf("%d blocks, at least %s", l.Blocks, l.Floor)
 }
 
-// At is the limit as a duration, for a chain whose blocks take so long each.
+// At converts the limit to a duration for a given block interval.
 func (l Limit) At(interval time.Duration) time.Duration {
 	return max(l.Floor, time.Duration(l.Blocks)*interval)
 }

@@ -16,14 +16,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// Load fills spec, a pointer to a configuration struct, from the environment.
-// Every problem is listed in the one error that it returns; a value is shown
-// only where its type's own parser shows it.
+// Load fills spec, a pointer to a configuration struct, from the environment. The error lists every problem. It quotes
+// a value only if the parser of the field's type does.
 func Load(spec any) error {
 	var errs []error
 	// envconfig.CheckDisallowed would refuse the variables of other steps in the same pod.
-	fields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, v reflect.Value) {
-		if err := fill(f, v); err != nil {
+	visitFields(reflect.ValueOf(spec).Elem(), func(f reflect.StructField, v reflect.Value) {
+		if err := loadField(f, v); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", envKey(f), err))
 		}
 	})
@@ -33,32 +32,33 @@ func Load(spec any) error {
 	return nil
 }
 
-// fill has envconfig read one field: of several it would tell only the first problem.
-func fill(f reflect.StructField, v reflect.Value) error {
+// loadField reads one field with envconfig. Given the whole struct, envconfig would report only the first problem.
+func loadField(f reflect.StructField, v reflect.Value) error {
 	prefix := Prefix
 	switch text, set := os.LookupEnv(envKey(f)); {
 	// An empty variable counts as unset, except for the number of validators: there an
 	// empty workflow parameter is a mistake.
 	case text != "" || set && f.Type == reflect.TypeFor[Validators]():
-		if err := check(v, text); err != nil {
+		if err := validateText(v, text); err != nil {
 			return err
 		}
 	case f.Tag.Get("required") == "true":
 		return fmt.Errorf("is required: %s", f.Tag.Get("desc"))
 	default:
-		prefix = "=" // no variable's name has it, so envconfig takes the default and parses nothing empty
+		prefix = "=" // matches no variable, so envconfig uses the default and does not parse an empty value
 	}
-	alone := reflect.New(reflect.StructOf([]reflect.StructField{{Name: f.Name, Type: f.Type, Tag: f.Tag}}))
-	err := envconfig.Process(prefix, alone.Interface())
-	v.Set(alone.Elem().Field(0))
+	singleField := reflect.New(reflect.StructOf([]reflect.StructField{{Name: f.Name, Type: f.Type, Tag: f.Tag}}))
+	err := envconfig.Process(prefix, singleField.Interface())
+	v.Set(singleField.Elem().Field(0))
 	if v.Kind() == reflect.String {
 		v.SetString(operation.RestoreTags(v.String()))
 	}
 	return err
 }
 
-// check refuses a text in words of its own: envconfig's would quote the value.
-func check(v reflect.Value, s string) error {
+// validateText checks that a text is valid for a field's type. It replaces envconfig's errors, which would quote the
+// value. It also sets a field that implements encoding.TextUnmarshaler.
+func validateText(v reflect.Value, s string) error {
 	if u, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
 		return u.UnmarshalText([]byte(s))
 	}
@@ -83,12 +83,12 @@ func check(v reflect.Value, s string) error {
 	return nil
 }
 
-// fields visits the settable leaf fields of a configuration struct.
-func fields(v reflect.Value, visit func(reflect.StructField, reflect.Value)) {
+// visitFields calls visit for each settable leaf field of a configuration struct.
+func visitFields(v reflect.Value, visit func(reflect.StructField, reflect.Value)) {
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
 		if f.Anonymous {
-			fields(v.Field(i), visit)
+			visitFields(v.Field(i), visit)
 			continue
 		}
 		if f.Tag.Get("ignored") != "true" {
@@ -97,7 +97,7 @@ func fields(v reflect.Value, visit func(reflect.StructField, reflect.Value)) {
 	}
 }
 
-// envKey is the variable of a field, by envconfig's rule.
+// envKey returns the environment variable of a field, by envconfig's naming rule.
 func envKey(f reflect.StructField) string {
 	if k := f.Tag.Get("envconfig"); k != "" {
 		return Prefix + "_" + k

@@ -18,7 +18,7 @@ func (s *Session) Warn(message remedy.Advice, args ...any) {
 	s.Log.With(Remedies(message.Commands())).Warn(message.String(), args...)
 }
 
-// Tolerated is Advice for an error after which the run continues. It omits the hints that only restart the run.
+// Tolerated formats an error after which the run continues. It omits the hints that only suggest running again.
 func Tolerated(err error) remedy.Advice {
 	return Advice(fault.MapHints(err, func(hint remedy.Advice) remedy.Advice {
 		restarts := func(c remedy.Command) bool {
@@ -44,7 +44,7 @@ func expandError(_ []string, a slog.Attr) slog.Attr {
 	return slog.Group("", a.Key, text.String(), a.Key+"Remedies", text.Commands())
 }
 
-// quoted collects the commands in the state that one poll of a wait returns.
+// quoted collects the suggested commands of the errors that Quote formats during one poll of a wait.
 type quoted struct {
 	mu       sync.Mutex
 	commands []remedy.Command
@@ -52,7 +52,8 @@ type quoted struct {
 
 type quotedKey struct{}
 
-// Quote is Line for the state of a wait, which then logs the error's commands too. ctx is that of the poll.
+// Quote formats an error as one line for a wait's progress message. The wait then also logs the commands in the error's
+// hints. ctx must be the context of the poll.
 func Quote(ctx context.Context, err error) string {
 	text := Advice(err)
 	if q, ok := ctx.Value(quotedKey{}).(*quoted); ok {

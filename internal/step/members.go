@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Take takes a census. Until a network has accepted members, it also compares every other
-// listed name with the chain, and includes the validators that have a stake there.
+// Take takes a census: a snapshot of the validators' pods and of their state on the chain. Until a plan has recorded
+// status.members, it also checks every other listed name, and includes the validators that have a stake.
 func (s *Session) Take(ctx context.Context, o census.Options) (*census.Census, error) {
 	c, err := s.Taker.Take(ctx, o)
 	if err != nil || c.Units.Order.HasMembers() {
@@ -89,7 +89,8 @@ func (s *Session) chooseAccepted(ctx context.Context) (err error) {
 	if s.Order, err = s.Workload.Order(ctx); err != nil {
 		return err
 	}
-	if s.Wanted = s.Order.Members(); len(s.Wanted) != len(n.Status.Members) {
+	s.Wanted = s.Order.Members()
+	if len(s.Wanted) != len(n.Status.Members) {
 		known := s.Order.Names(s.Wanted)
 		gone := slices.DeleteFunc(slices.Clone(n.Status.Members), func(name string) bool { return slices.Contains(known, name) })
 		return fault.New(fault.Refused, "the accepted plan includes %s, which spec.workload no longer describes", fault.Names(gone)).

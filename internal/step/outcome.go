@@ -15,11 +15,11 @@ type Outcome struct {
 	Done bool
 	// Waiting is what is still missing, for the progress log.
 	Waiting string
-	// Refusal is an obstacle that may pass. If the time runs out, the wait returns it in place of a timeout.
+	// Refusal is an obstacle that may be temporary. If the time runs out, the wait returns it instead of a timeout.
 	Refusal error
 	// Failure ends the wait, which returns it whatever its code.
 	Failure error
-	// Progress starts the time limit of the wait again, up to its ceiling. It also counts if the poll returns an error.
+	// Progress restarts the wait's timeout, up to progressCeiling. It also counts if the poll returns an error.
 	Progress bool
 }
 
@@ -55,7 +55,8 @@ func Failed(failure error) Outcome { return Outcome{Failure: failure} }
 // Ends reports whether the wait is over.
 func (o Outcome) Ends() bool { return o.Done || o.Failure != nil }
 
-// Expired reports whether an error is the timeout of the wait for what, and not a failure that a poll has found.
+// Expired reports whether err is the timeout of the wait with the description what, as opposed to a failure that a poll
+// has found.
 func Expired(err error, what string) bool {
 	return fault.Is(err, fault.TimedOut) && fault.SubjectOf(err).Awaited == what
 }

@@ -46,10 +46,10 @@ type Common struct {
 // IsRepair reports whether the run repairs drift. Every step's exported Config has this method.
 func (c Common) IsRepair() bool { return c.Repair }
 
-// Operation is the name of an operation in the table.
+// Operation is the name of an operation, such as scale-up.
 type Operation = operation.Name
 
-// Side of a handover between two networks; empty when a key moves inside of one.
+// Side is a network's role in the move of a validator between two networks. It is empty for a move within one network.
 type Side string
 
 // The sides.
@@ -60,19 +60,20 @@ const (
 
 // UnmarshalText accepts the two sides.
 func (s *Side) UnmarshalText(b []byte) error {
-	if *s = Side(b); *s != In && *s != Out {
+	*s = Side(b)
+	if *s != In && *s != Out {
 		return fmt.Errorf("must be %s or %s, not %s", In, Out, quote(string(b)))
 	}
 	return nil
 }
 
-// Names of validators.
+// Names is a list of validator names.
 type Names []string
 
 // maxNames is how many validators a network may have.
 const maxNames = 1000
 
-// UnmarshalText accepts names apart by commas or blanks, as people type lists.
+// UnmarshalText accepts names separated by commas or white space.
 func (n *Names) UnmarshalText(b []byte) error {
 	all := strings.FieldsFunc(string(b), func(r rune) bool { return r == ',' || unicode.IsSpace(r) || r == '\ufeff' })
 	if len(all) > maxNames {
@@ -92,7 +93,7 @@ func quote(s string) string {
 	return strconv.QuoteToASCII(s)
 }
 
-// Validators is a wanted number of validators; 0 when not given.
+// Validators is a desired number of validators, or 0 if none was given.
 type Validators int32
 
 // UnmarshalText accepts plain decimal digits only: no sign, space, point,

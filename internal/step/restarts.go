@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// refuseRestarts refuses an operation that would restart a pod or change a key that Rollcall does
-// not control. A run that resumes has only accepted work left.
+// refuseRestarts refuses an operation that would restart a pod or change a key that Rollcall does not control. A
+// resumed run is exempt, because its remaining work has already passed this check.
 func (s *Session) refuseRestarts() (err error) {
 	op := operation.Of(s.Common.Operation)
 	if !op.Restarts || s.Common.Resume {
@@ -25,7 +25,7 @@ func (s *Session) refuseRestarts() (err error) {
 	}
 	if len(subjects) == 0 {
 		subjects = s.WantedNodes()
-		// A roll may concern only the StatefulSets with a new template. Its plan decides.
+		// A rolling restart may affect only the StatefulSets with a new template, so its plan makes this check.
 		if op.SelectsPods && slices.ContainsFunc(subjects, func(o int) bool { return !s.Order.WatchOnly(o) }) {
 			return nil
 		}
@@ -42,13 +42,15 @@ func (s *Session) refuseRestarts() (err error) {
 	return err
 }
 
-// MayPause reports whether a user has accepted that this run's restarts pause the chain. No user
-// follows a repair, so it never has that consent, whatever its environment specifies.
+// MayPause reports whether a user has accepted that this run's restarts pause the chain. An automatic repair is
+// unattended, so it never has that consent, regardless of its environment.
 func (s *Session) MayPause() bool { return s.Common.AllowPause && !s.Common.Repair }
 
 // Checks returns the restart checks for the workloads.
 func (s *Session) Checks(u *workload.Units) restartcheck.Checker {
-	return restartcheck.Checker{Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{})}
+	return restartcheck.Checker{
+		Clients: s.Clients, Network: s.Network, Units: u, Now: s.Now(), Cache: cmp.Or(s.checked, &restartcheck.Cache{}),
+	}
 }
 
 // HasRunAccount reports whether this process has the permissions of a run. A dry run outside a Job or
@@ -65,6 +67,6 @@ func (s *Session) ByReconcile() bool {
 	return s.Common.Repair && strings.HasPrefix(s.Common.Reason, DriftReason)
 }
 
-// InWatcher reports whether this is a repair in the watcher's process. All those repairs have the UID of its pod, but none is
-// a retry of another.
+// InWatcher reports whether this is a repair that runs in the watcher's process. All such repairs share the UID of the
+// watcher's pod, so an equal UID does not indicate a retry.
 func (s *Session) InWatcher() bool { return s.Common.Repair && s.Common.RunKind == "Pod" }

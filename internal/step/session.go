@@ -31,16 +31,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Session is what a step works with: the parameters of its run, the cluster, and, as far
-// as the step needs them, the network with its chain and pods, and the lock.
+// Session holds what a step works with: the run's parameters and the Kubernetes clients. Depending on the step's
+// options, it also holds the ValidatorNetwork, the chain adapter, the workloads and the lock.
 type Session struct {
 	Step   string
 	Common Common
 	Log    *slog.Logger
-	Config *rest.Config   // of the cluster, for clients of other kinds
+	Config *rest.Config   // for creating other Kubernetes clients
 	Store  *network.Store // nil until the network is found
 	Now    func() time.Time
-	// Way to the nodes of a chain on CometBFT; nil goes straight to their addresses.
+	// Way is the transport for CometBFT RPC requests. If it is nil, requests go directly to the nodes' addresses.
 	Way http.RoundTripper
 	// Reach finds the member clusters for Join; nil in a pod.
 	Reach Reach
@@ -50,31 +50,31 @@ type Session struct {
 	Caller remedy.Caller
 	// Preview edits the network in memory when a dry run reads it; nil for none.
 	Preview func(*v1alpha1.ValidatorNetwork)
-	// MinToken is below the token of a lock that this run acquires, whatever the
-	// cluster remembers.
+	// MinToken is a lower bound for fencing tokens: a lock that this run acquires gets a higher token, even if the
+	// cluster has lost the earlier ones.
 	MinToken int64
 	// Partial lets a step that changes no workload continue without the member clusters that it cannot read.
 	Partial bool
 
-	// Taker has the cluster's clients from the beginning, the rest once the network is read.
+	// Taker observes the pods and the chain. Its Clients are always set, and its other fields once the network is read.
 	census.Taker
-	// Wanted are the validators that there are to be, for a step that looks or changes.
+	// Wanted are the ordinals (indexes) of the desired validators. It is set once the network is read.
 	Wanted roster.Ordinals
 	Held   *lock.Held // nil while this run doesn't hold the lock
 
-	log     *slog.Logger     // without what this step adds
-	earlier *network.Store   // of the run in whose process this step works; nil for none
-	passed  *passed          // nil for a step on its own
-	printed *printed         // nil for a step on its own
-	part    Operation        // that the step works for; empty for the run's own
-	focus   *roster.Ordinals // see Focus
-	checked *restartcheck.Cache
+	log          *slog.Logger     // Log without this step's attributes
+	earlier      *network.Store   // the store of the enclosing run in this process, or nil
+	recentHeight *recentHeight    // shared between steps; nil for a step that runs alone
+	printed      *printed         // shared between steps; nil for a step that runs alone
+	part         Operation        // see Part; empty for the run's own operation
+	focus        *roster.Ordinals // see Focus
+	checked      *restartcheck.Cache
 
-	joined      map[string]*kube.Clients // the members, after Join
+	joined      map[string]*kube.Clients // the member clusters' clients, after Join
 	substitutes *Substitutes             // nil outside of the simulator
 }
 
-// openFromEnvironment connects to the cluster that this process is for.
+// openFromEnvironment connects to the pod's own cluster, or to the cluster of the kubeconfig.
 func openFromEnvironment(step string, c Common, log *slog.Logger) (*Session, error) {
 	config, ns, err := kube.Config(c.Namespace)
 	if err != nil {
@@ -82,7 +82,7 @@ func openFromEnvironment(step string, c Common, log *slog.Logger) (*Session, err
 	}
 	s, err := Connect(step, c, config, ns, log)
 	if err == nil && slices.Contains(turnOrder(), step) {
-		s.passed = passedIn(filepath.Join(turnsFolder(), ".passed"))
+		s.recentHeight = loadRecentHeight(filepath.Join(turnsDir(), ".passed"))
 	}
 	return s, err
 }
@@ -95,14 +95,17 @@ func Connect(step string, c Common, config *rest.Config, ns string, log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now, Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log}
+	s := &Session{
+		checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now,
+		Out: tableOutput(), Taker: census.Taker{Clients: clients}, log: log,
+	}
 	clients.Cluster = c.Cluster
 	clients.Members = sync.OnceValues(func() (map[string]*kube.Clients, error) { return kube.Contexts(c.ClustersKubeconfig, ns) })
 	s.LogTo(log)
 	return s, nil
 }
 
-// LogTo makes log the one of this step and of those that follow it.
+// LogTo sets the logger of this step and of the steps that follow it.
 func (s *Session) LogTo(log *slog.Logger) {
 	s.log, s.Log = log, log.With("step", s.Step)
 	if s.Common.RunName != "" {
@@ -110,23 +113,23 @@ func (s *Session) LogTo(log *slog.Logger) {
 	}
 }
 
-// LogOf is the log of another step of this run.
+// LogOf returns the logger for another step of this run.
 func (s *Session) LogOf(step string) *slog.Logger { return s.log.With("step", step) }
 
-// next is the session of another step of this run. Facts aren't shared: it looks itself.
+// next returns the session for another step of this run. That step reads the network and the chain again.
 func (s *Session) next(step string) (*Session, error) {
 	n, err := s.connect(step)
 	if err != nil {
 		return nil, err
 	}
-	n.Way, n.Out, n.Preview, n.passed, n.part, n.earlier = s.Way, s.Out, s.Preview, s.passed, s.part, s.Store
+	n.Way, n.Out, n.Preview, n.recentHeight, n.part, n.earlier = s.Way, s.Out, s.Preview, s.recentHeight, s.part, s.Store
 	n.printed, n.Caller = s.printed, s.Caller
 	n.join(s.Clients.Cluster, s.joined)
 	return n, nil
 }
 
-// For returns a session for an operation that this process runs on its own account. resume:
-// only to finish what another run has begun.
+// For returns a session for an operation that this process starts itself, such as a repair. With resume, the operation
+// only finishes what another run has begun.
 func (s *Session) For(op Operation, wanted int, reason string, resume bool) *Session {
 	n := *s
 	n.Common.Operation, n.Common.Wanted, n.Common.Reason, n.Common.DryRun, n.Common.Resume = op, Validators(wanted), reason, false, resume
@@ -134,14 +137,14 @@ func (s *Session) For(op Operation, wanted int, reason string, resume bool) *Ses
 	return n.Together()
 }
 
-// Together makes this the session of steps that run one after the other in this process:
-// the next one knows that the chain makes blocks, and needn't wait for one.
+// Together prepares the session for steps that run sequentially in this process. They share the last observed height,
+// which saves each the wait for a block, and print a plan only once.
 func (s *Session) Together() *Session {
-	s.passed, s.printed = &passed{}, &printed{}
+	s.recentHeight, s.printed = &recentHeight{}, &printed{}
 	return s
 }
 
-// Find finds the run's network: the one it names, or the only one there is.
+// Find locates the run's ValidatorNetwork: the named one, or else the only one in the namespace.
 func (s *Session) Find(ctx context.Context) error {
 	store, err := network.Find(ctx, s.Clients, s.Common.Network)
 	if err == nil {
@@ -150,7 +153,7 @@ func (s *Session) Find(ctx context.Context) error {
 	return err
 }
 
-// WorkOn makes a network the one to work on.
+// WorkOn selects the network that the session acts on.
 func (s *Session) WorkOn(store *network.Store) {
 	s.Store = store
 	s.Log = s.Log.With("network", s.Clients.Namespace+"/"+store.Name())
@@ -172,11 +175,11 @@ func (s *Session) Read(ctx context.Context) error {
 	return s.Use(n)
 }
 
-// Use makes the ways to the chain and the pods that a network describes.
+// Use creates the chain adapter and the workload client for a network.
 func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
-	var es []chain.Endpoint
-	for _, o := range roster.OrderOf(n).LocalFirst(s.Clients.Cluster, speakers(n, int(s.Common.Wanted))) {
-		es = append(es, census.Endpoint(n, o))
+	var endpoints []chain.Endpoint
+	for _, o := range roster.OrderOf(n).LocalFirst(s.Clients.Cluster, queryOrdinals(n, int(s.Common.Wanted))) {
+		endpoints = append(endpoints, census.Endpoint(n, o))
 	}
 	witnesses, usable := census.WitnessesOf(n)
 	client := []comet.Option{comet.Witnesses(usable...), comet.Followers(census.FollowerEndpoints(n)...)}
@@ -185,7 +188,7 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	} else {
 		client = append(client, census.AcrossClusters(s.Clients, n)...)
 	}
-	a, err := s.adapter(n, append(es, usable...), client...)
+	a, err := s.adapter(n, append(endpoints, usable...), client...)
 	if err != nil {
 		return err
 	}
@@ -197,52 +200,53 @@ func (s *Session) Use(n *v1alpha1.ValidatorNetwork) error {
 	return nil
 }
 
-// speakers are validators whose nodes the adapter asks about the chain: a handful is enough
-// for failover, since the facts name their own. Best are those that were seen to sign. After a
-// halt none was, and the lowest ordinals may have been removed.
-func speakers(n *v1alpha1.ValidatorNetwork, wanted int) (some []int) {
-	const enough = 8
+// queryOrdinals returns the nodes that the adapter uses for general chain queries. A few are enough for failover,
+// because a query about a specific node names its own endpoint. Validators that were last seen signing come first, and
+// then those with voting power: after a halt none was signing, and the lowest ordinals may have been removed.
+func queryOrdinals(n *v1alpha1.ValidatorNetwork, wanted int) (ordinals []int) {
+	const maxEndpoints = 8
 	for _, e := range n.Status.Roster {
 		if e.Signing {
-			some = append(some, int(e.Ordinal))
+			ordinals = append(ordinals, int(e.Ordinal))
 		}
 	}
 	for _, e := range n.Status.Roster {
 		if !e.Signing && e.Power > 0 && chain.Status(e.State) != chain.Moved {
-			some = append(some, int(e.Ordinal))
+			ordinals = append(ordinals, int(e.Ordinal))
 		}
 	}
-	for o := 0; len(some) < enough && o < max(int(network.Target(n, network.Facts{})), wanted); o++ {
-		if !slices.Contains(some, o) {
-			some = append(some, o)
+	for o := 0; len(ordinals) < maxEndpoints && o < max(int(network.Target(n, network.Facts{})), wanted); o++ {
+		if !slices.Contains(ordinals, o) {
+			ordinals = append(ordinals, o)
 		}
 	}
-	some, followers := append(some, roster.WithoutFollowers(roster.OrderOf(n).Further())...), roster.FollowersOf(n)
-	return append(some[:min(len(some), enough)], followers[:min(len(followers), enough/2)]...)
+	ordinals, followers := append(ordinals, roster.WithoutFollowers(roster.OrderOf(n).Further())...), roster.FollowersOf(n)
+	return append(ordinals[:min(len(ordinals), maxEndpoints)], followers[:min(len(followers), maxEndpoints/2)]...)
 }
 
-// within opens the session as far as a step needs it, does the step's work, and closes it.
-func (s *Session) within(ctx context.Context, n needs, work func(context.Context) (Result, error)) (Result, error) {
-	reach := n.reach(s.Common)
-	if reach >= found {
+// openAndRun initializes the session to the level that a step needs, calls work, and cleans up.
+func (s *Session) openAndRun(ctx context.Context, n needs, work func(context.Context) (Result, error)) (Result, error) {
+	level := n.levelFor(s.Common)
+	if level >= levelNetworkFound {
 		if err := s.Find(ctx); err != nil {
 			return Result{}, err
 		}
 	}
-	if n.idle != "" && s.Common.DryRun {
-		return Result{Message: "dry run: " + n.idle}, nil
+	if n.dryRunMessage != "" && s.Common.DryRun {
+		return Result{Message: "dry run: " + n.dryRunMessage}, nil
 	}
 	done := func(err error) error { return err }
 	var err error
-	switch reach {
-	case looking:
+	switch level {
+	case levelNetworkRead:
 		err = s.Read(ctx)
-	case locked:
-		ctx, done, err = s.hold(ctx)
+	case levelLocked:
+		ctx, done, err = s.attachLock(ctx)
 	}
 	switch {
-	case err != nil || reach < looking:
-	case reach == locked && !n.dryLook && s.followsPlan(s.Network): // the steps of a dry run are those that decide
+	case err != nil || level < levelNetworkRead:
+		// The steps that also execute in a dry run make the plan. All later steps follow it.
+	case level == levelLocked && !n.readsInDryRun && s.followsPlan(s.Network):
 		err = s.chooseAccepted(ctx)
 	default:
 		err = s.Choose(ctx, network.Facts{})
@@ -254,10 +258,10 @@ func (s *Session) within(ctx context.Context, n needs, work func(context.Context
 	return res, done(err)
 }
 
-// hold reads the network under the run's lock, which an earlier step acquired. The
-// returned context is cancelled with the cause when the lock is lost. done must be called
-// with the step's error and returns the error to end with.
-func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error) error, err error) {
+// attachLock attaches to the lock that an earlier step has acquired, and reads the network under it. If the lock is
+// lost, the returned context is canceled with that cause. The caller must pass the step's error to done, which returns
+// the final error.
+func (s *Session) attachLock(ctx context.Context) (_ context.Context, done func(error) error, err error) {
 	done = func(err error) error { return err }
 	n, err := s.Store.Recall(ctx)
 	if err != nil {
@@ -283,7 +287,7 @@ func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error)
 	ctx, stop := held.Keep(ctx)
 	ctx, stopYielding := s.yieldToUpgrade(ctx)
 	return ctx, func(err error) error {
-		// Why the context ended says more than that it ended.
+		// The cause of the cancellation is more useful than "context canceled".
 		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause
 		}
@@ -293,7 +297,8 @@ func (s *Session) hold(ctx context.Context) (_ context.Context, done func(error)
 	}, nil
 }
 
-// Part is the operation whose rules a step follows: replace is a scale-up and a scale-down.
+// Part returns the operation whose rules the step follows. For example, the steps of replace act first as a scale-up
+// and then as a scale-down.
 func (s *Session) Part() Operation {
 	if s.part != "" {
 		return s.part
@@ -308,7 +313,7 @@ func (s *Session) Run() v1alpha1.RunReference {
 	return v1alpha1.RunReference{APIVersion: api, Kind: c.RunKind, Name: c.RunName, UID: c.RunUID, Cluster: c.Cluster}
 }
 
-// Operation describes the run for the network's record.
+// Operation describes the run for the ValidatorNetwork's status.
 func (s *Session) Operation(wanted int32, token int64) v1alpha1.Operation {
 	return v1alpha1.Operation{
 		Type: string(s.Common.Operation), Validators: wanted, Step: s.Step, Run: s.Run(), User: s.user(), Token: token,
@@ -323,7 +328,7 @@ func (s *Session) host() string {
 	return h
 }
 
-// Lock returns the network's lock, seen as this run.
+// Lock returns the network's lock, with this run as the holder. It does not acquire the lock.
 func (s *Session) Lock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	if s.Common.RunUID == "" {
 		return nil, fault.New(fault.Config, "bad configuration: %s_RUN_UID: is required to work under the lock: UID of the Workflow, Job or Pod", Prefix)
@@ -331,7 +336,7 @@ func (s *Session) Lock(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	return s.LockView(n)
 }
 
-// LockView returns the network's lock for somebody who only looks at it.
+// LockView is Lock for a caller that only inspects the lock, and so needs no run UID.
 func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	name := cmp.Or(n.Spec.Lock.Name, n.Name)
 	o := lock.Options{
@@ -341,7 +346,7 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 			Run: s.Run(), User: s.user(), Host: s.host(), Pod: s.Common.Pod,
 			Operation: string(s.Common.Operation), Step: s.Step, Reason: s.Common.Reason,
 		},
-		Floor:  func(ctx context.Context) (int64, error) { return s.floor(ctx, n) },
+		Floor:  func(ctx context.Context) (int64, error) { return s.highestToken(ctx, n) },
 		Logger: s.Log,
 	}
 	if n.Spec.Clusters == nil {
@@ -356,12 +361,13 @@ func (s *Session) LockView(n *v1alpha1.ValidatorNetwork) (*lock.Lock, error) {
 	return lock.New(o)
 }
 
-// floor is the highest token that the network or one of its StatefulSets has recorded. The
+// highestToken returns the highest fencing token that the network or one of its StatefulSets has recorded. The
 // StatefulSets outlive a network that is deleted and created again, and refuse lower tokens.
-func (s *Session) floor(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int64, error) {
+func (s *Session) highestToken(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int64, error) {
 	var recorded, claimed int64
 	err := s.Overlap(func() (err error) {
-		if recorded, err = s.Store.Token(ctx); errors.Is(err, network.ErrNotFound) {
+		recorded, err = s.Store.Token(ctx)
+		if errors.Is(err, network.ErrNotFound) {
 			return nil
 		}
 		return err
@@ -379,12 +385,12 @@ func (s *Session) floor(ctx context.Context, n *v1alpha1.ValidatorNetwork) (int6
 	return max(recorded, claimed, s.MinToken), err
 }
 
-// Change is what pods are started and stopped with: the lock that this run holds.
+// Change returns the fencing token and the lock check that every write to a workload requires.
 func (s *Session) Change() workload.Change {
 	return workload.Change{Token: s.Held.Token(), Check: s.Held.Check, Network: s.Network.Name}
 }
 
-// ID is a validator in the log: its number, or its name where each has one.
+// ID identifies a validator in the log: by name if validators are named, and otherwise by ordinal.
 func (s *Session) ID(ordinal int) any {
 	if s.Order.Named() || roster.IsFurther(ordinal) {
 		return s.Order.Name(ordinal)
@@ -392,8 +398,7 @@ func (s *Session) ID(ordinal int) any {
 	return ordinal
 }
 
-// Origin marks this run's transactions for a validator. Each hash is in the log
-// before its transaction is sent.
+// Origin returns the metadata for this run's transactions for a validator. It logs each hash before the broadcast.
 func (s *Session) Origin(ordinal int) chain.Origin {
 	return chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check, Sending: func(hash string) {
 		s.Log.Info("sending a transaction for "+s.Order.Title(ordinal), "validator", s.ID(ordinal), "tx", hash)

@@ -9,8 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// AskForSigners adds to the error of a wait for validators whether the remote signers of
-// those that are late are connected: a node without its signer ends, or is silent.
+// AskForSigners adds a hint to a timeout: check the remote signers of the late validators. A node whose signer is not
+// connected exits or does not sign. Any other error is returned unchanged.
 func (s *Session) AskForSigners(err error, late []int) error {
 	if !fault.Is(err, fault.TimedOut) {
 		return err
@@ -24,5 +24,6 @@ func (s *Session) AskForSigners(err error, late []int) error {
 	if len(names) == 0 {
 		return err
 	}
-	return fault.New(fault.TimedOut, "%w", err).Hint("%s", remedy.StartSigner.As("check that the remote signer of %s is connected", strings.Join(names, ", ")))
+	return fault.New(fault.TimedOut, "%w", err).Hint("%s",
+		remedy.StartSigner.As("check that the remote signer of %s is connected", strings.Join(names, ", ")))
 }

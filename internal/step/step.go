@@ -33,18 +33,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Prefix of every environment variable.
+// Prefix begins the name of every environment variable.
 const Prefix = "ROLLCALL"
 
-// Result is what a step tells: each entry of Outputs becomes a file in
-// ROLLCALL_OUT and, with Message, the JSON object of the termination message.
-// Nothing secret may enter it.
+// Result is the outcome of a successful step. Each entry of Outputs becomes a file in ROLLCALL_OUT. Message and Outputs
+// also form the container's termination message, so they must not contain secrets.
 type Result struct {
 	Message string
 	Outputs map[string]string
 	// Commands are the commands in Message.
 	Commands []remedy.Command
-	// Proof is the sentence that argo get shows, if that is not Message.
+	// Proof is the summary of the verified result that argo get shows. It defaults to Message.
 	Proof string
 }
 
@@ -53,7 +52,8 @@ func Advising(message remedy.Advice) Result {
 	return Result{Message: message.String(), Commands: message.Commands()}
 }
 
-// Remedies is the attribute of a log entry that has the entry's commands, to which the plugin adds its user's flags.
+// Remedies returns a log attribute with the commands that the entry suggests. The kubectl plugin uses it to add the
+// user's flags, such as --context, to those commands.
 func Remedies(commands []remedy.Command) slog.Attr {
 	if len(commands) == 0 {
 		return slog.Attr{}
@@ -80,7 +80,7 @@ func Main(s Step, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	log := NewLogger(os.Stderr)
-	klog.SetSlogLogger(log) // client-go's own messages, in the same form
+	klog.SetSlogLogger(log) // client-go logs in the same format
 	if err := proxy.BypassInCluster(); err != nil {
 		log.Warn("requests within the cluster may be sent to the HTTP proxy", "error", err)
 	}
@@ -96,7 +96,7 @@ func Main(s Step, args []string) int {
 		copyTo = shared
 		return runRecovering(ctx, s, NewLogger(io.MultiWriter(os.Stderr, copyTo)))
 	})
-	if stopped(ctx, err) {
+	if stoppedBySignal(ctx, err) {
 		err = fault.New(fault.Transient, "stopped by a signal").Wrap(err).Hint("%s", remedy.Resume)
 	}
 	return finish(s, res, err, copyTo)
@@ -110,9 +110,9 @@ func finish(s Step, res Result, err error, copyTo spool.Dir) int {
 		message = termination.Failure(s.Name(), err)
 	}
 	message.Outputs = res.Outputs
-	complete, werr := report(message)
-	if werr != nil {
-		log.Warn("cannot write the step's outputs or termination message", "error", werr)
+	complete, reportErr := report(message)
+	if reportErr != nil {
+		log.Warn("cannot write the step's outputs or termination message", "error", reportErr)
 	}
 	if err != nil {
 		code := fault.CodeOf(err)
@@ -134,27 +134,27 @@ func finish(s Step, res Result, err error, copyTo spool.Dir) int {
 	return int(fault.OK)
 }
 
-// inTurn calls work when it is the step's turn. A step that is left out has done nothing, and
-// hasn't failed.
+// inTurn calls work after the previous step of the pod has succeeded. Otherwise the step is skipped, which is no
+// failure.
 func inTurn(ctx context.Context, name string, work func() (Result, error)) (res Result, err error) {
 	t, err := takeTurn(name)
 	if err != nil {
 		return Result{}, fault.New(fault.Config, "%w", err).Hint("set ROLLCALL_OUT to a directory that the steps share")
 	}
-	left, err := t.await(ctx)
+	skipReason, err := t.await(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	if left != "" {
-		return Result{Message: "skipped: " + left}, nil
+	if skipReason != "" {
+		return Result{Message: "skipped: " + skipReason}, nil
 	}
 	res, err = work()
 	t.end(err)
 	return res, err
 }
 
-// runRecovering turns a panic into fault.Unexpected. Go would exit with 2, which tells Jobs and
-// workflows that nothing was changed, and that a retry cannot help.
+// runRecovering turns a panic into fault.Unexpected. Go would exit with 2, which Jobs and workflows interpret as a
+// configuration error: nothing was changed, and a retry cannot help.
 func runRecovering(ctx context.Context, s Step, log *slog.Logger) (res Result, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -165,9 +165,9 @@ func runRecovering(ctx context.Context, s Step, log *slog.Logger) (res Result, e
 	return s.Run(ctx, log)
 }
 
-// stopped reports whether a step failed because a signal ended its context: the
-// error is then that of whatever was under way.
-func stopped(ctx context.Context, err error) bool {
+// stoppedBySignal reports whether a step failed because a signal canceled its context. err then comes from the
+// interrupted call.
+func stoppedBySignal(ctx context.Context, err error) bool {
 	if err == nil || ctx.Err() == nil {
 		return false
 	}
@@ -211,7 +211,8 @@ func report(m termination.Message) (complete bool, err error) {
 	var errs []error
 	if path := terminationPath(); path != "" {
 		var encoded []byte
-		if encoded, complete, err = m.Encode(); err == nil {
+		encoded, complete, err = m.Encode()
+		if err == nil {
 			err = os.WriteFile(path, encoded, 0o644)
 		}
 		complete, errs = complete && err == nil, append(errs, err)
@@ -225,7 +226,7 @@ func report(m termination.Message) (complete bool, err error) {
 	return complete, errors.Join(errs...)
 }
 
-// terminationPath is the pod's termination log, if this is a pod.
+// terminationPath returns the path of the container's termination log, or "" if there is none.
 func terminationPath() string {
 	p := cmp.Or(os.Getenv(Prefix+"_TERMINATION_LOG"), "/dev/termination-log")
 	if f, err := os.OpenFile(p, os.O_WRONLY, 0); err == nil {

@@ -28,7 +28,10 @@ type Substitutes struct {
 
 // Open returns a session that uses the substitutes. config is for clients of other kinds.
 func (u *Substitutes) Open(step string, c Common, config *rest.Config, log *slog.Logger) *Session {
-	s := &Session{checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now, Out: os.Stdout, Taker: census.Taker{Clients: u.Clients}, substitutes: u}
+	s := &Session{
+		checked: &restartcheck.Cache{}, Step: step, Common: c, Config: config, Now: time.Now,
+		Out: os.Stdout, Taker: census.Taker{Clients: u.Clients}, substitutes: u,
+	}
 	s.LogTo(log)
 	return s
 }

@@ -14,17 +14,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file keeps status.transactions, for the transactions that do not change the validator set. Unlike a
-// transaction in the roster, they delay only a command that would repeat them.
+// This file maintains status.transactions, the pending transactions that do not change the validator set. Unlike a
+// validator's pending transaction in status.roster, they delay only a command that would repeat them.
 
 // Transact calls send with an origin that records each transaction before its broadcast. send may use the origin
 // concurrently. The session must hold the lock. After a failure the records stay, for AwaitTransactions.
 func (s *Session) Transact(ctx context.Context, kind v1alpha1.TxKind, send func(chain.Origin) error) error {
-	turn := make(chan struct{}, 1) // concurrent writes of the status would conflict
+	writeSlot := make(chan struct{}, 1) // concurrent writes of the status would conflict
 	origin := chain.Origin{Token: s.Held.Token(), Run: s.Common.RunUID, Check: s.Held.Check}
 	origin.Record = func(ctx context.Context, tx chain.InFlight) error {
-		turn <- struct{}{}
-		defer func() { <-turn }()
+		writeSlot <- struct{}{}
+		defer func() { <-writeSlot }()
 		return s.recordTransaction(ctx, *network.StoredTx(kind, tx))
 	}
 	if err := send(origin); err != nil {
@@ -34,7 +34,8 @@ func (s *Session) Transact(ctx context.Context, kind v1alpha1.TxKind, send func(
 	return nil
 }
 
-// forgetTransactions only logs a failure: a record that stays costs one query, whereas a proposal must get its votes.
+// forgetTransactions removes the records of one kind. It only logs a failure: a leftover record costs one query later,
+// whereas a failed step could leave a proposal without its votes.
 func (s *Session) forgetTransactions(ctx context.Context, kind v1alpha1.TxKind) {
 	if _, err := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		before := len(n.Status.Transactions)
@@ -54,13 +55,14 @@ func (s *Session) recordTransaction(ctx context.Context, tx v1alpha1.InFlightTx)
 		return true
 	})
 	if err == nil && !slices.Contains(n.Status.Transactions, tx) { // the API server prunes unknown fields
-		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.transactions").Hint("update the CRDs: %s", remedy.UpdateCRDs())
+		return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.transactions").
+			Hint("update the CRDs: %s", remedy.UpdateCRDs())
 	}
 	return err
 }
 
-// AwaitTransactions waits until no recorded transaction of a kind can be included any more. Every state from
-// the returned height on has their effects. The session must hold the lock.
+// AwaitTransactions waits until each recorded transaction of a kind is included or has expired. The chain's state at
+// the returned height reflects all of them. The session must hold the lock.
 func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (height int64, _ error) {
 	const lagBlocks = 10
 	for _, stored := range s.Network.Status.Transactions {
@@ -72,7 +74,8 @@ func (s *Session) AwaitTransactions(ctx context.Context, kind v1alpha1.TxKind) (
 			return 0, err
 		}
 		limit := Limit{Blocks: tx.Until - tx.From + lagBlocks, Floor: time.Minute}
-		err = s.WaitBlocks(ctx, "the outcome of transaction "+tx.Hash, limit, time.Second, func(ctx context.Context, _ *Pulse) (Outcome, error) {
+		what := "the outcome of transaction " + tx.Hash
+		err = s.WaitBlocks(ctx, what, limit, time.Second, func(ctx context.Context, _ *Pulse) (Outcome, error) {
 			o, err := s.Adapter.Outcome(ctx, tx)
 			height = max(height, o.Height)
 			return DoneIf(o.State != chain.TxPending, fmt.Sprintf("a block with it, or block %d", tx.Until)), err

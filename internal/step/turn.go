@@ -15,18 +15,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/filelock"
 )
 
-// The containers of a workflow's pod start all at once. ROLLCALL_ORDER names their
-// steps in the order in which they work; each waits for the one before it, and does
-// nothing when that didn't succeed.
+// The containers of a workflow's pod start concurrently. ROLLCALL_ORDER lists their steps in execution order. Each step
+// waits for the previous step, and is skipped unless that step has succeeded.
 //
-// A step holds a lock on its own file in ROLLCALL_OUT for as long as its process
-// lives, so whoever waits goes on at the very moment of its end, however it ends.
-// Argo's own way, dependencies between containers, looks only once a second. And it
-// fails the steps that are left out, of which Argo then shows the first by name
-// instead of the one that failed.
+// A step locks its own state file in ROLLCALL_OUT for the life of its process, so the next step continues as soon as
+// that process ends, even if it is killed. Argo's container dependencies are not used, for two reasons. Argo checks
+// them only once a second. It also marks skipped steps as failed, and then shows the first by name instead of the step
+// that really failed.
 
-// turnStarts is how often to look whether the step before has begun to exist.
-const turnStarts = 20 * time.Millisecond
+// turnPollInterval is how often a step checks whether the previous step has created its state file.
+const turnPollInterval = 20 * time.Millisecond
 
 // The states of a step's file.
 const (
@@ -38,25 +36,25 @@ const (
 	turnInterrupted = "interrupted"
 )
 
-// turn is a step's place among those of its pod; nil for a step on its own.
+// turn is a step's position in the order of its pod. It is nil for a step that runs alone.
 type turn struct {
-	file   *os.File // locked
-	before string   // path of the file of the step before; empty for the first
-	name   string   // of that step
+	file         *os.File // locked
+	previousFile string   // the state file of the previous step; empty for the first step
+	previousStep string
 }
 
 func turnOrder() []string { return strings.Fields(os.Getenv(Prefix + "_ORDER")) }
 
-func turnsFolder() string { return filepath.Join(os.Getenv(Prefix+"_OUT"), ".turns") }
+func turnsDir() string { return filepath.Join(os.Getenv(Prefix+"_OUT"), ".turns") }
 
-// takeTurn joins the steps that ROLLCALL_ORDER names, if it names this one.
+// takeTurn creates and locks the step's state file. It returns nil if ROLLCALL_ORDER does not list the step.
 func takeTurn(name string) (*turn, error) {
 	order := turnOrder()
 	i := slices.Index(order, name)
 	if i < 0 {
 		return nil, nil
 	}
-	dir := turnsFolder()
+	dir := turnsDir()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fault.Wrap(err, "cannot coordinate with the pod's other steps")
 	}
@@ -64,19 +62,19 @@ func takeTurn(name string) (*turn, error) {
 	if err != nil {
 		return nil, fault.Wrap(err, "cannot coordinate with the pod's other steps")
 	}
-	// Only the next step may have it, for a moment: it finds that this one hasn't begun.
+	// This may block briefly, while the next step checks whether this step has started.
 	if err := filelock.Lock(f, filelock.Exclusive); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
 	t := &turn{file: f}
 	if i > 0 {
-		t.name = order[i-1]
-		t.before = filepath.Join(dir, t.name)
+		t.previousStep = order[i-1]
+		t.previousFile = filepath.Join(dir, t.previousStep)
 	}
-	return t, t.say(turnWaiting)
+	return t, t.writeState(turnWaiting)
 }
 
-func (t *turn) say(state string) error {
+func (t *turn) writeState(state string) error {
 	if err := t.file.Truncate(0); err != nil {
 		return err
 	}
@@ -84,57 +82,57 @@ func (t *turn) say(state string) error {
 	return err
 }
 
-// await waits until it is this step's turn. left says why it isn't going to work:
-// the step before didn't succeed. A signal is an error: the step before may have
-// succeeded, and a run that lacks its last steps hasn't.
-func (t *turn) await(ctx context.Context) (left string, err error) {
+// await waits until the previous step has ended. skipReason is set if that step did not succeed. A signal is an error
+// and not a skip: the previous step may have succeeded, and the incomplete run would then seem successful.
+func (t *turn) await(ctx context.Context) (skipReason string, err error) {
 	if t == nil {
 		return "", nil
 	}
-	if t.before != "" {
+	if t.previousFile != "" {
 		ended := make(chan string, 1)
-		go func() { ended <- ending(t.before) }()
+		go func() { ended <- awaitFinalState(t.previousFile) }()
 		select {
 		case <-ctx.Done():
-			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.name).Hint("%s", remedy.Resume)
+			return "", fault.New(fault.Transient, "stopped by a signal while step %s was in progress", t.previousStep).
+				Hint("%s", remedy.Resume)
 		case state := <-ended:
 			if state != turnDone {
 				return t.skip(state), nil
 			}
 		}
 	}
-	return "", t.say(turnWorking)
+	return "", t.writeState(turnWorking)
 }
 
 // skip passes on how the previous step has ended, and returns the text that the workflows' retry expression reads.
 func (t *turn) skip(previous string) string {
 	if previous == turnFailed {
-		_ = t.say(turnFailed) // any other state also skips the next step
-		return t.name + " did not succeed"
+		_ = t.writeState(turnFailed) // any other state also skips the next step
+		return t.previousStep + " did not succeed"
 	}
-	return t.name + " was interrupted"
+	return t.previousStep + " was interrupted"
 }
 
-// ending waits for the end of the step with the file and returns the last state.
-func ending(path string) string {
-	for ; ; time.Sleep(turnStarts) {
+// awaitFinalState waits until the step that owns a state file has exited, and returns its last state.
+func awaitFinalState(path string) string {
+	for ; ; time.Sleep(turnPollInterval) {
 		f, err := os.Open(path)
 		if err != nil {
-			continue // not there yet
+			continue // the step has not started yet
 		}
 		state := ""
 		if filelock.Lock(f, filelock.Shared) == nil {
 			b, _ := os.ReadFile(path)
 			state = string(b)
 		}
-		_ = f.Close() // and with it the lock
+		_ = f.Close() // also releases the lock
 		if state != "" {
 			return state
 		}
 	}
 }
 
-// end tells the next step how this one ended; it goes on when the process is gone.
+// end records the step's result. The next step reads it when this process has exited.
 func (t *turn) end(err error) {
 	if t == nil {
 		return
@@ -145,5 +143,5 @@ func (t *turn) end(err error) {
 	} else if err != nil {
 		state = turnFailed
 	}
-	_ = t.say(state) // without it the next step finds that this one died at work
+	_ = t.writeState(state) // if this fails, the next step treats this step as interrupted
 }

@@ -44,7 +44,7 @@ func requireWaitsIn(t *testing.T, function string, said <-chan string) {
 	stacks := make([]byte, 1<<20)
 	for {
 		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-			if strings.Contains(stack, "step.ending(") && strings.Contains(stack, function+"(") {
+			if strings.Contains(stack, "step.awaitFinalState(") && strings.Contains(stack, function+"(") {
 				return
 			}
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// progressEvery is how often a wait repeats an unchanged state in the log.
-const progressEvery = 10 * time.Second
+// progressLogInterval is how often a wait repeats an unchanged state in the log.
+const progressLogInterval = 10 * time.Second
 
 // denialGrace is how long a wait tolerates 401 and 403 for a request that has succeeded before.
 // An API server that is starting answers requests before it has loaded the RBAC rules.
@@ -25,7 +25,7 @@ const denialGrace = time.Minute
 // paused chain has none, and it leaves time for a rollback before the deadline of a run, which is one day.
 const progressCeiling = 20 * time.Hour
 
-// errWaiting is the retryable "not yet".
+// errWaiting makes the retry loop poll again.
 var errWaiting = errors.New("not yet")
 
 // Wait polls at an interval until the outcome ends the wait, for at most limit, and logs each change of what is
@@ -49,15 +49,15 @@ func (s *Session) WaitOn(
 	return s.wait(ctx, wait{what, Limit{Floor: limit}, every, changed, nil}, poll)
 }
 
-// WaitBlocks is Wait for something that takes blocks. It polls after each block, and at the interval while none
-// comes. On a slow chain, the interval is longer.
+// WaitBlocks is Wait for a condition that depends on new blocks. It polls after each block, and also at the interval
+// every. On a slow chain, that interval is extended.
 func (s *Session) WaitBlocks(
 	ctx context.Context, what string, limit Limit, every time.Duration, poll func(context.Context, *Pulse) (Outcome, error),
 ) error {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	p := s.Pulse(watching)
-	return s.wait(ctx, wait{what, limit, every, p.made, p}, func(ctx context.Context) (Outcome, error) { return poll(ctx, p) })
+	return s.wait(ctx, wait{what, limit, every, p.newBlock, p}, func(ctx context.Context) (Outcome, error) { return poll(ctx, p) })
 }
 
 // wait has the parameters of one wait.
@@ -94,8 +94,8 @@ func (w wait) over(waited, idle time.Duration) bool {
 type waitState struct {
 	outcome  Outcome   // of the last poll whose requests succeeded
 	err      error     // of the last poll
-	deniedAt time.Time // since when each poll has ended with a tolerated denial; otherwise zero
-	missing  string    // according to the last poll
+	deniedAt time.Time // the start of the current series of tolerated denials, or zero
+	missing  string    // what the last poll was still waiting for
 	commands []remedy.Command
 	advanced time.Time // when a poll last reported progress
 }
@@ -153,7 +153,7 @@ func (s *Session) wait(ctx context.Context, w wait, poll Poll) error {
 		if err := state.update(ctx, poll, s.Now); !errors.Is(err, errWaiting) {
 			return err
 		}
-		if state.missing != logged || time.Since(loggedAt) > progressEvery {
+		if state.missing != logged || time.Since(loggedAt) > progressLogInterval {
 			logged, loggedAt = state.missing, time.Now()
 			s.Log.Info("waiting: "+w.what, "for", logged, "elapsed", waited().Round(100*time.Millisecond).String(), Remedies(state.commands))
 		}
@@ -185,7 +185,9 @@ func (w wait) timeout(waited time.Duration, last waitState) error {
 		after = waited.Round(time.Second)
 	}
 	if w.limit.Blocks > 0 {
-		switch after, halted = waited.Round(time.Second), w.pulse.HaltSuspected(); {
+		after = waited.Round(time.Second)
+		halted = w.pulse.HaltSuspected()
+		switch {
 		case halted:
 			note = "; the chain is halted"
 		case w.pulse.Idle():

@@ -22,7 +22,8 @@ func (s *Session) WithLock(ctx context.Context, wait time.Duration, work func(co
 	}
 	s.Held = held
 	locked, stopRenewing := held.Keep(ctx)
-	if err = s.Read(locked); err == nil {
+	err = s.Read(locked)
+	if err == nil {
 		err = work(locked)
 	}
 	if cause := context.Cause(locked); err != nil && cause != nil && !errors.Is(cause, context.Canceled) {

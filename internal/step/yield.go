@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// yieldEvery is how often a run that holds the lock checks for an upgrade.
-	yieldEvery = 5 * time.Second
-	// yieldLead leaves the upgrade's run time to take the lock and to pull its image.
-	yieldLead = 2 * time.Minute
+	// upgradeCheckInterval is how often a run that holds the lock checks for an upgrade.
+	upgradeCheckInterval = 5 * time.Second
+	// upgradeLeadTime leaves the upgrade's run time to take the lock and to pull its image.
+	upgradeLeadTime = 2 * time.Minute
 )
 
-// yieldToUpgrade returns a context that ends when an upgrade of spec.upgrades needs the lock. It applies
-// to the operations that move stake, which any later run can continue. An operation that restarts
-// validators must first bring them back, and yields in its own proof.
+// yieldToUpgrade returns a context that is canceled when an upgrade in spec.upgrades needs the lock. It applies to the
+// operations that move stake, which any later run can continue. An operation that restarts validators must first bring
+// them back, so it checks for an upgrade itself while it verifies their signatures.
 func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop func()) {
 	if op, known := operation.Find(s.Common.Operation); !known || op.Restarts {
 		return ctx, func() {}
@@ -37,12 +37,13 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 		for ctx.Err() == nil {
 			select {
 			case <-ctx.Done():
-			case <-time.After(yieldEvery):
+			case <-time.After(upgradeCheckInterval):
 				// A failed request is no reason to stop the run; the next check repeats it.
 				if n, err := store.Get(ctx); err == nil && len(rollout.FutureUpgrades(n)) > 0 {
-					if u, due := dueUpgrade(ctx, adapter, n); due && takesPlace(ctx, clients, n, u) {
+					if u, due := dueUpgrade(ctx, adapter, n); due && willHalt(ctx, clients, n, u) {
 						cancel(fault.New(fault.Refused, "the run stops and releases the lock, because upgrade %q is due at height %d", u.Name, u.Height).
-							Hint("%s after the upgrade; otherwise %s then", remedy.Wait.As("reconcile continues the accepted work"), remedy.CommandAgain))
+							Hint("%s after the upgrade; otherwise %s then",
+								remedy.Wait.As("reconcile continues the accepted work"), remedy.CommandAgain))
 					}
 				}
 			}
@@ -54,8 +55,8 @@ func (s *Session) yieldToUpgrade(ctx context.Context) (_ context.Context, stop f
 	}
 }
 
-// takesPlace reports whether nodes will halt for an upgrade. None does for a halt height that no pod has.
-func takesPlace(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, u chain.Upgrade) bool {
+// willHalt reports whether nodes will halt for an upgrade. It is false for a halt height that is not set in any pod.
+func willHalt(ctx context.Context, clients *kube.Clients, n *v1alpha1.ValidatorNetwork, u chain.Upgrade) bool {
 	height := network.UpgradeEntry(n, u.Name).HaltHeight
 	if height == 0 {
 		return true
@@ -73,7 +74,7 @@ func takesPlace(ctx context.Context, clients *kube.Clients, n *v1alpha1.Validato
 }
 
 // dueUpgrade returns the upgrade of spec.upgrades that the chain has reached, or will reach within
-// yieldLead. A chain that is halted below the height may need this run to get there.
+// upgradeLeadTime. A chain that is halted below the height may need this run to get there.
 func dueUpgrade(ctx context.Context, a chain.Adapter, n *v1alpha1.ValidatorNetwork) (u chain.Upgrade, due bool) {
 	upgrader, ok := a.(chain.Upgrader)
 	if !ok {
@@ -95,7 +96,7 @@ func dueUpgrade(ctx context.Context, a chain.Adapter, n *v1alpha1.ValidatorNetwo
 		}
 		interval := chain.Interval(ctx, a, e, node.Height)
 		running := interval > 0 && time.Since(node.BlockTime) < census.Window*interval
-		return u, node.Height >= u.Height || running && time.Duration(u.Height-node.Height)*interval <= yieldLead
+		return u, node.Height >= u.Height || running && time.Duration(u.Height-node.Height)*interval <= upgradeLeadTime
 	}
 	return u, false
 }

@@ -1,8 +1,9 @@
 // Package admission decides whether a run may stop or start a node.
 //
-// Package gate makes every stop and start, and passes each through Checks. Every plan and dry run does the same for
-// the stops and starts that it foresees. A check applies to every purpose unless it has a waiver with a reason, so a
-// new check reaches all operations, and a new purpose gets all checks.
+// Package gate performs every stop and start, and first runs Checks. Plans and dry runs run the same checks for the
+// stops and starts that they foresee. A check applies to every purpose unless it has a waiver with a reason, so a new
+// check reaches all operations, and a new purpose gets all checks. The package is unrelated to Kubernetes admission
+// control.
 package admission
 
 import (
@@ -23,10 +24,10 @@ type Purpose string
 
 // The purposes.
 const (
-	Restart   Purpose = "restart"    // a batch of a roll
+	Restart   Purpose = "restart"    // a batch of a rolling restart
 	Rollback  Purpose = "rollback"   // the return to the previous revision
 	Redial    Purpose = "redial"     // the restart of a node that is cut off, stuck, or waits for its signer
-	KeyChange Purpose = "key change" // a rotation or a handover
+	KeyChange Purpose = "key change" // a key rotation, or a move of the key to another signer
 	Move      Purpose = "move"       // a node whose validator moves between clusters or networks
 	Resync    Purpose = "resync"     // the replacement of the chain data
 	Upgrade   Purpose = "upgrade"    // the new binary at the height, or the previous binary below it
@@ -52,21 +53,24 @@ const (
 // Subject is one stop or start.
 type Subject struct {
 	Session *step.Session
-	Ordinal int
+	Ordinal int // the node's index in the network
 	Purpose Purpose
 	Action  Action
-	// Units are the workloads, and Revision is that of the next pod. Replace needs both, and a scale-up has Units.
+	// Units are the nodes' workloads, and Revision is the revision of the next pod. Replace needs both. A scale-up sets
+	// only Units.
 	Units    *workload.Units
 	Revision string
-	// Intended is the transition that a run would record; nil for the recorded one.
+	// Intended is the transition (the status record of a restart in progress) that the run would write. If it is nil,
+	// the checks use the recorded transition.
 	Intended *v1alpha1.Transition
 	// Plan is nil right before the action, and set while the action is planned.
 	Plan *Plan
 }
 
-// Plan is what the plan of an action knows. The checks note the key that they accept in Subject.Intended.
+// Plan holds the inputs that exist only during planning. The checks store the key that they accept in Subject.Intended.
 type Plan struct {
-	// Census is needed for a restart and a resync. Other operations may be planned where no census is possible.
+	// Census is the snapshot of the pods and the chain. A restart and a resync need it. Other operations may be planned
+	// when no snapshot is possible.
 	Census *census.Census
 	// Restart describes a replacement for the restart checks, with the exceptions of its operation.
 	Restart restartcheck.Restart
@@ -76,11 +80,11 @@ type Plan struct {
 	OwnRevision bool
 }
 
-func (x Subject) transition() *v1alpha1.Transition {
-	return cmp.Or(x.Intended, network.Transition(x.Session.Network, x.Ordinal))
+func (subject Subject) transition() *v1alpha1.Transition {
+	return cmp.Or(subject.Intended, network.Transition(subject.Session.Network, subject.Ordinal))
 }
 
-// Waivers has the reason for each purpose that skips a check.
+// Waivers maps each purpose that skips a check to the reason why that is safe.
 type Waivers map[Purpose]string
 
 // Requires reports whether a purpose has no waiver.
@@ -88,32 +92,33 @@ func (w Waivers) Requires(p Purpose) bool { return w[p] == "" }
 
 // Check is one precondition of a stop or a start.
 type Check struct {
-	// Of selects the actions that include it. The zero value selects every action.
+	// Of limits the check to the actions that include Of: a check of Stop also applies to Replace. The zero value
+	// selects every action.
 	Of Action
-	// Refuse returns a fault.Refused with the remedy, or a fault.Transient if the answer is unknown.
+	// Refuse returns a fault.Refused with a hint, or a fault.Transient if the result is unknown.
 	Refuse  func(context.Context, Subject) error
 	Waivers Waivers
 	// OnlyInPlan is true for a check that needs Subject.Plan.
 	OnlyInPlan bool
 }
 
-func (c Check) appliesTo(x Subject) bool {
+func (c Check) appliesTo(subject Subject) bool {
 	switch {
-	case x.Action&c.Of != c.Of:
+	case subject.Action&c.Of != c.Of:
 		return false
-	case x.Plan != nil:
-		return c.Waivers.Requires(x.Purpose) || c.Waivers[x.Purpose] == planned
+	case subject.Plan != nil:
+		return c.Waivers.Requires(subject.Purpose) || c.Waivers[subject.Purpose] == planned
 	}
-	return c.Waivers.Requires(x.Purpose) && !c.OnlyInPlan
+	return c.Waivers.Requires(subject.Purpose) && !c.OnlyInPlan
 }
 
 // Refuse returns the error of the first check that a stop or a start fails.
-func Refuse(ctx context.Context, x Subject) error {
+func Refuse(ctx context.Context, subject Subject) error {
 	var checks []func() error
 	for _, check := range Checks {
-		if check.appliesTo(x) {
-			checks = append(checks, func() error { return check.Refuse(ctx, x) })
+		if check.appliesTo(subject) {
+			checks = append(checks, func() error { return check.Refuse(ctx, subject) })
 		}
 	}
-	return x.Session.Overlap(checks...)
+	return subject.Session.Overlap(checks...)
 }

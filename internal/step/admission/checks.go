@@ -80,59 +80,61 @@ var dataWaivers = Waivers{
 	Surplus:  "the scale-down removes the pod in any case",
 }
 
-// refuseUnrecorded ensures that a later run can finish the restart.
-func refuseUnrecorded(_ context.Context, x Subject) error {
-	if x.transition() != nil {
+// refuseUnrecorded refuses a stop unless the status has a transition for it: the record from which a later run can
+// finish the restart.
+func refuseUnrecorded(_ context.Context, subject Subject) error {
+	if subject.transition() != nil {
 		return nil
 	}
-	return fault.New(fault.Unexpected, "pod %s is not deleted, because no transition records its replacement", x.Session.Order.Pod(x.Ordinal))
+	return fault.New(fault.Unexpected, "pod %s is not deleted, because no transition records its replacement",
+		subject.Session.Order.Pod(subject.Ordinal))
 }
 
-// refuseMisfit refuses a follower that has a stake, or follows another chain.
-func refuseMisfit(_ context.Context, x Subject) error {
-	return plan.RefuseMisfit(x.Session.Network, x.Plan.Census, *x.Plan.Census.Get(x.Ordinal))
+// refuseMisfit refuses a follower (a non-validator node) that has a stake, or that is on another chain.
+func refuseMisfit(_ context.Context, subject Subject) error {
+	return plan.RefuseMisfit(subject.Session.Network, subject.Plan.Census, *subject.Plan.Census.Get(subject.Ordinal))
 }
 
 // refuseIntendedKey refuses a Secret whose key is not the one that the operation intends for the next pod.
-func refuseIntendedKey(ctx context.Context, x Subject) error {
-	s := x.Session
-	switch x.Purpose {
-	case Upgrade: // a node whose key is foreign in another way only keeps its pod, which must not delay the others
-		if s.Order.SharesSigner(x.Ordinal) {
-			if err := RefuseSecondSigner(ctx, s, x.Ordinal); err != nil {
+func refuseIntendedKey(ctx context.Context, subject Subject) error {
+	s := subject.Session
+	switch subject.Purpose {
+	case Upgrade: // any other key problem only keeps this node's pod, and must not delay the other nodes
+		if s.Order.SharesSigner(subject.Ordinal) {
+			if err := RefuseSecondSigner(ctx, s, subject.Ordinal); err != nil {
 				return err
 			}
 		}
-		return RefuseUpgradeKey(ctx, s, x.Ordinal)
+		return RefuseUpgradeKey(ctx, s, subject.Ordinal)
 	case KeyChange: // the operation compares the new key with the chain
-		if err := s.RefuseStaleKey(ctx, x.Ordinal); err != nil {
+		if err := s.RefuseStaleKey(ctx, subject.Ordinal); err != nil {
 			return err
 		}
-		return refuseOwnKey(ctx, s, x.Ordinal)
+		return refuseOwnKey(ctx, s, subject.Ordinal)
 	}
-	return IntendKey(ctx, s, x.Plan.Census, *x.Plan.Census.Get(x.Ordinal), x.Intended)
+	return IntendKey(ctx, s, subject.Plan.Census, *subject.Plan.Census.Get(subject.Ordinal), subject.Intended)
 }
 
 // refuseForeignKey refuses a private key with which another process may sign.
-func refuseForeignKey(ctx context.Context, x Subject) error {
-	if x.Plan != nil && x.Purpose != Scaling { // refuseIntendedKey decides which key the operation accepts
+func refuseForeignKey(ctx context.Context, subject Subject) error {
+	if subject.Plan != nil && subject.Purpose != Scaling { // refuseIntendedKey decides which key the operation accepts
 		return nil
 	}
-	s, e := x.Session, network.Entry(x.Session.Network, x.Ordinal)
-	if e == nil || e.Address == "" || control.Disabled("restart-key") {
+	s, entry := subject.Session, network.Entry(subject.Session.Network, subject.Ordinal)
+	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
 	// A missing or unreadable Secret is an exception of docs/development/spec/unanswered-checks.md.
-	address, remote, err := SecretKey(ctx, s, x.Ordinal)
+	address, remote, err := SecretKey(ctx, s, subject.Ordinal)
 	switch private := err == nil && !remote; {
 	case fault.Is(err, fault.Transient):
 		return err
-	case !private, accepts(x.transition(), address):
-		return refuseOwnKey(ctx, s, x.Ordinal)
-	case address != e.Address && chain.Status(e.State).Staked():
-		return otherKey(s.Order.Title(x.Ordinal), address, e.Address).Hint("%s", restoreStakedKey)
+	case !private, accepts(subject.transition(), address):
+		return refuseOwnKey(ctx, s, subject.Ordinal)
+	case address != entry.Address && chain.Status(entry.State).Staked():
+		return otherKey(s.Order.Title(subject.Ordinal), address, entry.Address).Hint("%s", restoreStakedKey)
 	}
-	return RefuseSecondSigner(ctx, s, x.Ordinal)
+	return RefuseSecondSigner(ctx, s, subject.Ordinal)
 }
 
 // accepts reports whether a transition was admitted with a private key. The source of a handover gives its key away.
@@ -141,46 +143,48 @@ func accepts(t *v1alpha1.Transition, address string) bool {
 }
 
 // refuseUnusableKey refuses a Secret with which a validator's next pod would not sign.
-func refuseUnusableKey(ctx context.Context, x Subject) error {
-	return IntendRecordedKey(ctx, x.Session, x.Units, x.Ordinal, &v1alpha1.Transition{})
+func refuseUnusableKey(ctx context.Context, subject Subject) error {
+	return IntendRecordedKey(ctx, subject.Session, subject.Units, subject.Ordinal, &v1alpha1.Transition{})
 }
 
 // refuseUnmountedKey refuses a revision without the validator's key. The plan has made this check, but the pod
 // template may have changed since. A start without Units resumes a node that the same operation has stopped or moved.
-func refuseUnmountedKey(ctx context.Context, x Subject) error {
-	if x.Units == nil {
+func refuseUnmountedKey(ctx context.Context, subject Subject) error {
+	if subject.Units == nil {
 		return nil
 	}
-	checks := x.Session.Checks(x.Units)
-	if x.Action == Start {
-		return checks.RefuseFirstPod(ctx, x.Ordinal)
+	checks := subject.Session.Checks(subject.Units)
+	if subject.Action == Start {
+		return checks.RefuseFirstPod(ctx, subject.Ordinal)
 	}
-	if x.Plan != nil { // refuseUnstartable includes this check, with the exceptions of the operation
+	if subject.Plan != nil { // refuseUnstartable includes this check, with the exceptions of the operation
 		return nil
 	}
-	result, err := checks.Check(ctx, restartcheck.KeyMount, restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision})
+	result, err := checks.Check(ctx, restartcheck.KeyMount, restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision})
 	return cmp.Or(err, result.Err())
 }
 
 // refuseUnstartable runs the checks that adopt and doctor also report.
-func refuseUnstartable(ctx context.Context, x Subject) error {
-	restart := restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision}
-	if x.Plan != nil {
-		restart = x.Plan.Restart
+func refuseUnstartable(ctx context.Context, subject Subject) error {
+	restart := restartcheck.Restart{Ordinal: subject.Ordinal, Revision: subject.Revision}
+	if subject.Plan != nil {
+		restart = subject.Plan.Restart
 	}
-	return x.Session.Checks(x.Units).Refuse(ctx, restart)
+	return subject.Session.Checks(subject.Units).Refuse(ctx, restart)
 }
 
-// refuseDataLoss repeats the one restart check whose failure no later step could undo.
-func refuseDataLoss(ctx context.Context, x Subject) error {
-	result, err := CheckData(ctx, x)
+// refuseDataLoss repeats the check that the chain data survives the restart, because no later step could undo a loss.
+func refuseDataLoss(ctx context.Context, subject Subject) error {
+	result, err := CheckData(ctx, subject)
 	return cmp.Or(err, result.Err())
 }
 
 // CheckData reports whether the chain data survives the replacement of a pod, if it has to.
-func CheckData(ctx context.Context, x Subject) (restartcheck.Result, error) {
-	if !dataWaivers.Requires(x.Purpose) || !transition.Of(x.transition()).KeepsData() {
+func CheckData(ctx context.Context, subject Subject) (restartcheck.Result, error) {
+	if !dataWaivers.Requires(subject.Purpose) || !transition.Of(subject.transition()).KeepsData() {
 		return restartcheck.Result{}, nil
 	}
-	return x.Session.Checks(x.Units).Check(ctx, restartcheck.Data, restartcheck.Restart{Ordinal: x.Ordinal, Revision: x.Revision})
+	return subject.Session.Checks(subject.Units).Check(ctx, restartcheck.Data, restartcheck.Restart{
+		Ordinal: subject.Ordinal, Revision: subject.Revision,
+	})
 }

@@ -75,8 +75,8 @@ func TestARevisionWithoutTheKeyIsNotStarted(t *testing.T) {
 	firstPod := &workload.Units{Order: s.Order, Each: map[int]workload.Unit{0: {Revision: "v-running", Next: "v-pending", Template: "v-pending"}}}
 	waived := &Plan{Restart: restartcheck.Restart{Revision: "v-pending", Skip: []restartcheck.Name{restartcheck.KeyMount}}}
 	for name, c := range map[string]struct {
-		x    Subject
-		want answer
+		subject Subject
+		want    answer
 	}{
 		"the running revision":       {Subject{Action: Replace, Units: u, Revision: "v-running"}, admitted},
 		"the pending template":       {Subject{Action: Replace, Units: u, Revision: "v-pending"}, keyless},
@@ -84,10 +84,10 @@ func TestARevisionWithoutTheKeyIsNotStarted(t *testing.T) {
 		"the first pod":              {Subject{Action: Start, Units: firstPod, Plan: waived}, keyless},
 		"the return of a moved node": {Subject{Action: Start}, admitted},
 	} {
-		c.x.Session = s
-		c.want.require(t, refuseUnmountedKey(t.Context(), c.x), name)
-		if c.x.Action == Replace {
-			c.want.require(t, refuseUnstartable(t.Context(), c.x), name)
+		c.subject.Session = s
+		c.want.require(t, refuseUnmountedKey(t.Context(), c.subject), name)
+		if c.subject.Action == Replace {
+			c.want.require(t, refuseUnstartable(t.Context(), c.subject), name)
 		}
 	}
 }
@@ -104,8 +104,8 @@ func TestAPodWhoseDataWouldBeLostIsReplacedOnlyIfTheDataIsNotNeeded(t *testing.T
 		"a redial during a resync": {Redial, v1alpha1.TransitionResync, admitted},
 	} {
 		s := sessionWith(revision(t, "v-running", 1, podSpec(true, false)), inTransition(v1alpha1.Transition{Kind: c.kind}))
-		x := Subject{Session: s, Purpose: c.purpose, Units: pendingTemplate(s, "v1"), Revision: "v-running"}
-		c.want.require(t, refuseDataLoss(t.Context(), x), name)
+		subject := Subject{Session: s, Purpose: c.purpose, Units: pendingTemplate(s, "v1"), Revision: "v-running"}
+		c.want.require(t, refuseDataLoss(t.Context(), subject), name)
 	}
 }
 
@@ -139,10 +139,10 @@ func TestATemplateFromBeforeAnUpgradeIsNotDeployed(t *testing.T) {
 		"the API server does not report them": {changes: []change{upgraded, failing("controllerrevisions", errTimeout)}, hour: 4, image: "v0", want: unknown},
 	} {
 		s := sessionWith(append(c.changes, revision(t, "v-replaced", 5, corev1.PodSpec{}), revision(t, "v-pending", c.hour, corev1.PodSpec{}))...)
-		x := Subject{Session: s, Units: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{OwnRevision: c.own}}
+		subject := Subject{Session: s, Units: pendingTemplate(s, c.image), Revision: "v-pending", Plan: &Plan{OwnRevision: c.own}}
 		if c.keep {
-			x.Revision = "v-running"
+			subject.Revision = "v-running"
 		}
-		c.want.require(t, refuseRevision(t.Context(), x), name)
+		c.want.require(t, refuseRevision(t.Context(), subject), name)
 	}
 }

@@ -16,11 +16,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// IntendKey notes the key that the new pod gets from its Secret. The Secret of a validator in
-// consensus must agree with the roster: it may have been prepared for a handover or a rotation.
+// IntendKey checks the key that a validator's next pod would load from its Secret, and stores it in t, the record of
+// the restart. It refuses a staked validator's Secret that differs from status.roster, as it does when a user has
+// prepared it for a key rotation or for a move to another signer.
 func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
-	e := network.Entry(s.Network, v.Ordinal)
-	if e == nil || e.Address == "" || control.Disabled("restart-key") {
+	entry := network.Entry(s.Network, v.Ordinal)
+	if entry == nil || entry.Address == "" || control.Disabled("restart-key") {
 		return nil
 	}
 	if v.Elsewhere() {
@@ -38,10 +39,12 @@ func IntendKey(ctx context.Context, s *step.Session, c *census.Census, v census.
 	case address != v.Identity.Address && v.Staked():
 		return otherKey(c.Title(v.Ordinal), address, v.Identity.Address).
 			Hint("%s", restoreHint(c, remedy.New("%s, or rotate it: %s", remedy.RestoreKey.As("restore the key"), remedy.Rotate(name))))
-	case remote == e.RemoteSigner, !v.Staked(), remote && v.Member == nil:
+	case remote == entry.RemoteSigner, !v.Staked(), remote && v.Member == nil:
+		// The kind of signer is unchanged, or its change cannot affect consensus.
 	case remote:
 		return fault.New(fault.Refused, "the Secret of %s holds only the public key, so its next pod would not sign", c.Title(v.Ordinal)).
-			Hint("%s", restoreHint(c, remedy.New("%s, or finish the move: %s", remedy.RestoreKey.As("restore the private key"), remedy.Handover(name))))
+			Hint("%s", restoreHint(c, remedy.New("%s, or finish the move: %s",
+				remedy.RestoreKey.As("restore the private key"), remedy.Handover(name))))
 	case !slices.Contains(s.Common.Names, name) || !Silent(ctx, s, c, address, plan.Silence):
 		return fault.New(fault.Refused, "the Secret of %s holds the private key of a remote signer, so its next pod could double-sign", c.Title(v.Ordinal)).
 			Hint("%s; or stop the signer, wait for %d blocks without its signature, and run: %s",
@@ -57,7 +60,8 @@ func otherKey(title, found, expected string) *fault.Error {
 
 var restoreStakedKey = remedy.New("%s, and %s", remedy.RestoreKey.As("restore the staked key in that Secret"), remedy.CommandAgain)
 
-// restoreHint returns the hint for a prepared Secret. Neither a rotation nor a handover works without blocks.
+// restoreHint returns whileRunning if the chain produces blocks. Otherwise it advises restoring the key, because
+// neither a rotation nor a handover works on a halted chain.
 func restoreHint(c *census.Census, whileRunning remedy.Advice) remedy.Advice {
 	if c.Height == 0 || c.Halted() {
 		return restoreStakedKey
@@ -65,16 +69,18 @@ func restoreHint(c *census.Census, whileRunning remedy.Advice) remedy.Advice {
 	return whileRunning
 }
 
-// IntendRecordedKey is IntendKey for a chain on which no census may be possible. The validator's
-// roster entry stands in for the census.
+// IntendRecordedKey is IntendKey for a chain that may be halted or unreachable. It takes the validator's state from
+// status.roster instead of querying the chain.
 func IntendRecordedKey(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition) error {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil { // a follower, or a spare node
+	entry := network.Entry(s.Network, ordinal)
+	if entry == nil { // a follower, or a spare node
 		return nil
 	}
-	v := census.Validator{Ordinal: ordinal, Identity: chain.Identity{Address: e.Address}, Record: chain.Record{Status: chain.Status(e.State)}}
-	if plan.InSet(*e) {
-		v.Member = &chain.Member{Address: e.Address, Power: e.Power}
+	v := census.Validator{
+		Ordinal: ordinal, Identity: chain.Identity{Address: entry.Address}, Record: chain.Record{Status: chain.Status(entry.State)},
+	}
+	if plan.InSet(*entry) {
+		v.Member = &chain.Member{Address: entry.Address, Power: entry.Power}
 	}
 	return IntendKey(ctx, s, &census.Census{Units: u}, v, t)
 }

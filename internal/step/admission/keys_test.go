@@ -204,8 +204,8 @@ func TestAPlanChecksTheKeyByTheRulesOfItsOperation(t *testing.T) {
 		"an upgrade with a foreign key":   {Upgrade, []change{outsideSet(chain.Moved), remoteSigner}, admitted, admitted},
 	} {
 		s := sessionWith(c.changes...)
-		x := Subject{Session: s, Purpose: c.purpose, Plan: &Plan{Census: censusOf(s)}, Intended: &v1alpha1.Transition{}}
-		c.intended.require(t, refuseIntendedKey(t.Context(), x), name)
-		c.foreign.require(t, refuseForeignKey(t.Context(), x), name)
+		subject := Subject{Session: s, Purpose: c.purpose, Plan: &Plan{Census: censusOf(s)}, Intended: &v1alpha1.Transition{}}
+		c.intended.require(t, refuseIntendedKey(t.Context(), subject), name)
+		c.foreign.require(t, refuseForeignKey(t.Context(), subject), name)
 	}
 }

@@ -16,26 +16,32 @@ import (
 )
 
 // refuseRevision refuses a revision that the workload cannot create, or that cannot run at the chain's height.
-func refuseRevision(ctx context.Context, x Subject) error {
-	if x.Plan.OwnRevision {
+func refuseRevision(ctx context.Context, subject Subject) error {
+	if subject.Plan.OwnRevision {
 		return nil
 	}
-	if err := plan.RefuseRevision(x.Session.Network, x.Units, x.Ordinal, x.Revision, x.Plan.NextUpgrade); err != nil {
+	err := plan.RefuseRevision(subject.Session.Network, subject.Units, subject.Ordinal, subject.Revision, subject.Plan.NextUpgrade)
+	if err != nil {
 		return err
 	}
-	return refuseOlderRevision(ctx, x.Session, x.Units, x.Ordinal, x.Revision)
+	return refuseOlderRevision(ctx, subject.Session, subject.Units, subject.Ordinal, subject.Revision)
 }
 
-// refuseOlderRevision refuses another image in a pod template that is even older than the revisions which
-// the last upgrade has replaced. Its record lists only the images that were in use at its height.
+// refuseOlderRevision refuses a pod template that changes the image and predates the revisions that the last upgrade
+// replaced. It compares creation times, because status.upgrades lists only the images that were in use at the upgrade
+// height.
 func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, revision string) error {
 	unit, upgrades := u.Each[ordinal], s.Network.Status.Upgrades
-	if len(upgrades) == 0 || !unit.Old || revision != unit.Template || unit.Image == workload.NodeContainer(unit.Pod).Image || unit.Image == upgrades[0].Image {
+	deploysTemplate := unit.Old && revision == unit.Template
+	if len(upgrades) == 0 || !deploysTemplate {
 		return nil
 	}
-	stem := func(revision string) string { return revision[:strings.LastIndex(revision, "-")+1] }
-	// The first one is a revision that has run. A later one may have been pending.
-	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return stem(name) == stem(revision) })
+	if unit.Image == workload.NodeContainer(unit.Pod).Image || unit.Image == upgrades[0].Image {
+		return nil
+	}
+	workloadPrefix := func(revision string) string { return revision[:strings.LastIndex(revision, "-")+1] }
+	// The workload's first listed revision has run. A later one may only have been pending.
+	i := slices.IndexFunc(upgrades[0].PreviousRevisions, func(name string) bool { return workloadPrefix(name) == workloadPrefix(revision) })
 	if i < 0 {
 		return nil
 	}
@@ -49,7 +55,8 @@ func refuseOlderRevision(ctx context.Context, s *step.Session, u *workload.Units
 	case !written.Before(replaced):
 		return nil
 	}
-	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced", u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
+	return fault.New(fault.Refused, "the pod template of %s, with image %s, is older than the one that upgrade %q has replaced",
+		u.Order.Title(ordinal), unit.Image, upgrades[0].Name).
 		Hint("%s of %s, apply it, and %s; if this image can run above height %d, add an annotation to the pod template",
 			remedy.UseCurrentImage.As("put the upgraded image into the manifest"), u.Order.Workload(ordinal), remedy.CommandAgain, upgrades[0].Height)
 }

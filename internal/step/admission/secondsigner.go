@@ -21,13 +21,13 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 	if err := refuseOwnKey(ctx, s, ordinal); err != nil {
 		return err
 	}
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || e.Transition != nil && e.Transition.Kind == v1alpha1.TransitionRotate {
+	entry := network.Entry(s.Network, ordinal)
+	if entry == nil || entry.Transition != nil && entry.Transition.Kind == v1alpha1.TransitionRotate {
 		return nil
 	}
 	// The entry of a validator that moves into this network has its temporary key.
-	arriving := plan.Arriving(s.Network, int(e.Ordinal)) && !control.Disabled("arriving-key")
-	if !arriving && !e.RemoteSigner {
+	arriving := plan.Arriving(s.Network, int(entry.Ordinal)) && !control.Disabled("arriving-key")
+	if !arriving && !entry.RemoteSigner {
 		return nil
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})
@@ -37,7 +37,7 @@ func RefuseSecondSigner(ctx context.Context, s *step.Session, ordinal int) error
 	if err != nil || ks[ordinal].Remote {
 		return nil //nolint:nilerr // a missing or unreadable Secret is an exception of docs/development/spec/unanswered-checks.md
 	}
-	switch recorded, title := keys.Address(ks[ordinal].Consensus) == e.Address, s.Order.Title(ordinal); {
+	switch recorded, title := keys.Address(ks[ordinal].Consensus) == entry.Address, s.Order.Title(ordinal); {
 	case arriving && !recorded:
 		return fault.New(fault.Refused, "the Secret of %s holds a key that no handover has accepted, so its next pod could double-sign", title).
 			Hint("finish the move with %s, or %s and %s",

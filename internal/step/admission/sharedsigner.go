@@ -18,11 +18,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// refuseOwnKey returns a fault.Refused if a node shares a remote signer, and its next pod might sign by
-// itself beside the other nodes. It returns a fault.Transient if that is unknown.
+// refuseOwnKey returns a fault.Refused if a node shares a remote signer with other nodes, and its next pod might sign
+// with a local copy of the key. It returns a fault.Transient if that is unknown.
 func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || !s.Order.SharesSigner(ordinal) || s.Order.WatchOnly(ordinal) {
+	entry := network.Entry(s.Network, ordinal)
+	if entry == nil || !s.Order.SharesSigner(ordinal) || s.Order.WatchOnly(ordinal) {
 		return nil
 	}
 	set, err := workload.StatefulSetOf(ctx, s.Clients, s.Order, ordinal)
@@ -36,7 +36,7 @@ func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
 	} else if err != nil {
 		return kube.Explain(err, "get", "pods", s.Clients.Namespace, next.Name)
 	}
-	why, err := mightSignItself(ctx, s.ClientsOf(ordinal), running, next, e.Address)
+	why, err := mightSignItself(ctx, s.ClientsOf(ordinal), running, next, entry.Address)
 	if why == "" {
 		return err
 	}
@@ -45,7 +45,7 @@ func refuseOwnKey(ctx context.Context, s *step.Session, ordinal int) error {
 		Hint("keep the private key out of the pods of %s, and priv_validator_laddr in their arguments; then %s", workload.Of(set), remedy.CommandAgain)
 }
 
-// mightSignItself returns why the successor of a pod might use the private key of an address; empty if it cannot.
+// mightSignItself returns why the next pod might use the private key of a consensus address, or "" if it cannot.
 func mightSignItself(ctx context.Context, c *kube.Clients, running, next *corev1.Pod, address string) (why string, _ error) {
 	remote := hazard.UsesRemoteSigner(ctx, c, next)
 	if !remote && hazard.UsesRemoteSigner(ctx, c, running) {

@@ -15,8 +15,8 @@ import (
 // RefuseUpgradeKey refuses a bonded validator's Secret that is missing, damaged, or prepared for a handover
 // or a rotation.
 func RefuseUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || e.Transition != nil || chain.Status(e.State) != chain.Bonded {
+	entry := network.Entry(s.Network, ordinal)
+	if entry == nil || entry.Transition != nil || chain.Status(entry.State) != chain.Bonded {
 		return nil
 	}
 	return CompareUpgradeKey(ctx, s, ordinal)
@@ -24,8 +24,8 @@ func RefuseUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
 
 // CompareUpgradeKey is RefuseUpgradeKey for any validator with a stake, regardless of a pending transition.
 func CompareUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error {
-	e := network.Entry(s.Network, ordinal)
-	if e == nil || !chain.Status(e.State).Eligible() {
+	entry := network.Entry(s.Network, ordinal)
+	if entry == nil || !chain.Status(entry.State).Eligible() {
 		return nil
 	}
 	ks, err := s.Keys(ctx, []int{ordinal})
@@ -38,10 +38,11 @@ func CompareUpgradeKey(ctx context.Context, s *step.Session, ordinal int) error 
 		return err
 	}
 	id, err := s.Adapter.Identity(ks[ordinal])
-	if err != nil || id.Address == e.Address && ks[ordinal].Remote == e.RemoteSigner {
+	if err != nil || id.Address == entry.Address && ks[ordinal].Remote == entry.RemoteSigner {
 		return err
 	}
 	return fault.New(fault.Refused, "the Secret of %s differs from the key that it signs with, so it would not sign after the upgrade's restart", s.Order.Title(ordinal)).
-		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"), remedy.Handover(s.Order.Name(ordinal)),
+		Hint("%s, or first run %s or %s", remedy.RestoreKey.As("restore the staked key in the Secret"),
+			remedy.Handover(s.Order.Name(ordinal)),
 			remedy.Rotate(s.Order.Name(ordinal)))
 }

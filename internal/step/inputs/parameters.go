@@ -58,13 +58,13 @@ func (w *workflow) known() (names []string) {
 // unknown returns the submitted parameters that the run must refuse. In a user's own workflow, that is
 // only a request for a dry run that would have no effect.
 func (w *workflow) unknown(dryRun bool) (names []string) {
-	known, own := w.known(), w.template() == ""
+	known, custom := w.known(), w.template() == ""
 	for _, p := range w.Spec.Arguments.Parameters {
 		if slices.Contains(known, p.Name) || slices.Contains(w.references, p.Name) || w.isFlagOfCommand(p.Name) {
 			continue
 		}
 		ignoredDryRun := !dryRun && p.isMisspelledDryRun()
-		if !own || ignoredDryRun {
+		if !custom || ignoredDryRun {
 			names = append(names, p.Name)
 		}
 	}

@@ -36,7 +36,7 @@ func CheckVariables(environment []string) error {
 	return errors.Join(errs...)
 }
 
-// intended returns the parameter whose variable a name resembles. That is the name itself if it is spelled right.
+// intended returns the parameter whose environment variable equals or resembles name.
 func intended(name string, values map[string]string) (operation.Parameter, bool) {
 	dryRun, _ := operation.Of(operation.ScaleUp).Parameter(operation.ParamDryRun)
 	suffix, prefixed := strings.CutPrefix(normalize(name), prefix)
@@ -60,7 +60,8 @@ func intended(name string, values map[string]string) (operation.Parameter, bool)
 	return operation.Parameter{}, false
 }
 
-// allowedErrors is low, because other valid variables are two letters away from a parameter, as HOST is from HOME.
+// allowedErrors returns the edit distance within which a name counts as a misspelled parameter. It is low, because
+// other valid variables are two letters away from a parameter, as HOST is from HOME.
 func allowedErrors(parameter string) int {
 	const shortName = 3
 	if len(parameter) <= shortName {

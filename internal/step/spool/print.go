@@ -14,10 +14,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
-// poll is how often the log is read. It also delays the end of the pod.
+// poll is the interval between two reads of the log. It also delays the end of the pod.
 const poll = 50 * time.Millisecond
 
-// ProvingStep has the proof of a pod that runs it. In other pods, the last step has the proof.
+// ProvingStep is the step whose result becomes the pod's proof: the sentence that the workflow shows as its verified
+// result. In a pod without this step, the last step's result is used.
 const ProvingStep = "verify-consensus"
 
 // Print prints the log as text until the steps have ended, and stores their proof if all have succeeded. steps are

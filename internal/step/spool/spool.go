@@ -30,7 +30,7 @@ const (
 	logFile     = "log"     // the text that has not been printed yet
 	runningFile = "running" // every step holds a shared lock on it until its process ends
 	proofFile   = "proof"   // the workflow's output parameter
-	stepPrefix  = "step-"   // exists once a step has started, and has the step's proof once it has succeeded
+	stepPrefix  = "step-"   // exists once a step has started, and holds its result once it has succeeded
 )
 
 // maxUnread bounds the log in bytes, because the kubelet evicts a pod whose volume exceeds its size limit.
@@ -50,7 +50,7 @@ func (d Dir) lock(name string, mode filelock.Mode) (*os.File, error) {
 	return f, nil
 }
 
-// Join announces a step. The reader waits until leave is called or the process ends.
+// Join registers a running step. The reader waits until leave is called or the process ends.
 func (d Dir) Join(step string) (leave func(), err error) {
 	if d == "" {
 		return func() {}, nil
@@ -65,7 +65,7 @@ func (d Dir) Join(step string) (leave func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// Succeed records that a step has succeeded, with the sentence that shows it.
+// Succeed records that a step has succeeded. proof is a sentence that states the verified result.
 func (d Dir) Succeed(step, proof string) error {
 	if d == "" {
 		return nil

@@ -112,7 +112,9 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 		}
 		var e logEntry
 		// Libraries log attributes of the same names with other types; the rest is still decoded.
-		if err := json.Unmarshal(lines.Bytes(), &e); err != nil && !errors.As(err, new(*json.UnmarshalTypeError)) || e.Argo {
+		err := json.Unmarshal(lines.Bytes(), &e)
+		malformed := err != nil && !errors.As(err, new(*json.UnmarshalTypeError))
+		if malformed || e.Argo {
 			continue
 		}
 		if e.PlanCommands != nil {
@@ -122,7 +124,7 @@ func (l *Printer) Print(log io.Reader, container string) (failed bool) {
 		e.For = l.caller.Render(remedy.Attach(e.For, e.Commands))
 		e.Step, e.Message = cmp.Or(e.Step, container), l.caller.Render(e.text())
 		if e.Level == "ERROR" && e.ExitCode != 0 {
-			l.hold(e)
+			l.deferFailure(e)
 			failed = true
 			continue
 		}
@@ -149,7 +151,8 @@ func (l *Printer) noteStep(step string) {
 		return
 	}
 	last := step == lastStep
-	if l.afterRelease.Store(last); last {
+	l.afterRelease.Store(last)
+	if last {
 		select {
 		case l.released <- struct{}{}:
 		default:
@@ -176,9 +179,9 @@ func (l *Printer) printEntry(e logEntry) {
 	}
 }
 
-// hold keeps back the first failure of an attempt. A second failure is that of the exit handler,
-// which the command's error does not include.
-func (l *Printer) hold(e logEntry) {
+// deferFailure postpones the first failure of an attempt until a retry begins. It prints a second failure immediately:
+// that is the exit handler's, which the command's error does not include.
+func (l *Printer) deferFailure(e logEntry) {
 	if l.failure != "" {
 		l.Println(Line(e.Step, l.terminal.Highlight(slog.LevelError, e.Message)))
 		return

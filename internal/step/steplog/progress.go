@@ -20,7 +20,7 @@ type Progress struct {
 	terminal    Terminal // of out
 
 	mu     sync.Mutex
-	rows   int                    // that the current wait occupies on the terminal
+	rows   int                    // the terminal rows that the current wait occupies
 	waits  map[string][]WaitState // in a pipe, the last printed states of each wait
 	closed bool
 }
@@ -79,8 +79,8 @@ var counters = regexp.MustCompile(strings.Join([]string{
 	`\d+ (of \d+ )?chunks applied`,
 }, "|"))
 
-// countersInterval is how often a pipe gets a wait of which only the counters change. It grows with the wait, so
-// that two hours take about 25 lines.
+// countersInterval returns how often a wait is printed to a pipe while only its counters change. The interval grows
+// with the wait, so that two hours take about 25 lines.
 func countersInterval(elapsed time.Duration) time.Duration { return max(30*time.Second, elapsed/5) }
 
 // WaitState is the state of a wait at a time since its start.
@@ -92,7 +92,8 @@ type WaitState struct {
 // rememberedStates bounds the states of a wait that are compared with a new one.
 const rememberedStates = 32
 
-// repeats reports whether the state adds too little to the printed states. Busy nodes make a wait alternate between a few.
+// repeats reports whether a recently printed state differs from s at most in its counters. It compares several states,
+// because a wait on busy nodes alternates between a few.
 func (s WaitState) repeats(printed []WaitState) bool {
 	for i, earlier := range slices.Backward(printed) {
 		if i == len(printed)-1 && s.Text == earlier.Text {

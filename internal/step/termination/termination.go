@@ -57,16 +57,17 @@ func Failure(step string, err error) Message {
 func OneLine(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			lines = append(lines, line)
 		}
 	}
 	return strings.Join(lines, "; ")
 }
 
-// Encode returns the message as JSON, and whether all of its text is included. What does not fit
-// is dropped in this order: the tasks, the outputs, the repetitions, the end of the cause, and the end of the hints.
-// An ellipsis marks each cut. Commands take at most half of a full message.
+// Encode returns the message as JSON, and whether all of its text is included. To fit the limit, it drops in this
+// order: the manual tasks among Commands, Outputs, the fields that repeat Text, the end of the cause, and the end of
+// the hints. An ellipsis marks each cut. Commands take at most half of a full message.
 func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	fits := func() bool {
 		encoded, err = json.Marshal(m)
@@ -75,17 +76,19 @@ func (m Message) Encode() (encoded []byte, complete bool, err error) {
 	text, next := m.Text, m.Next
 	for _, shorten := range []func(){
 		func() {},
-		func() { m.Commands = within(m.Commands, maxSize/2) },
+		func() { m.Commands = commandsThatFit(m.Commands, maxSize/2) },
 		func() { m.Outputs = nil },
 		func() { m.Summary = "" },
 		func() {
-			if m.Next = ""; strings.HasSuffix(text, next) {
+			m.Next = ""
+			if strings.HasSuffix(text, next) {
 				m.NextLength = len(next)
 			}
 		},
 		func() { m.NextLength = 0 },
 	} {
-		if shorten(); fits() {
+		shorten()
+		if fits() {
 			return encoded, true, err
 		}
 	}
@@ -108,7 +111,7 @@ func (m Message) withWholeHint(next string) (_ Message, ok bool) {
 		return m, false
 	}
 	for _, room := range []int{maxSize / 2, maxSize / 8, 0} {
-		m.Commands = within(m.Commands, room)
+		m.Commands = commandsThatFit(m.Commands, room)
 		for keep := maxSize; keep >= maxSize/4; keep -= maxSize / 32 {
 			m.Text, m.Next = clip(cause+ellipsis, keep), next
 			if encoded, err := json.Marshal(m); err == nil && len(encoded) <= maxSize {
@@ -119,8 +122,9 @@ func (m Message) withWholeHint(next string) (_ Message, ok bool) {
 	return m, false
 }
 
-// within returns the commands that fit into a number of bytes, without the tasks, which need no flags.
-func within(commands []remedy.Command, size int) (kept []remedy.Command) {
+// commandsThatFit returns the commands that fit into size bytes. It omits tasks (manual actions without a command
+// line), because the plugin adds no flags to them.
+func commandsThatFit(commands []remedy.Command, size int) (kept []remedy.Command) {
 	for _, c := range commands {
 		if encoded, err := json.Marshal(c); err == nil && len(encoded) < size && c.Task() == "" {
 			kept, size = append(kept, c), size-len(encoded)-1

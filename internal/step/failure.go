@@ -23,16 +23,17 @@ func (s *Session) Event(ctx context.Context, t network.EventType, reason, note s
 	}
 }
 
-// noteTimeout bounds the recording of a failure after the step's context ended.
-const noteTimeout = 8 * time.Second
+// recordTimeout bounds the recording of a failure after the step's context ended.
+const recordTimeout = 8 * time.Second
 
 // censusTimeout bounds the census after a failure. It allows for one node that times out.
 const censusTimeout = 8 * time.Second
 
-// censusAfterFailure returns the facts on which Ready rests after a failed run; nil when there
-// are none, and Ready then becomes false. over is true if no retry follows.
-func (s *Session) censusAfterFailure(ctx context.Context, over bool) *census.Census {
-	if ctx.Err() != nil || s.Adapter == nil || s.Network == nil || s.Network.Status.Bonded == 0 { // a failed write leaves no network
+// censusAfterFailure observes the pods and the chain again, so that the Ready condition is accurate after a failed run.
+// It returns nil if that is impossible, and Ready then becomes false. final is true if no retry follows.
+func (s *Session) censusAfterFailure(ctx context.Context, final bool) *census.Census {
+	loaded := s.Adapter != nil && s.Network != nil // Network is nil after a failed write
+	if ctx.Err() != nil || !loaded || s.Network.Status.Bonded == 0 {
 		return nil
 	}
 	// The lock is no longer renewed, and must last until the failure is recorded.
@@ -44,14 +45,14 @@ func (s *Session) censusAfterFailure(ctx context.Context, over bool) *census.Cen
 		s.Log.Debug("no census after the failure", "error", Line(err))
 		return nil
 	}
-	if over {
+	if final {
 		s.ReadSecretKeys(ctx, found, s.suspectedSecrets(found))
 	}
 	return found
 }
 
-// suspectedSecrets returns the validators whose Secrets a failed run may have left with an unaccepted key.
-// A watcher does not read every Secret, and learns of these from the roster.
+// suspectedSecrets returns the validators whose Secrets a failed run may have left with an unaccepted key. The watcher
+// does not read every Secret, so it relies on status.roster to report these.
 func (s *Session) suspectedSecrets(c *census.Census) roster.Ordinals {
 	if s.Step == "load-keys" {
 		return c.Ordinals()
@@ -82,15 +83,16 @@ func (s *Session) failureMessage(ctx context.Context, err error) remedy.Advice {
 	return line
 }
 
-// noteFailureBeforeLock counts the failure of a repair that has no lock yet. No user reads its exit code.
-func (s *Session) noteFailureBeforeLock(ctx context.Context, err error) {
+// recordFailureBeforeLock counts the failure of a repair that has no lock yet. No user reads its exit code.
+func (s *Session) recordFailureBeforeLock(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
-	overtaken := code == fault.LockBusy || code == fault.LockLost
-	if !s.Common.Repair || s.Common.DryRun || s.Network == nil || overtaken || ctx.Err() != nil {
+	lockUnavailable := code == fault.LockBusy || code == fault.LockLost
+	realRepair := s.Common.Repair && !s.Common.DryRun && s.Network != nil
+	if !realRepair || lockUnavailable || ctx.Err() != nil {
 		return
 	}
 	message := s.failureMessage(ctx, err)
-	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	_, err = s.Store.UpdateStatus(ctx, max(s.Network.Status.Token, s.Network.Spec.Token), func(n *v1alpha1.ValidatorNetwork) bool {
 		return network.FailBeforeLock(n, string(s.Common.Operation), code, message, s.Now())
@@ -100,46 +102,45 @@ func (s *Session) noteFailureBeforeLock(ctx context.Context, err error) {
 	}
 }
 
-// noteFailure records in the network that this run's step failed, if the run
-// still holds the lock; whoever took over writes its own story. The lock is given back
-// when the run ends with that: when another try wouldn't help, or when ctx, the process'
-// own, has ended by a signal. Then nobody has to wait for the exit handler, Argo or the TTL.
-func (s *Session) noteFailure(ctx context.Context, err error) {
+// recordFailure writes a step's failure to the ValidatorNetwork's status, unless another run has taken over the lock.
+// It also releases the lock if the run ends here: if a retry would not help, or if a signal has canceled ctx. Other
+// runs then need not wait for Argo's exit handler or for the lock's TTL.
+func (s *Session) recordFailure(ctx context.Context, err error) {
 	code := fault.CodeOf(err)
 	if s.Held == nil || code == fault.LockLost {
 		return
 	}
-	over := ctx.Err() != nil || code != fault.Transient
+	final := ctx.Err() != nil || code != fault.Transient
 	line := s.failureMessage(ctx, err)
-	found := s.censusAfterFailure(ctx, over)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
+	found := s.censusAfterFailure(ctx, final)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	n, uerr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
+	n, recordErr := s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := network.Fail(n, s.Common.RunUID, s.Step, code.String(), line, s.Now())
 		if changed {
 			network.Classify(n, fault.SubjectOf(err))
 			network.CountFailure(n, code, s.Now())
 		}
-		if changed && !over && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails
+		if changed && !final && !s.Common.Repair { // reconcile repeats a repair, and reports that it fails
 			network.ExpectRetry(n)
 		}
 		if changed && found != nil {
 			network.Recheck(n, found)
 		}
-		if over && n.Status.LockHolder != "" {
+		if final && n.Status.LockHolder != "" {
 			n.Status.LockHolder, changed = "", true
 		}
 		return changed
 	})
-	if uerr == nil {
-		uerr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, line.String())
+	if recordErr == nil {
+		recordErr = s.Store.Event(ctx, n, network.Warning, code.String(), s.Step, line.String())
 	}
-	if uerr != nil {
-		s.Log.Warn("cannot record the failure", "error", uerr)
+	if recordErr != nil {
+		s.Log.Warn("cannot record the failure", "error", recordErr)
 	}
-	if over {
-		if rerr := s.Held.Release(ctx); rerr != nil {
-			s.Log.Warn("cannot release the lock", "error", rerr)
+	if final {
+		if releaseErr := s.Held.Release(ctx); releaseErr != nil {
+			s.Log.Warn("cannot release the lock", "error", releaseErr)
 		}
 	}
 }

@@ -54,13 +54,13 @@ func TestStepsOfOneProcessKnowThatTheChainMakesBlocks(t *testing.T) {
 			s.Follow(ctx)
 			require.Eventually(t, func() bool { return int(a.asked.Load()) > len(c.heights) }, 10*time.Second, 10*time.Millisecond)
 			now := time.Now()
-			require.Equal(t, c.want, s.passed.lately(now))
-			require.Zero(t, s.passed.lately(now.Add(passedWithin+time.Second)), "it may have stopped since")
+			require.Equal(t, c.want, s.recentHeight.freshAt(now))
+			require.Zero(t, s.recentHeight.freshAt(now.Add(recentHeightTTL+time.Second)), "it may have stopped since")
 		})
 	}
 	alone := &Session{}
 	alone.Follow(t.Context()) // asks nobody
-	require.Zero(t, alone.passed.lately(time.Now()))
+	require.Zero(t, alone.recentHeight.freshAt(time.Now()))
 }
 
 // The first block after the genesis or a halt seems to have taken very long, and so does the block
@@ -68,13 +68,13 @@ func TestStepsOfOneProcessKnowThatTheChainMakesBlocks(t *testing.T) {
 func TestOneLongGapBetweenBlockTimesDoesNotSuspendAWait(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	p := &Pulse{passed: &passed{}}
+	p := &Pulse{recentHeight: &recentHeight{}}
 	block := func(gap time.Duration) {
-		p.note(told{chain.Node{Height: 5, BlockTime: now.Add(-gap)}, now}, chain.Node{Height: 6, BlockTime: now})
+		p.record(nodeSample{chain.Node{Height: 5, BlockTime: now.Add(-gap)}, now}, chain.Node{Height: 6, BlockTime: now})
 	}
 	block(now.Sub(time.Unix(0, 0)))
 	require.Less(t, wait{every: time.Second, pulse: p}.pause(0), 4*time.Second)
-	require.Zero(t, p.passed.lately(now.Add(2*time.Minute)), "the chain may have halted again")
+	require.Zero(t, p.recentHeight.freshAt(now.Add(2*time.Minute)), "the chain may have halted again")
 
 	for range 3 {
 		block(5 * time.Minute)

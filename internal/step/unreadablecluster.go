@@ -42,16 +42,17 @@ func (s *Session) hasMoved(ordinal int) bool {
 	return p.Moving != nil && p.Moving.To == s.Order.Cluster(ordinal) && op.Run.UID == s.Common.RunUID
 }
 
-// Focus lets the step depend only on the clusters of some nodes, until done is called. A validator that is
-// already restarting must not miss blocks because another cluster does not respond.
+// Focus makes the step require only the clusters of the given nodes, until done is called. A validator that is already
+// restarting must not miss blocks because another cluster does not respond.
 func (s *Session) Focus(nodes roster.Ordinals) (done func()) {
 	before := s.focus
 	s.focus = &nodes
 	return func() { s.focus = before }
 }
 
-// KeysOrRecorded is Keys, but takes the public keys in a cluster that cannot be read from the roster. It
-// omits those that the roster lacks. The result shows nothing about the key with which a pod would start.
+// KeysOrRecorded reads validators' keys like Keys. For a cluster that cannot be read, it uses the public keys in
+// status.roster, and omits validators without an entry there. The result therefore does not prove which key a pod would
+// start with.
 func (s *Session) KeysOrRecorded(ctx context.Context, ordinals []int) (map[int]keys.Validator, error) {
 	if ks, err := s.Keys(ctx, ordinals); err == nil || !s.Order.Spread() {
 		return ks, err

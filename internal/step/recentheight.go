@@ -1,0 +1,68 @@
+package step
+
+import (
+	"encoding/json"
+	"os"
+	"sync"
+	"time"
+)
+
+// recentHeightTTL is how long an observed height stays usable. On a slow chain, one block interval applies instead.
+const recentHeightTTL = 3 * time.Second
+
+// recentHeight passes a recently observed height from one step to the next. If the next step finds a higher block, the
+// chain is running, and that step need not wait for a new block.
+type recentHeight struct {
+	mu   sync.Mutex
+	last heightObservation
+	file string // read by the pod's next container; empty if the steps share a process
+}
+
+// heightObservation is the content of the file.
+type heightObservation struct {
+	Height     int64
+	ObservedAt time.Time     `json:"Told"` // when Height was the node's latest height
+	ValidFor   time.Duration `json:"Within"`
+}
+
+// loadRecentHeight reads the observation that an earlier step has written. It ignores a missing or incomplete file,
+// which only costs the wait for one block.
+func loadRecentHeight(file string) *recentHeight {
+	var last heightObservation
+	if raw, err := os.ReadFile(file); err != nil || json.Unmarshal(raw, &last) != nil {
+		return &recentHeight{file: file}
+	}
+	return &recentHeight{file: file, last: last}
+}
+
+func (p *recentHeight) record(height int64, observedAt time.Time, interval time.Duration) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last = heightObservation{Height: height, ObservedAt: observedAt, ValidFor: max(recentHeightTTL, interval)}
+	if raw, err := json.Marshal(p.last); err == nil && p.file != "" {
+		_ = os.WriteFile(p.file, raw, 0o644) // see loadRecentHeight
+	}
+}
+
+// freshAt returns the observed height, or 0 if the observation has expired.
+func (p *recentHeight) freshAt(now time.Time) int64 {
+	if p == nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if age := now.Sub(p.last.ObservedAt); age < 0 || age > p.last.ValidFor { // a clock may be set back
+		return 0
+	}
+	return p.last.Height
+}
+
+// NoteHeight records the chain's latest height at a given time, for the next step of the run.
+func (s *Session) NoteHeight(height int64, at time.Time) { s.recentHeight.record(height, at, 0) }
+
+// PassedHeight returns a height that an earlier step of the run has seen a moment ago, or 0. Any block
+// above it shows that the chain runs.
+func (s *Session) PassedHeight(now time.Time) int64 { return s.recentHeight.freshAt(now) }
