@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Controller is the reporter of every event.
+// Controller is the reportingController of every event.
 const Controller = "rollcall.dev/rollcall"
 
 // Limits of the events API, in bytes.
@@ -20,19 +20,18 @@ const (
 	maxInstance = 128
 )
 
-// Event is one line of the story that kubectl describe tells about an object.
+// Event is a Kubernetes event about an object, as kubectl describe shows it.
 type Event struct {
 	Regarding corev1.ObjectReference
 	Type      string // Normal or Warning
 	Reason    string // a word in camel case
 	Action    string // what was being done, such as the step
-	Note      string // for people; longer ones are cut
-	Instance  string // which run reports; "rollcall" when empty
+	Note      string // the message; truncated to the API's limit
+	Instance  string // the reporting run; "rollcall" if empty
 }
 
-// Record writes the event in the clients' namespace at the given time. The
-// name sorts by time: describe lists events that carry no legacy time stamp in
-// the order of their names.
+// Record creates the event in the clients' namespace. Its name sorts by time, because kubectl describe orders events
+// without a legacy timestamp by name.
 func (c *Clients) Record(ctx context.Context, e Event, now time.Time) error {
 	if e.Instance == "" {
 		e.Instance = "rollcall"
@@ -41,18 +40,18 @@ func (c *Clients) Record(ctx context.Context, e Event, now time.Time) error {
 		ObjectMeta:          metav1.ObjectMeta{Name: fmt.Sprintf("%s.%016x", e.Regarding.Name, now.UnixNano()), Namespace: c.Namespace},
 		EventTime:           metav1.NewMicroTime(now),
 		ReportingController: Controller,
-		ReportingInstance:   cut(e.Instance, maxInstance),
+		ReportingInstance:   truncate(e.Instance, maxInstance),
 		Action:              e.Action,
 		Reason:              e.Reason,
-		Note:                cut(e.Note, maxNote),
+		Note:                truncate(e.Note, maxNote),
 		Type:                e.Type,
 		Regarding:           e.Regarding,
 	}, metav1.CreateOptions{})
 	return Explain(err, "create", "events.events.k8s.io", c.Namespace, e.Regarding.Name)
 }
 
-// cut shortens s to at most n bytes, at the boundary of a character.
-func cut(s string, n int) string {
+// truncate shortens s to at most n bytes, without splitting a character.
+func truncate(s string, n int) string {
 	const more = " ..."
 	if len(s) <= n {
 		return s

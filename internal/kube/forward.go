@@ -25,7 +25,8 @@ const (
 	forwardIdle  = 30 * time.Second
 )
 
-// forwarder returns a transport whose connections are port forwardings to a target. api leads to the API server.
+// forwarder returns a transport that connects to a pod or a Service by port forwarding. api is the transport to the API
+// server.
 func forwarder(c *Clients, api http.RoundTripper, to proxyTarget) *http.Transport {
 	return &http.Transport{
 		MaxIdleConnsPerHost: idleForwards, IdleConnTimeout: forwardIdle, TLSHandshakeTimeout: c.Timeout(),

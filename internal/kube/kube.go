@@ -52,9 +52,8 @@ func (c *Clients) Timeout() time.Duration { return cmp.Or(c.timeout, RequestTime
 // TimeoutOf returns the deadline of one request with a configuration.
 func TimeoutOf(c *rest.Config) time.Duration { return cmp.Or(max(c.Timeout, 0), RequestTimeout) }
 
-// Config returns the cluster's REST configuration: the pod's own service
-// account inside of a cluster, else the kubeconfig of KUBECONFIG or
-// ~/.kube/config. namespace overrides the one that configuration names.
+// Config returns the REST configuration and the namespace. In a pod it uses the service account, and otherwise
+// KUBECONFIG or ~/.kube/config. A nonempty namespace overrides the configured namespace.
 func Config(namespace string) (*rest.Config, string, error) {
 	c, err := rest.InClusterConfig()
 	if err == nil {
@@ -83,7 +82,8 @@ func Config(namespace string) (*rest.Config, string, error) {
 func Contexts(path, namespace string) (map[string]*Clients, error) {
 	raw, err := clientcmd.LoadFromFile(path)
 	if err != nil {
-		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
+		return nil, fault.New(fault.Config, "read the member clusters' kubeconfig").Wrap(err).
+			Hint("mount the kubeconfig from its Secret, or set ROLLCALL_CLUSTERS_KUBECONFIG")
 	}
 	all := map[string]*Clients{}
 	for name := range raw.Contexts {
@@ -141,15 +141,17 @@ func newFor(c *rest.Config, h *http.Client, namespace string) (*Clients, error) 
 	return &Clients{Kube: k, Dynamic: d, Namespace: namespace, timeout: c.Timeout}, nil
 }
 
-// refusals are what a cluster says with the status of a missing right, though no
-// right is missing: part of its words, and what to do.
+// refusals maps parts of error messages to advice, for 403 Forbidden responses that are not caused by RBAC.
 var refusals = []struct {
-	says string
-	do   remedy.Advice
+	substring string
+	advice    remedy.Advice
 }{
 	{"because it is being terminated", remedy.Text("the namespace is being deleted: wait for the deletion to finish, then recreate it")},
 	{"failed quota: ", remedy.Text("a ResourceQuota in the namespace requires limits on every container: add a LimitRange with defaults (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)")},
-	{"exceeded quota: ", remedy.New("raise the ResourceQuota or free resources in the namespace: %s", remedy.Kubectl("describe resourcequota"))},
+	{
+		"exceeded quota: ",
+		remedy.New("raise the ResourceQuota or free resources in the namespace: %s", remedy.Kubectl("describe resourcequota")),
+	},
 	{"usage per Container", remedy.Text("a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)")},
 	{"usage per Pod", remedy.Text("a LimitRange in the namespace rejects the pod: change the LimitRange or Rollcall's resources (docs/guides/cluster-requirements.md#quotas-and-limit-ranges)")},
 	{"unable to validate against any security context constraint", remedy.Text("on OpenShift, use the component manifests/components/openshift, or grant the nonroot-v2 SCC to the service accounts (docs/guides/cluster-requirements.md#openshift)")},
@@ -158,23 +160,23 @@ var refusals = []struct {
 	{"denied request", remedy.Text("an admission policy rejected the request: follow its message or contact the cluster administrator")},
 }
 
-// Refusal returns what to do about a refusal that isn't for want of a right, by its
-// words: a quota, a limit range, Pod Security, or another rule of the cluster. It is
-// empty for a missing right.
+// Refusal returns advice for the message of a request that a quota, a LimitRange, Pod Security or another admission
+// rule has rejected. It returns empty advice for a missing RBAC permission.
 func Refusal(text string) remedy.Advice {
 	for _, r := range refusals {
-		if strings.Contains(text, r.says) {
-			return r.do
+		if strings.Contains(text, r.substring) {
+			return r.advice
 		}
 	}
-	// The authorizer's own words are: User "..." cannot get resource ...
-	if strings.Contains(text, "is forbidden: ") && !(strings.Contains(text, `User "`) && strings.Contains(text, " cannot ")) {
+	// An RBAC denial reads: User "..." cannot get resource ...
+	deniedByRBAC := strings.Contains(text, `User "`) && strings.Contains(text, " cannot ")
+	if strings.Contains(text, "is forbidden: ") && !deniedByRBAC {
 		return remedy.Text("admission control rejected the request, not RBAC: follow its message or contact the cluster administrator")
 	}
 	return remedy.None
 }
 
-// Explain classifies an API error. verb, resource and name say what was tried.
+// Explain adds an exit code and a hint to an API error. verb, resource, namespace and name describe the request.
 func Explain(err error, verb, resource, namespace, name string) error {
 	if err == nil {
 		return nil
@@ -188,7 +190,8 @@ func Explain(err error, verb, resource, namespace, name string) error {
 		}
 		return f.Hint("grant this service account permission to %s %s in namespace %s; %s prints the command", verb, resource, namespace, remedy.Doctor().In(namespace))
 	case apierrors.IsUnauthorized(err):
-		return fault.New(fault.Config, "%s: %w", what, err).Hint("the cluster rejected the credentials: renew them and %s", remedy.CommandAgain)
+		return fault.New(fault.Config, "%s: %w", what, err).
+			Hint("the cluster rejected the credentials: renew them and %s", remedy.CommandAgain)
 	case apierrors.IsNotFound(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
 		return fault.New(fault.Config, "%s: %w", what, err)
 	default:

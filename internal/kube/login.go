@@ -10,7 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// How long a user may take to log in. A lost member must not keep a command from the others for long.
+// The timeouts for an interactive login. That of a member cluster is short, so that an unreachable member does not
+// delay a command that could use the others.
 const (
 	LoginTimeout       = 10 * time.Minute
 	MemberLoginTimeout = time.Minute
@@ -37,7 +38,8 @@ func Login(c *rest.Config, timeout time.Duration) error {
 		err = fmt.Errorf("it has not finished within %s", timeout)
 	}
 	if err != nil {
-		return fault.New(fault.Transient, "cannot log in to %s with the credential plugin %s", c.Host, c.ExecProvider.Command).Because("%w", err).
+		return fault.New(fault.Transient, "cannot log in to %s with the credential plugin %s", c.Host, c.ExecProvider.Command).
+			Because("%w", err).
 			Hint("log in with your provider's tool, and %s", remedy.CommandAgain)
 	}
 	return nil

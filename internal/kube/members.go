@@ -21,7 +21,10 @@ func (c *Clients) In(cluster string) *Clients {
 	if err != nil {
 		member = Failing(err, c.Namespace)
 	}
-	return &Clients{Kube: member.Kube, Dynamic: member.Dynamic, Namespace: c.Namespace, Cluster: cluster, Members: c.Members, timeout: member.timeout, routes: member.routes}
+	return &Clients{
+		Kube: member.Kube, Dynamic: member.Dynamic, Namespace: c.Namespace, Cluster: cluster,
+		Members: c.Members, timeout: member.timeout, routes: member.routes,
+	}
 }
 
 // Knows returns a fault.Config error if there are no credentials for a member cluster.
@@ -57,7 +60,7 @@ func (f failing) RoundTrip(*http.Request) (*http.Response, error) { return nil, 
 // clusterMark is not a valid annotation key, so no stored pod can have it.
 const clusterMark = "member cluster"
 
-// Mark notes, in memory only, from which member cluster a pod was read.
+// Mark records, in memory only, the member cluster from which a pod was read.
 func Mark(p *corev1.Pod, cluster string) {
 	if p != nil && cluster != "" {
 		metav1.SetMetaDataAnnotation(&p.ObjectMeta, clusterMark, cluster)

@@ -12,15 +12,17 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// A lost cluster drops packets, so that each request would take RequestTimeout. After one such request, the
-// next ones fail at once until a probe gets a response. They fail as unanswered, which permits nothing.
+// An unreachable cluster drops packets, so each request would take RequestTimeout. After one such timeout, further
+// requests fail immediately until a probe gets a response. Callers treat that error like a timeout, so it never permits
+// an action.
 
 // probeWait is how long after the start of a probe requests wait for its result.
 const probeWait = 500 * time.Millisecond
 
 var errOutage = errors.New("the API server has stopped responding")
 
-// outages has an *outage for each API server, because the steps of one process create clients of their own.
+// outages maps each API server's host to its *outage. It is global because each step of a process creates its own
+// clients.
 var outages sync.Map
 
 // FailFast makes the clients of a member cluster stop waiting for an API server that does not respond.
@@ -97,7 +99,9 @@ func (f failFast) probe(r *http.Request) <-chan struct{} {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), RequestTimeout)
 	waiting, stop := context.WithTimeout(ctx, probeWait)
-	request := &http.Request{Method: http.MethodGet, URL: &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: "/version"}, Header: r.Header.Clone()}
+	request := &http.Request{
+		Method: http.MethodGet, URL: &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Path: "/version"}, Header: r.Header.Clone(),
+	}
 	f.probing = waiting.Done()
 	go func() {
 		defer cancel()

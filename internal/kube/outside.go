@@ -12,12 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
-// ErrInsideOnly is why FromOutside does not send a request.
+// ErrInsideOnly is the error for a request that FromOutside refuses to send.
 var ErrInsideOnly = errors.New("outside the cluster, only Service names and HTTPS addresses are queried")
 
-// FromOutside carries a user's requests to an address that an object of the cluster specifies.
-// The name of a Service or of its pod is reached through the API server, and any other name only
-// by HTTPS. So the object's author cannot direct requests at plain services on the user's network.
+// FromOutside is the transport for requests from a user's computer to an address that a cluster object specifies. It
+// reaches a Service or its pod through the API server, and any other host only by HTTPS. The object's author therefore
+// cannot direct requests at plain HTTP services on the user's network.
 type FromOutside struct{ Clients *Clients }
 
 var direct = proxy.Transport()
@@ -42,13 +42,13 @@ func Internal(u *url.URL, namespace string) bool {
 // proxyTarget is a pod or a Service to which the API server forwards requests.
 type proxyTarget struct{ namespace, resource, name string }
 
-// clusterName returns what a host name means to a pod in a namespace. A name without the suffix
-// .svc may also be a public one, which HTTPS is taken to indicate.
+// clusterName resolves a host name to a Service or a pod, as cluster DNS would in the namespace. With HTTPS, a dotted
+// name without the suffix .svc counts as public.
 func clusterName(scheme, host, namespace string) (proxyTarget, bool) {
 	host, qualified := strings.CutSuffix(strings.TrimSuffix(strings.TrimSuffix(host, "."), ".cluster.local"), ".svc")
-	_, notIP := netip.ParseAddr(host)
+	_, parseErr := netip.ParseAddr(host)
 	switch labels := strings.Split(host, "."); {
-	case notIP == nil:
+	case parseErr == nil: // an IP address
 	case len(labels) == 1:
 		return proxyTarget{namespace, "services", host}, true
 	case !qualified && scheme == "https":
@@ -71,7 +71,10 @@ var (
 // seemsPublic distinguishes bob.example.com from SERVICE.NAMESPACE and POD.SERVICE.NAMESPACE.
 func seemsPublic(labels []string, namespace string) bool {
 	last := labels[len(labels)-1]
-	if len(labels) == 1 || last == namespace || slices.Contains(labels, "svc") || strings.HasPrefix(labels[0], labels[1]+"-") {
+	if len(labels) == 1 || last == namespace || slices.Contains(labels, "svc") {
+		return false
+	}
+	if strings.HasPrefix(labels[0], labels[1]+"-") { // a StatefulSet's pod, such as sentry-0.sentry
 		return false
 	}
 	isCountry := len(last) == 2

@@ -15,12 +15,12 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// ToPods carries requests to http://POD:PORT/... through the API server's proxy to that pod
-// of the namespace: outside of the cluster nothing else leads there. It asks no other address.
-// Where a firewall blocks the proxy, it uses port forwarding.
+// ToPods is a transport that sends requests for http://POD:PORT/... through the API server's pod proxy, because pods
+// are not directly reachable from outside the cluster. It contacts no other address. If a firewall blocks the proxy, it
+// uses port forwarding.
 //
-// The API server's own refusals are errors, so that nobody takes them for the pod's answers:
-// a right that is missing, a pod that isn't there, or one that can't be reached.
+// The API server's own failures, such as a missing permission or a missing or unreachable pod, are returned as errors.
+// Callers therefore cannot mistake them for the pod's response.
 type ToPods struct{ Clients *Clients }
 
 // RoundTrip implements http.RoundTripper.
@@ -55,7 +55,8 @@ func throughAPIServer(c *Clients, to proxyTarget, r *http.Request) (*http.Respon
 		response, err = proxy(r.Context())
 	default:
 		transport = forwarder(c, client.Client.Transport, to)
-		if response, forwarded, err = c.routes.race(r.Context(), proxy, forward); err == nil {
+		response, forwarded, err = c.routes.race(r.Context(), proxy, forward)
+		if err == nil {
 			c.routes.remember(key, transport, forwarded)
 		}
 	}
@@ -75,31 +76,31 @@ func readBody(r *http.Request) ([]byte, error) {
 
 // resend sends a request to another URL.
 func resend(ctx context.Context, transport http.RoundTripper, u *url.URL, r *http.Request, body []byte) (*http.Response, error) {
-	there, err := http.NewRequestWithContext(ctx, r.Method, u.String(), bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, r.Method, u.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	// No other header: a password for the node isn't one for the API server.
-	there.Header.Set("Content-Type", r.Header.Get("Content-Type"))
-	return transport.RoundTrip(there)
+	// Copy no other header: credentials for the node must not reach the API server.
+	request.Header.Set("Content-Type", r.Header.Get("Content-Type"))
+	return transport.RoundTrip(request)
 }
 
 func throughProxy(ctx context.Context, client *rest.RESTClient, to proxyTarget, r *http.Request, sent []byte) (*http.Response, error) {
 	u := client.Verb(r.Method).Namespace(to.namespace).Resource(to.resource).SubResource("proxy").
 		Name(utilnet.JoinSchemeNamePort(r.URL.Scheme, to.name, r.URL.Port())).Suffix(r.URL.Path).URL()
-	answer, err := resend(ctx, client.Client.Transport, u, r, sent)
-	if err != nil || answer.StatusCode < http.StatusBadRequest {
-		return answer, err
+	response, err := resend(ctx, client.Client.Transport, u, r, sent)
+	if err != nil || response.StatusCode < http.StatusBadRequest {
+		return response, err
 	}
-	defer answer.Body.Close()
-	const most = 64 << 10 // of what goes wrong
-	body, err := io.ReadAll(io.LimitReader(answer.Body, most))
+	defer response.Body.Close()
+	const maxErrorBody = 64 << 10
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxErrorBody))
 	if err != nil {
 		return nil, err
 	}
 	if s := (metav1.Status{}); json.Unmarshal(body, &s) == nil && s.Kind == "Status" && s.APIVersion == "v1" {
 		return nil, apierrors.FromObject(&s)
 	}
-	answer.Body, answer.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	return answer, nil
+	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	return response, nil
 }

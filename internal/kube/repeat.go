@@ -78,5 +78,6 @@ func (t repeatReads) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func briefStatus(r *http.Response) bool {
-	return (r.StatusCode == http.StatusInternalServerError || r.StatusCode == http.StatusServiceUnavailable) && r.Header.Get("Retry-After") == ""
+	return (r.StatusCode == http.StatusInternalServerError || r.StatusCode == http.StatusServiceUnavailable) &&
+		r.Header.Get("Retry-After") == ""
 }

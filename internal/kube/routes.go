@@ -31,7 +31,7 @@ type route func(context.Context) (*http.Response, error)
 
 // routes remembers how the pods of a cluster are reached.
 type routes struct {
-	// known has the http.RoundTripper that forwards to a targetPort, or nil if the proxy works.
+	// known maps a targetPort to its port-forwarding http.RoundTripper, or to nil if the proxy works.
 	known      sync.Map
 	firewalled atomic.Bool
 }
@@ -42,7 +42,8 @@ type targetPort struct {
 }
 
 func (rs *routes) remember(key targetPort, forwarder http.RoundTripper, forwarded bool) {
-	if rs.firewalled.Store(forwarded); !forwarded {
+	rs.firewalled.Store(forwarded)
+	if !forwarded {
 		forwarder = nil
 	}
 	rs.known.Store(key, forwarder)
@@ -72,7 +73,8 @@ func try(ctx context.Context, send route) *attempt {
 
 func (a *attempt) abandon() {
 	a.cancel()
-	if <-a.done; a.err == nil {
+	<-a.done
+	if a.err == nil {
 		_ = a.response.Body.Close()
 	}
 }
@@ -117,10 +119,12 @@ func (rs *routes) race(ctx context.Context, proxy, forward route) (_ *http.Respo
 		first.abandon()
 		return second.response, true, nil
 	}
-	if <-first.done; !mayBeBlocked(first.err) || errors.Is(second.err, context.DeadlineExceeded) { // the node itself hangs
+	<-first.done
+	if !mayBeBlocked(first.err) || errors.Is(second.err, context.DeadlineExceeded) { // the node itself hangs
 		return first.response, false, first.err
 	}
-	return nil, false, fault.New(fault.Transient, "the pod proxy, which a firewall may block, failed: %w; and port forwarding failed: %s", first.err, fault.Clip(second.err.Error(), 200))
+	return nil, false, fault.New(fault.Transient, "the pod proxy, which a firewall may block, failed: %w; and port forwarding failed: %s",
+		first.err, fault.Clip(second.err.Error(), 200))
 }
 
 // mayBeBlocked reports whether a firewall can explain an error of the proxy. A refused connection does not count:

@@ -17,7 +17,7 @@ import (
 )
 
 var application = managerKind{
-	tool: "Argo CD", kind: "Application", lacks: applicationLacks,
+	tool: "Argo CD", kind: "Application", missingSettings: missingInApplication,
 	resource: schema.GroupVersionResource{Group: "argoproj.io", Version: "v1alpha1", Resource: "applications"},
 }
 
@@ -41,7 +41,8 @@ type argoRule struct {
 func (r argoRule) ignores(set *appsv1.StatefulSet, path string) bool {
 	ofKind := (r.Group == "*" || r.Group == "apps") && (r.Kind == "*" || r.Kind == "StatefulSet")
 	named := cmp.Or(r.Name, set.Name) == set.Name && cmp.Or(r.Namespace, set.Namespace) == set.Namespace
-	return ofKind && named && (slices.Contains(r.JSONPointers, path) || slices.Contains(r.JQPathExpressions, strings.ReplaceAll(path, "/", ".")))
+	hasPath := slices.Contains(r.JSONPointers, path) || slices.Contains(r.JQPathExpressions, strings.ReplaceAll(path, "/", "."))
+	return ofKind && named && hasPath
 }
 
 func applicationOf(o metav1.Object) (manager, bool) {
@@ -55,8 +56,9 @@ func applicationOf(o metav1.Object) (manager, bool) {
 	return manager{&application, "", name}, name != ""
 }
 
-// applicationLacks also applies without self-healing, because the sync of any commit applies all fields.
-func applicationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
+// missingInApplication returns the settings that an Argo CD Application lacks. They are needed even without
+// self-healing, because the sync of any commit applies all fields.
+func missingInApplication(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(spec.IgnoreDifferences, func(r argoRule) bool { return r.ignores(set, path) })
 	})
@@ -66,10 +68,15 @@ func applicationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string)
 	}
 	policy := spec.SyncPolicy
 	if !slices.Contains(policy.SyncOptions, "RespectIgnoreDifferences=true") {
-		all = append(all, setting{yaml: "syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}", consequence: "applies ignored fields at each sync"})
+		all = append(all, setting{
+			yaml: "syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}", consequence: "applies ignored fields at each sync",
+		})
 	}
-	if automated := policy.Automated != nil && ptr.Deref(policy.Automated.Enabled, true); automated && (policy.Retry.Limit >= 0 || !policy.Retry.Refresh) {
-		all = append(all, setting{"syncPolicy: {retry: {limit: -1, refresh: true}}", "may never apply a commit that arrives during a restart", refreshField})
+	automated := policy.Automated != nil && ptr.Deref(policy.Automated.Enabled, true)
+	if automated && (policy.Retry.Limit >= 0 || !policy.Retry.Refresh) {
+		all = append(all, setting{
+			"syncPolicy: {retry: {limit: -1, refresh: true}}", "may never apply a commit that arrives during a restart", refreshField,
+		})
 	}
 	return all
 }

@@ -47,7 +47,9 @@ func (s *search) doubleSignFinding(n Node, from source, value string) Finding {
 		where = fmt.Sprintf("entry %s of ConfigMap %s", from.entry, from.configMap)
 		fix = remedy.New("set it to 0: %s", edit.Object("ConfigMap", s.configMaps[from.configMap]))
 	}
-	return Finding{Kind: DoubleSignCheck, Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Fix: fix}
+	return Finding{
+		Kind: DoubleSignCheck, Message: fmt.Sprintf("%s sets double_sign_check_height to %s: %s", where, value, doubleSignEffect), Fix: fix,
+	}
 }
 
 // doubleSignHeight returns a value above 0 that a pod's node would use, and its source.

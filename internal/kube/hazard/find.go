@@ -29,7 +29,7 @@ const (
 	HealthChecks Kind = "GitOps results"
 )
 
-// Node is a validator's workload.
+// Node describes a chain node and the workload that runs it.
 type Node struct {
 	// Pod is the pod that the workload creates next. It needs a name, annotations and a complete spec.
 	Pod *corev1.Pod
@@ -53,8 +53,8 @@ type Report struct {
 	Unchecked []Finding
 }
 
-// Blocking returns the first hazard that would keep a halted chain from resuming after a restart
-// of its pods. withTemplate specifies that the pods get their pod template, not their revision.
+// Blocking returns the first hazard that would keep a halted chain from resuming after a restart of its pods.
+// withTemplate is true if the new pods get the latest pod template instead of their current revision.
 func (r Report) Blocking(withTemplate bool) (Finding, bool) {
 	for _, f := range r.Findings {
 		if f.Kind == DoubleSignCheck && !(f.Staged && withTemplate) {
@@ -64,7 +64,7 @@ func (r Report) Blocking(withTemplate bool) (Finding, bool) {
 	return Finding{}, false
 }
 
-// Find reports whatever would hinder an upgrade or a recovery of the nodes. It changes nothing.
+// Find reports the settings that would hinder an upgrade or a recovery of the nodes. It changes nothing.
 func Find(ctx context.Context, c *kube.Clients, nodes []Node) (all Report) {
 	groups := map[string][]Node{}
 	for _, n := range nodes {
@@ -72,13 +72,14 @@ func Find(ctx context.Context, c *kube.Clients, nodes []Node) (all Report) {
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
 		r := findIn(ctx, c.In(cluster), groups[cluster])
-		all.Findings, all.Unchecked = append(all.Findings, located(cluster, r.Findings)...), append(all.Unchecked, located(cluster, r.Unchecked)...)
+		all.Findings = append(all.Findings, prefixCluster(cluster, r.Findings)...)
+		all.Unchecked = append(all.Unchecked, prefixCluster(cluster, r.Unchecked)...)
 	}
 	return all
 }
 
-// located names the cluster in findings.
-func located(cluster string, findings []Finding) []Finding {
+// prefixCluster adds the cluster's name to the message of each finding.
+func prefixCluster(cluster string, findings []Finding) []Finding {
 	if cluster != "" {
 		for i := range findings {
 			findings[i].Message = "in cluster " + cluster + ", " + findings[i].Message
@@ -116,11 +117,11 @@ type search struct {
 	clients     *kube.Clients
 	nodes       []Node
 	services    []corev1.Service
-	configMaps  map[string]*corev1.ConfigMap    // that were requested, by name
-	managers    map[manager]*managerObject      // that were requested
-	schemas     map[*managerKind]*openAPISchema // that were requested
+	configMaps  map[string]*corev1.ConfigMap    // a cache, by name
+	managers    map[manager]*managerObject      // a cache
+	schemas     map[*managerKind]*openAPISchema // a cache
 	needsGuard  bool                            // a GitOps tool applies a StatefulSet
-	resetsCount bool                            // and may apply an earlier count of validators
+	resetsCount bool                            // that tool may restore an earlier replica count
 }
 
 func newSearch(c *kube.Clients, nodes []Node) *search {
@@ -140,7 +141,7 @@ func (s *search) unchecked(kind Kind, format string, args ...any) {
 	s.Unchecked = append(s.Unchecked, Finding{Kind: kind, Message: fmt.Sprintf(format, args...)})
 }
 
-// workload names what runs the node.
+// workload returns the name of the node's workload, for a message.
 func (n Node) workload() string {
 	if n.Set != nil {
 		return workload.Of(n.Set).String()

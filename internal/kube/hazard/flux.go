@@ -19,11 +19,11 @@ import (
 
 var (
 	kustomization = managerKind{
-		tool: "Flux", kind: "Kustomization", lacks: kustomizationLacks,
+		tool: "Flux", kind: "Kustomization", missingSettings: missingInKustomization,
 		resource: schema.GroupVersionResource{Group: "kustomize.toolkit.fluxcd.io", Version: "v1", Resource: "kustomizations"},
 	}
 	helmRelease = managerKind{
-		tool: "Flux", kind: "HelmRelease", lacks: releaseLacks,
+		tool: "Flux", kind: "HelmRelease", missingSettings: missingInHelmRelease,
 		resource: schema.GroupVersionResource{Group: "helm.toolkit.fluxcd.io", Version: "v2", Resource: "helmreleases"},
 	}
 )
@@ -74,7 +74,8 @@ func (t fluxTarget) selects(set *appsv1.StatefulSet) bool {
 		has(t.LabelSelector, set.Labels) && has(t.AnnotationSelector, set.Annotations)
 }
 
-// missingRule returns the rule for the paths that no rule ignores, within a format.
+// missingRule returns the ignore rule for the paths that no existing rule covers. format embeds that rule in its parent
+// YAML.
 func missingRule(format string, needs newField, rules []fluxRule, set *appsv1.StatefulSet, paths []string) []setting {
 	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return slices.ContainsFunc(rules, func(r fluxRule) bool { return r.Target.selects(set) && slices.Contains(r.Paths, path) })
@@ -86,15 +87,17 @@ func missingRule(format string, needs newField, rules []fluxRule, set *appsv1.St
 	return []setting{{fmt.Sprintf(format, rule), reverts(set, paths), needs}}
 }
 
-func kustomizationLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting {
+func missingInKustomization(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting {
 	return missingRule("%s", ignoreField, spec.Ignore, set, paths)
 }
 
-// releaseLacks requires a manifest without the update strategy, because a Helm upgrade disregards the ignore rules.
-func releaseLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
+// missingInHelmRelease requires a manifest without the update strategy, because a Helm upgrade disregards the ignore rules.
+func missingInHelmRelease(spec managerSpec, set *appsv1.StatefulSet, paths []string) (all []setting) {
 	removed := false
 	for _, r := range spec.PostRenderers {
-		removed = removed || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool { return p.Target.selects(set) && p.removesStrategy() })
+		removed = removed || slices.ContainsFunc(r.Kustomize.Patches, func(p fluxPatch) bool {
+			return p.Target.selects(set) && p.removesStrategy()
+		})
 	}
 	chosen := set.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType && set.Annotations[workload.OverrideAnnotation] == ""
 	if !removed && !chosen {
@@ -108,7 +111,9 @@ func releaseLacks(spec managerSpec, set *appsv1.StatefulSet, paths []string) (al
 		all = append(all, setting{yaml: "upgrade: {disableWait: true}", consequence: "fails every commit while one node crashes"})
 	}
 	if spec.Upgrade.Strategy.Name != "RetryOnFailure" {
-		all = append(all, setting{"upgrade: {strategy: {name: RetryOnFailure}}", "abandons or rolls back a commit that arrives during a restart", strategyField})
+		all = append(all, setting{
+			"upgrade: {strategy: {name: RetryOnFailure}}", "abandons or rolls back a commit that arrives during a restart", strategyField,
+		})
 	}
 	if spec.DriftDetection.Mode == "enabled" && slices.Contains(paths, replicasPath) {
 		all = append(all, missingRule("driftDetection: {%s}", newField{}, spec.DriftDetection.Ignore, set, []string{replicasPath})...)
@@ -145,7 +150,7 @@ func (s *search) fluxHealth(ctx context.Context, owner manager, name string, sta
 	}
 	health := all[i]
 	message := "Flux Kustomization " + health.Metadata.Name + " can report success for a commit that is not deployed"
-	lacks := func(format string, args ...any) {
+	report := func(format string, args ...any) {
 		s.add(Finding{Kind: HealthChecks, Message: message, Fix: remedy.New(format, args...)})
 	}
 	for _, kind := range []string{"ValidatorNetwork", "StatefulSet"} {
@@ -157,18 +162,19 @@ func (s *search) fluxHealth(ctx context.Context, owner manager, name string, sta
 	for _, set := range statefulSets {
 		m, _ := managerOf(set)
 		if !health.awaits(fluxReference{"StatefulSet", set.Name}, m) {
-			lacks("omit wait, and add to its healthChecks: {apiVersion: apps/v1, kind: StatefulSet, name: %s, namespace: %s}", set.Name, set.Namespace)
+			report("omit wait, and add to its healthChecks: {apiVersion: apps/v1, kind: StatefulSet, name: %s, namespace: %s}", set.Name, set.Namespace)
 		}
 		if m.managerKind == &helmRelease {
 			release := m
-			if m = s.awaiterOf(ctx, all, release); m.name == "" {
-				lacks("in the Kustomization that applies the release, add to healthChecks: "+
+			m = s.awaiterOf(ctx, all, release)
+			if m.name == "" {
+				report("in the Kustomization that applies the release, add to healthChecks: "+
 					"{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: %s, namespace: %s}", release.name, release.namespace)
 			}
 		}
 		for _, earlier := range []string{owner.name, m.name} {
 			if earlier != "" && earlier != health.Metadata.Name && !slices.Contains(health.Spec.DependsOn, fluxReference{Name: earlier}) {
-				lacks("add to its spec: dependsOn: [{name: %s}]", earlier)
+				report("add to its spec: dependsOn: [{name: %s}]", earlier)
 			}
 		}
 	}

@@ -43,8 +43,9 @@ func (m manager) String() string { return m.tool + " " + m.kind + " " + m.name }
 type managerKind struct {
 	tool, kind string
 	resource   schema.GroupVersionResource
-	// lacks returns the settings that a spec needs for a StatefulSet. paths are the fields that Rollcall sets there.
-	lacks func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting
+	// missingSettings returns the settings that a spec needs for a StatefulSet. paths are the fields that Rollcall sets
+	// there.
+	missingSettings func(spec managerSpec, set *appsv1.StatefulSet, paths []string) []setting
 }
 
 // setting is a missing part of a spec, in YAML, and the consequence of its absence.
@@ -71,7 +72,8 @@ func managerOf(o metav1.Object) (manager, bool) {
 	}
 	for _, kind := range []*managerKind{&kustomization, &helmRelease} {
 		if group := kind.resource.Group; o.GetLabels()[group+"/name"] != "" {
-			return manager{kind, o.GetLabels()[group+"/namespace"], o.GetLabels()[group+"/name"]}, o.GetAnnotations()[group+"/reconcile"] != "disabled"
+			m := manager{kind, o.GetLabels()[group+"/namespace"], o.GetLabels()[group+"/name"]}
+			return m, o.GetAnnotations()[group+"/reconcile"] != "disabled"
 		}
 	}
 	return manager{}, false
@@ -103,16 +105,18 @@ func (s *search) gitOps(ctx context.Context, n Node) {
 	if n.Follower && workload.Replicas(n.Set) > 1 { // neither a scale nor a resync changes its replicas
 		paths = paths[1:]
 	}
-	if scaled := !n.Follower && workload.Replicas(n.Set) > 1; scaled && (m.managerKind == &helmRelease || len(m.lacks(object.Spec, n.Set, paths[:1])) > 0) {
+	scaled := !n.Follower && workload.Replicas(n.Set) > 1
+	if scaled && (m.managerKind == &helmRelease || len(m.missingSettings(object.Spec, n.Set, paths[:1])) > 0) {
 		s.resetsCount = true
 	}
-	for _, missing := range m.lacks(object.Spec, n.Set, paths) {
+	for _, missing := range m.missingSettings(object.Spec, n.Set, paths) {
 		fix := s.ifServed(ctx, m.managerKind, missing.needs, remedy.New("add to its spec: %s", missing.yaml))
 		s.add(Finding{Kind: SelfHeal, Message: m.String() + " " + missing.consequence, Fix: fix})
 	}
 }
 
-// guard reports the absence of the admission policy. No setting of a tool protects a pod template.
+// guard reports a missing GitOps guard: Rollcall's ValidatingAdmissionPolicy. It is needed because no setting of Flux
+// or Argo CD protects a pod template.
 func (s *search) guard(ctx context.Context) {
 	if !s.needsGuard {
 		return
@@ -137,7 +141,8 @@ func (s *search) readManager(ctx context.Context, m manager) *managerObject {
 	}
 	all, err := s.listManagers(ctx, m, "metadata.name="+m.name)
 	all = slices.DeleteFunc(all, func(o managerObject) bool { return o.Metadata.Name != m.name })
-	if s.managers[m] = nil; err == nil && len(all) == 1 {
+	s.managers[m] = nil
+	if err == nil && len(all) == 1 {
 		s.managers[m] = &all[0]
 	} else {
 		s.unchecked(SelfHeal, "%s is unreadable, so its settings were not compared with %s", m, guide)
@@ -157,7 +162,8 @@ func (s *search) listManagers(ctx context.Context, m manager, selector string) (
 	return all, err
 }
 
-// Results reports what keeps the tool that applies a network from deploying a commit, or from showing its result.
+// Results reports the settings that keep the network's GitOps tool from deploying a commit, or from showing whether the
+// deployment has succeeded.
 func Results(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork, statefulSets []*appsv1.StatefulSet) Report {
 	s := newSearch(c, nil)
 	m, managed := managerOf(n)
@@ -165,7 +171,10 @@ func Results(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwork,
 		return Report{}
 	}
 	if n.Spec.Drift.Templates == "" && !n.Spec.Drift.Rolls() {
-		s.add(Finding{Kind: HealthChecks, Message: "a commit only stages a pod template, and " + m.tool + " reports that as success", Fix: templatesAdvice})
+		s.add(Finding{
+			Kind: HealthChecks, Message: "a commit only stages a pod template, and " + m.tool + " reports that as success",
+			Fix: templatesAdvice,
+		})
 	}
 	switch m.managerKind {
 	case &application:

@@ -69,7 +69,9 @@ func Pausable(set *appsv1.StatefulSet) bool {
 // is nil for a workload of another kind. The data survives if the volume's reclaim policy is Retain.
 func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Finding, bool) {
 	deletes := func(what string, fix remedy.Command) (Finding, bool) {
-		return Finding{Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), Fix: fix.Advice()}, true
+		return Finding{
+			Message: fmt.Sprintf("%s deletes PersistentVolumeClaim %s with the signing state", what, claim.Name), Fix: fix.Advice(),
+		}, true
 	}
 	retain := remedy.Kubectl(`patch persistentvolume %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, claim.Spec.VolumeName)
 	annotate := func(annotation string) remedy.Command {
@@ -88,9 +90,11 @@ func Claim(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) (Findin
 	const fluxPrune = "kustomize.toolkit.fluxcd.io/prune"
 	if options := claim.Annotations[syncOptionsAnnotation]; claim.Annotations["argocd.argoproj.io/tracking-id"] != "" &&
 		!strings.Contains(options, "Delete=false") && claim.Annotations[helmPolicy] != "keep" {
-		return deletes("deleting the Argo CD application", annotate(syncOptionsAnnotation+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
+		return deletes("deleting the Argo CD application",
+			annotate(syncOptionsAnnotation+"="+strings.TrimPrefix(options+",Delete=false,Prune=false", ",")))
 	}
-	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled" {
+	pruned := claim.Annotations[fluxPrune] != "disabled" && claim.Labels[fluxPrune] != "disabled"
+	if name := claim.Labels["kustomize.toolkit.fluxcd.io/name"]; name != "" && pruned {
 		return deletes("pruning the Flux Kustomization "+name, annotate(fluxPrune+"=disabled"))
 	}
 	return Finding{}, false

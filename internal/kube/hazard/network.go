@@ -40,7 +40,7 @@ func readNodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwor
 			return nil, err
 		}
 		var pod *corev1.Pod
-		if unit.Pod != nil && (set == nil || unit.Old) { // a unit's pod has an abridged spec
+		if unit.Pod != nil && (set == nil || unit.Old) { // listed pods have only a part of their spec
 			found, err := c.In(unit.Cluster).Kube.CoreV1().Pods(c.Namespace).Get(ctx, unit.Pod.Name, metav1.GetOptions{})
 			if err == nil {
 				pod = found
@@ -58,7 +58,8 @@ func readNodes(ctx context.Context, c *kube.Clients, n *v1alpha1.ValidatorNetwor
 	return nodes, nil
 }
 
-// readSet returns a node's StatefulSet, or the view of its Deployment; nil for any other workload.
+// readSet returns a node's StatefulSet, or its Deployment converted to a StatefulSet. It returns nil for any other
+// workload.
 func readSet(ctx context.Context, c *kube.Clients, units *workload.Units, ordinal int) (set *appsv1.StatefulSet, err error) {
 	switch {
 	case units.Set != nil && !roster.IsFurther(ordinal):

@@ -30,7 +30,9 @@ const chainSettings = "chain-settings"
 func configMapsOf(pod *corev1.Pod) []string {
 	node, spec := workload.NodeContainer(pod), pod.Spec
 	if name, err := nodepod.SettingsConfigMap(spec, node); err == nil && nodepod.Runs(node) { // it takes settings from no other volume
-		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool { return v.ConfigMap == nil || v.ConfigMap.Name != name })
+		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool {
+			return v.ConfigMap == nil || v.ConfigMap.Name != name
+		})
 	}
 	return workload.ReferencedNames(&spec, workload.KindConfigMap)
 }
@@ -39,7 +41,9 @@ func configMapsOf(pod *corev1.Pod) []string {
 // come first, because flags and variables override files.
 func (s *search) sources(ctx context.Context, pod *corev1.Pod) (all []source) {
 	node := workload.NodeContainer(pod)
-	others := slices.DeleteFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool { return c.Name == node.Name })
+	others := slices.DeleteFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
+		return c.Name == node.Name
+	})
 	for _, c := range append([]corev1.Container{node}, others...) {
 		all = append(all, source{container: c.Name, text: s.containerText(ctx, c)})
 	}
@@ -91,7 +95,9 @@ func (s *search) configMap(ctx context.Context, name string) map[string]string {
 	m, err := api.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsForbidden(err) && name == chainSettings {
 		// Every installation lets runs patch this ConfigMap, and an empty dry run returns it.
-		m, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll}})
+		m, err = api.Patch(ctx, name, types.MergePatchType, []byte("{}"), metav1.PatchOptions{
+			FieldManager: fieldmanager.Rollcall, DryRun: []string{metav1.DryRunAll},
+		})
 	}
 	s.configMaps[name] = &corev1.ConfigMap{}
 	if err == nil {

@@ -33,7 +33,8 @@ func Parse(value string) (s Settings, err error) {
 	d := json.NewDecoder(strings.NewReader(value))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&s); err != nil {
-		return s, fault.New(fault.Config, "%s is invalid: %w", Variable, err).Hint("correct it: %s", remedy.Kubectl("edit configmap rollcall-settings"))
+		return s, fault.New(fault.Config, "%s is invalid: %w", Variable, err).
+			Hint("correct it: %s", remedy.Kubectl("edit configmap rollcall-settings"))
 	}
 	return s, nil
 }

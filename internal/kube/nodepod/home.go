@@ -32,8 +32,8 @@ func HomeFlag(c corev1.Container, part string) (home string, found bool) {
 // Directory returns a path with the literal variables of a container and of its script expanded; empty
 // unless the result is an absolute path.
 func Directory(c corev1.Container, text string) string {
-	const mostNested = 4
-	for range mostNested {
+	const maxNesting = 4
+	for range maxNesting {
 		text = variable.ReplaceAllStringFunc(text, func(reference string) string {
 			return cmp.Or(valueOf(c, strings.Trim(reference, "$(){}")), reference)
 		})

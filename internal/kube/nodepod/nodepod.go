@@ -1,4 +1,5 @@
-// Package nodepod reads how a pod runs rollcall-node, and what rollcall-node reports there.
+// Package nodepod inspects pods that start their chain binary through rollcall-node, Rollcall's wrapper for the node
+// process.
 package nodepod
 
 import (

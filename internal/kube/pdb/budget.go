@@ -5,7 +5,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Budget is a PodDisruptionBudget with the setting that its owner gave it.
+// Budget is a PodDisruptionBudget with its original setting, from before the guard closed it.
 type Budget struct {
 	Name                         string
 	Covers                       labels.Selector

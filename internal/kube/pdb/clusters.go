@@ -10,15 +10,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// Cluster is a member cluster with budgets.
+// Cluster is a member cluster that has PodDisruptionBudgets to guard.
 type Cluster struct {
 	Name string
-	// Idle is true if no validator depends on the cluster. Its budgets are still closed and restored, but
-	// one that cannot be read blocks no other.
+	// Idle is true if no validator depends on the cluster. Its budgets are still closed and restored, but a failure to
+	// read them does not keep other budgets closed.
 	Idle bool
 }
 
-// in returns the guard of one cluster's budgets.
+// in returns a copy of the guard that acts on one member cluster.
 func (g Guard) in(cluster string) Guard {
 	if cluster != "" {
 		g.home, g.cluster, g.Clients, g.Log = g.Clients.Cluster, cluster, g.Clients.In(cluster), g.Log.With("cluster", cluster)
@@ -29,7 +29,8 @@ func (g Guard) in(cluster string) Guard {
 // visitor reads or writes a budget in the cluster of a guard.
 type visitor func(g Guard, name string) (*budget, error)
 
-// visit returns the budgets of all clusters. A cluster that does not respond delays no write in another.
+// visit calls do for each budget of each cluster, and returns the results. Clusters are visited concurrently, so an
+// unresponsive cluster does not delay the others.
 func (g Guard) visit(do visitor) (all []*budget, errs []error) {
 	if len(g.Clusters) == 0 {
 		return g.visitHere(do)

@@ -1,5 +1,6 @@
-// Package pdb closes and opens the validators' PodDisruptionBudgets so that node drains wait for
-// consensus. A budget alone counts ready pods, and a pod is ready before its validator signs.
+// Package pdb makes node drains wait for consensus. It closes the validators' PodDisruptionBudgets, so that they allow
+// no eviction, and opens them again by restoring their settings. A budget alone counts ready pods, and a pod is ready
+// before its validator signs.
 //
 // Any later process restores a budget's original setting exactly, and does so immediately if the
 // owner disables the guard. Budgets are open at the same time only if they were evaluated as
@@ -32,14 +33,14 @@ import (
 
 // Annotations of a PodDisruptionBudget.
 const (
-	// SwitchAnnotation is its owner's: "off" ends the guard.
+	// SwitchAnnotation lets a user disable the guard for a budget, with the value "off".
 	SwitchAnnotation = "rollcall.dev/guard"
-	// HeldAnnotation is there while the budget lets nobody go. It keeps the setting that the
-	// budget had, with why and since when.
+	// HeldAnnotation exists while the guard keeps a budget closed. It stores the original setting, the reason and the
+	// time.
 	HeldAnnotation = "rollcall.dev/held"
 )
 
-// setting is how many pods a budget lets go. Kubernetes takes one of the two, or none.
+// setting is the disruption limit of a budget. Kubernetes accepts at most one of the two fields.
 type setting struct {
 	MinAvailable   *intstr.IntOrString `json:"minAvailable,omitempty"`
 	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
@@ -49,8 +50,8 @@ func settingOf(b *policyv1.PodDisruptionBudget) setting {
 	return setting{b.Spec.MinAvailable, b.Spec.MaxUnavailable}
 }
 
-// closed is the setting that lets nobody go. It is written in the same field, so that a
-// manifest that is applied meanwhile doesn't set both, which is refused.
+// closed returns the setting that allows no eviction. It uses the same field as s. Otherwise a manifest that is applied
+// meanwhile would set both fields, which the API server rejects.
 func (s setting) closed() setting {
 	if s.MinAvailable != nil {
 		return setting{MinAvailable: ptr.To(intstr.FromString("100%"))}
@@ -58,11 +59,11 @@ func (s setting) closed() setting {
 	return setting{MaxUnavailable: ptr.To(intstr.FromInt32(0))}
 }
 
-func (s setting) is(other setting) bool { return reflect.DeepEqual(s, other) }
+func (s setting) equals(other setting) bool { return reflect.DeepEqual(s, other) }
 
 // hold is the content of HeldAnnotation.
 type hold struct {
-	setting           // before
+	setting           // the original setting
 	Why     string    `json:"why"`
 	Since   time.Time `json:"since"`
 	// Queued is when the budget began to wait only for its turn.
@@ -71,12 +72,12 @@ type hold struct {
 	Claim string `json:"claim,omitempty"`
 }
 
-func (h *hold) text() string {
-	b, _ := json.Marshal(h) // it has nothing that JSON can't say
+func (h *hold) encode() string {
+	b, _ := json.Marshal(h) // a hold always encodes
 	return string(b)
 }
 
-// Guard of the pods that some budgets cover.
+// Guard closes and opens a set of PodDisruptionBudgets.
 type Guard struct {
 	Clients *kube.Clients
 	Budgets []string // names
@@ -85,11 +86,11 @@ type Guard struct {
 	// Clusters may each have any of the budgets. If it is empty, all are in the cluster of Clients.
 	Clusters []Cluster
 
-	cluster, home string // of Clients and of the process; see in
+	cluster, home string // the cluster that Clients reach, and the cluster of this process; see Guard.in
 }
 
-// Close closes every budget for a reason. It returns since when the first of them is closed. All
-// problems are in one error.
+// Close closes every budget, and records why. It returns the time at which the earliest of them was closed, and all
+// errors joined.
 func (g Guard) Close(ctx context.Context, why string) (since time.Time, err error) {
 	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.write(ctx, name, nil, g.closing(why)) })
 	r := outcome{errs: errs}
@@ -102,8 +103,8 @@ func (g Guard) Close(ctx context.Context, why string) (since time.Time, err erro
 // budget is a PodDisruptionBudget as it was read.
 type budget struct {
 	*policyv1.PodDisruptionBudget
-	hold  *hold // nil while it has its owner's setting
-	owned Budget
+	hold     *hold // nil while the budget is open
+	original Budget
 }
 
 func (b *budget) switchedOff() bool { return b.Annotations[SwitchAnnotation] == "off" }
@@ -135,33 +136,39 @@ func (g Guard) read(ctx context.Context, name string) (*budget, error) {
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the selector of PodDisruptionBudget %s", name).Wrap(err)
 	}
-	h, err := held(b)
+	h, err := readHold(b)
 	if err != nil {
 		return nil, err
 	}
-	s := own(b, h)
-	return &budget{b, h, Budget{Name: name, Cluster: g.cluster, Covers: covers, MinAvailable: s.MinAvailable, MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods)}}, nil
+	s := originalSetting(b, h)
+	return &budget{
+		b, h,
+		Budget{
+			Name: name, Cluster: g.cluster, Covers: covers, MinAvailable: s.MinAvailable,
+			MaxUnavailable: s.MaxUnavailable, Pods: int(b.Status.ExpectedPods),
+		},
+	}, nil
 }
 
-// closing is the decision of write that closes a budget for a reason.
+// closing returns a decide function for write that closes a budget with a reason.
 func (g Guard) closing(why string) func(*budget) *hold {
-	return func(b *budget) *hold { return next(b.PodDisruptionBudget, b.hold, why, g.Now()) }
+	return func(b *budget) *hold { return nextHold(b.PodDisruptionBudget, b.hold, why, g.Now()) }
 }
 
-// tries bounds how often a budget is written: its controller writes it, too.
-const tries = 10
+// maxWriteAttempts bounds the retries after conflicts with the disruption controller, which also writes the budget.
+const maxWriteAttempts = 10
 
-// write gives a budget the hold that decide returns for its present state, by compare-and-swap,
-// and returns the budget afterwards. b is the state to start from; nil reads it.
+// write updates a budget by compare-and-swap, and returns its new state. decide returns the hold that the budget should
+// have, or nil to open it. b is the state to start from; if it is nil, write reads the budget.
 func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*budget) *hold) (_ *budget, err error) {
-	for range tries {
+	for range maxWriteAttempts {
 		if b == nil {
 			if b, err = g.read(ctx, name); err != nil {
 				return nil, err
 			}
 		}
-		now := decide(b)
-		patch := change(b.PodDisruptionBudget, b.hold, now)
+		desired := decide(b)
+		patch := patchFor(b.PodDisruptionBudget, b.hold, desired)
 		if patch == nil {
 			return b, nil
 		}
@@ -170,19 +177,20 @@ func (g Guard) write(ctx context.Context, name string, b *budget, decide func(*b
 		if err != nil {
 			return nil, err
 		}
-		_, err = g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+		_, err = g.Clients.Kube.PolicyV1().PodDisruptionBudgets(g.Clients.Namespace).
+			Patch(ctx, name, types.MergePatchType, raw, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
 		if err != nil && !apierrors.IsConflict(err) {
 			return nil, g.explain(err, "patch", name)
 		}
 		if err == nil {
-			g.tell(name, b.hold, now)
+			g.logChange(name, b.hold, desired)
 		}
 		b = nil
 	}
 	return nil, fault.New(fault.Transient, "patch PodDisruptionBudget %s: too many conflicting updates", name)
 }
 
-func (g Guard) tell(name string, before, now *hold) {
+func (g Guard) logChange(name string, before, now *hold) {
 	switch {
 	case now != nil && now.Claim != "":
 	case cmp.Or(now, before) != nil && !cmp.Or(now, before).Queued.IsZero():
@@ -194,8 +202,8 @@ func (g Guard) tell(name string, before, now *hold) {
 	}
 }
 
-// held reads what a budget notes while it lets nobody go; nil when it notes nothing.
-func held(b *policyv1.PodDisruptionBudget) (*hold, error) {
+// readHold parses a budget's HeldAnnotation. It returns nil if there is none.
+func readHold(b *policyv1.PodDisruptionBudget) (*hold, error) {
 	text, ok := b.Annotations[HeldAnnotation]
 	if !ok {
 		return nil, nil
@@ -208,21 +216,21 @@ func held(b *policyv1.PodDisruptionBudget) (*hold, error) {
 	return h, nil
 }
 
-// own is the setting that a budget's owner gave it. What isn't closed any more was changed by
-// somebody since.
-func own(b *policyv1.PodDisruptionBudget, before *hold) setting {
-	is := settingOf(b)
-	if before != nil && is.is(before.closed()) {
+// originalSetting returns the setting that a budget's owner has chosen. If a closed budget no longer has the closed
+// setting, the owner has edited it since, and that edit counts.
+func originalSetting(b *policyv1.PodDisruptionBudget, before *hold) setting {
+	current := settingOf(b)
+	if before != nil && current.equals(before.closed()) {
 		return before.setting
 	}
-	return is
+	return current
 }
 
-// next is what a budget is to note; nil when it is to have its owner's setting. One that lets
-// nobody go by itself needs no guard.
-func next(b *policyv1.PodDisruptionBudget, before *hold, why string, now time.Time) *hold {
-	s := own(b, before)
-	if why == "" || b.Annotations[SwitchAnnotation] == "off" || s.is(s.closed()) {
+// nextHold returns the hold that closes a budget, or nil if the budget should have its original setting. A budget whose
+// original setting allows no eviction needs no hold.
+func nextHold(b *policyv1.PodDisruptionBudget, before *hold, why string, now time.Time) *hold {
+	s := originalSetting(b, before)
+	if why == "" || b.Annotations[SwitchAnnotation] == "off" || s.equals(s.closed()) {
 		return nil
 	}
 	h := &hold{setting: s, Why: why, Since: now.UTC().Truncate(time.Second)}
@@ -238,16 +246,16 @@ func next(b *policyv1.PodDisruptionBudget, before *hold, why string, now time.Ti
 	return h
 }
 
-// change is the patch that brings a budget there; nil when there is nothing to do.
-func change(b *policyv1.PodDisruptionBudget, before, now *hold) map[string]map[string]any {
-	is, to := settingOf(b), own(b, before)
+// patchFor returns the merge patch that takes a budget from the hold before to the hold now, or nil if nothing changes.
+func patchFor(b *policyv1.PodDisruptionBudget, before, now *hold) map[string]map[string]any {
+	current, to := settingOf(b), originalSetting(b, before)
 	if now != nil {
 		to = now.closed()
 	}
-	if !is.is(to) || !reflect.DeepEqual(before, now) {
+	if !current.equals(to) || !reflect.DeepEqual(before, now) {
 		var note any
 		if now != nil {
-			note = now.text()
+			note = now.encode()
 		}
 		return map[string]map[string]any{
 			"metadata": {"annotations": map[string]any{HeldAnnotation: note}},
@@ -260,12 +268,13 @@ func change(b *policyv1.PodDisruptionBudget, before, now *hold) map[string]map[s
 	return disown(b)
 }
 
-// disown takes Rollcall's name off the setting: whoever applies a manifest with another one,
-// without force, would meet a conflict.
+// disown returns a patch that removes Rollcall as a field manager of the setting. Otherwise a server-side apply of
+// another value would fail with a conflict.
 func disown(b *policyv1.PodDisruptionBudget) map[string]map[string]any {
 	fields := b.ManagedFields
 	for _, name := range []string{"minAvailable", "maxUnavailable"} {
-		if slices.ContainsFunc(fieldmanager.Writers(fields, "spec", name), func(w fieldmanager.Writer) bool { return w.Kind == fieldmanager.Run }) {
+		writers := fieldmanager.Writers(fields, "spec", name)
+		if slices.ContainsFunc(writers, func(w fieldmanager.Writer) bool { return w.Kind == fieldmanager.Run }) {
 			fields, _ = fieldmanager.Without(fields, "spec", name)
 		}
 	}
@@ -278,7 +287,7 @@ func disown(b *policyv1.PodDisruptionBudget) map[string]map[string]any {
 // errMissing is in the error of a budget that does not exist.
 var errMissing = errors.New("does not exist")
 
-// explain says what to do about an error of the API server.
+// explain adds a hint to an error of the API server.
 func (g Guard) explain(err error, verb, name string) error {
 	switch {
 	case g.cluster != "" && g.cluster != g.home && (apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err)):

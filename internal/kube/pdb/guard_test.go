@@ -19,9 +19,9 @@ import (
 // there was one.
 func step(t *testing.T, b *policyv1.PodDisruptionBudget, why string, minute int) (changed bool) {
 	t.Helper()
-	before, err := held(b)
+	before, err := readHold(b)
 	require.NoError(t, err)
-	patch := change(b, before, next(b, before, why, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC)))
+	patch := patchFor(b, before, nextHold(b, before, why, time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC)))
 	if patch == nil {
 		return false
 	}
@@ -53,12 +53,12 @@ func TestABudgetGetsItsOwnSettingBack(t *testing.T) {
 			t.Parallel()
 			b := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{MinAvailable: c.own.MinAvailable, MaxUnavailable: c.own.MaxUnavailable}}
 			require.False(t, step(t, b, "", 0), "nothing to do, nothing written")
-			guarded := !c.own.is(c.closed)
+			guarded := !c.own.equals(c.closed)
 			require.Equal(t, guarded, step(t, b, "a run is at work", 1))
 			require.Equal(t, c.closed, settingOf(b))
 			require.False(t, step(t, b, "a run is at work", 2), "written once")
 			require.Equal(t, guarded, step(t, b, "validator-2 is silent", 3), "another reason")
-			h, err := held(b)
+			h, err := readHold(b)
 			require.NoError(t, err)
 			if guarded {
 				require.Equal(t, hold{setting: c.own, Why: "validator-2 is silent", Since: time.Date(2026, 1, 1, 0, 1, 0, 0, time.UTC)}, *h)
@@ -86,7 +86,7 @@ func TestWhatTheOwnerSaysMeanwhileCounts(t *testing.T) {
 
 func TestANoteThatCantBeReadIsTold(t *testing.T) {
 	t.Parallel()
-	_, err := held(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{HeldAnnotation: "1"}}})
+	_, err := readHold(&policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "validator", Annotations: map[string]string{HeldAnnotation: "1"}}})
 	require.True(t, fault.Is(err, fault.Config))
 	require.ErrorContains(t, err, "set minAvailable or maxUnavailable to the intended value, then remove the annotation")
 }

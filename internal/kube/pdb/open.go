@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Judge returns why budgets must not be open together; empty when they may.
+// Judge returns why it is unsafe to allow evictions under the given budgets at the same time, or "" if it is safe.
 type Judge func(open ...Budget) string
 
-// turn is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
-const turn = 20 * time.Second
+// turnDuration is how long budgets stay open while others wait. kubectl drain retries every 5 seconds.
+const turnDuration = 20 * time.Second
 
 // Reasons for which the guard itself keeps a budget closed.
 const (
@@ -21,14 +21,13 @@ const (
 	whyEvicting = "an eviction is in progress"
 )
 
-// Open opens as many budgets as are safe together, and closes the others. observe reads the pods
-// as they are at that moment. Open returns since when the first closed budget is closed; zero when
-// all are open. All problems are in one error.
+// Open opens as many budgets as are safe together, and closes the others. observe reads the current state of the pods.
+// Open returns the time at which the earliest closed budget was closed, or zero if all are open, and all errors joined.
 //
-// The watcher and the CronJob may run at once, and no write spans two budgets. So a closed budget
-// is first claimed, then all others are closed, which removes their claims, and it opens only if
-// its claim is still there. Of two concurrent calls at least one therefore sees the other.
-// That needs no common API server, so it also holds for processes and budgets in different clusters.
+// The watcher and the CronJob may call Open concurrently, and no write is atomic across two budgets. So Open first
+// marks a closed budget with a random claim. It then closes all other budgets, which removes their claims. Finally it
+// opens the budget only if its claim is still there. Of two concurrent calls, at least one therefore sees the other.
+// This needs no common API server, so it also works across clusters.
 func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (since time.Time, err error) {
 	all, errs := g.visit(func(g Guard, name string) (*budget, error) { return g.read(ctx, name) })
 	r := outcome{errs: errs}
@@ -37,12 +36,12 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 	for _, b := range open {
 		if b.hold != nil && !b.switchedOff() {
 			claimed = true
-			if _, err := g.in(b.owned.Cluster).write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
+			if _, err := g.in(b.original.Cluster).write(ctx, b.Name, nil, g.claiming(claim)); err != nil {
 				r.errs = append(r.errs, err)
 			}
 		}
 	}
-	// After a claim, what was read before it no longer counts.
+	// After a claim, earlier reads are stale: nil makes write read the budget again.
 	known := func(b *budget) *budget {
 		if claimed {
 			return nil
@@ -51,7 +50,7 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 	}
 	for _, b := range all {
 		if why, ok := closed[b]; ok {
-			r.add(g.in(b.owned.Cluster).write(ctx, b.Name, known(b), g.closing(why)))
+			r.add(g.in(b.original.Cluster).write(ctx, b.Name, known(b), g.closing(why)))
 		}
 	}
 	decide := g.opening(claim)
@@ -61,7 +60,7 @@ func (g Guard) Open(ctx context.Context, observe func(context.Context) Judge) (s
 		}
 	}
 	for _, b := range open {
-		r.add(g.in(b.owned.Cluster).write(ctx, b.Name, known(b), decide))
+		r.add(g.in(b.original.Cluster).write(ctx, b.Name, known(b), decide))
 	}
 	return r.since, errors.Join(r.errs...)
 }
@@ -84,7 +83,7 @@ func (o *outcome) recheck(ctx context.Context, observe func(context.Context) Jud
 	return observe(ctx)(settings(open)...)
 }
 
-// claiming is the decision of write that marks a closed budget with a claim.
+// claiming returns a decide function for write that marks a closed budget with a claim.
 func (g Guard) claiming(claim string) func(*budget) *hold {
 	return func(b *budget) *hold {
 		if b.hold == nil {
@@ -98,8 +97,8 @@ func (g Guard) claiming(claim string) func(*budget) *hold {
 	}
 }
 
-// opening is the decision of write that opens a budget, unless another writer has closed it or
-// removed the claim.
+// opening returns a decide function for write that opens a budget, unless another writer has closed it or removed the
+// claim.
 func (g Guard) opening(claim string) func(*budget) *hold {
 	return func(b *budget) *hold {
 		if b.hold == nil || b.hold.Claim == claim || b.switchedOff() {
@@ -114,12 +113,12 @@ func (g Guard) opening(claim string) func(*budget) *hold {
 func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed map[*budget]string) {
 	closed = map[*budget]string{}
 	for _, b := range queue(all, now) {
-		switch why := judge(b.owned); {
+		switch why := judge(b.original); {
 		case b.switchedOff():
 			open = append(open, b)
 		case why != "":
 			closed[b] = why
-		case len(open) > 0 && judge(append(settings(open), b.owned)...) != "":
+		case len(open) > 0 && judge(append(settings(open), b.original)...) != "":
 			closed[b] = whyTurn
 		default:
 			open = append(open, b)
@@ -128,11 +127,11 @@ func choose(all []*budget, judge Judge, now time.Time) (open []*budget, closed m
 	return open, closed
 }
 
-// queue orders budgets by their right to be open. The open ones come first during their turn, and
-// last after it; of the closed ones, the one that has been closed longest comes first.
+// queue orders budgets by their priority for being open. Open budgets come first during their turn, and last after it.
+// Among closed budgets, the longest wait comes first.
 func queue(all []*budget, now time.Time) []*budget {
 	var off, open, waiting []*budget
-	var began time.Time // the present turn
+	var began time.Time // the start of the current turn
 	for _, b := range all {
 		switch {
 		case b.switchedOff():
@@ -147,7 +146,7 @@ func queue(all []*budget, now time.Time) []*budget {
 		}
 	}
 	slices.SortStableFunc(waiting, func(a, b *budget) int { return a.hold.Since.Compare(b.hold.Since) })
-	if began.IsZero() || now.Sub(began) < turn {
+	if began.IsZero() || now.Sub(began) < turnDuration {
 		return slices.Concat(off, open, waiting)
 	}
 	return slices.Concat(off, waiting, open)
@@ -156,7 +155,7 @@ func queue(all []*budget, now time.Time) []*budget {
 func settings(all []*budget) []Budget {
 	out := make([]Budget, len(all))
 	for i, b := range all {
-		out[i] = b.owned
+		out[i] = b.original
 	}
 	return out
 }

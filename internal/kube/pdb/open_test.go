@@ -43,7 +43,7 @@ func TestTheNextTurnWaitsForAnEvictionThatWasGranted(t *testing.T) {
 		alice.Status.DisruptedPods = evicted
 		_, err = budgets.UpdateStatus(t.Context(), alice, metav1.UpdateOptions{})
 		require.NoError(t, err)
-		now = now.Add(turn)
+		now = now.Add(turnDuration)
 		_, err = g.Open(t.Context(), func(context.Context) Judge { return oneAtATime })
 		require.NoError(t, err)
 		for _, name := range g.Budgets {

@@ -1,8 +1,8 @@
 // Package pullpod builds the pod that makes a validator's Kubernetes node pull images, and reads the
 // result from its status.
 //
-// Except in a trial, the pod's command does not exist, so it needs no shell and runs nothing from the images.
-// It has no volume and no token, and meets the restricted Pod Security Standard.
+// Except with NewTrial, the pod's command does not exist, so it needs no shell and runs nothing from the images. It has
+// no volume and no token, and meets the restricted Pod Security Standard.
 package pullpod
 
 import (
@@ -32,23 +32,29 @@ func New(validator *corev1.Pod, template *corev1.PodSpec, images []string) *core
 	spec := corev1.PodSpec{
 		NodeName: validator.Spec.NodeName, Tolerations: template.Tolerations, RuntimeClassName: template.RuntimeClassName,
 		ImagePullSecrets: template.ImagePullSecrets, ServiceAccountName: template.ServiceAccountName, // the account may have pull secrets, too
-		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(0)), AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
+		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(0)),
+		AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
 		// The kubelet checks the user only after the pull, so an image for root needs no user ID.
-		SecurityContext: &corev1.PodSecurityContext{RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
+		SecurityContext: &corev1.PodSecurityContext{
+			RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+		},
 	}
 	for n, image := range images {
 		c := corev1.Container{
 			Name: fmt.Sprint("pull-", n), Image: image, ImagePullPolicy: policyOf(template, image), Command: []string{"/rollcall-pull-only"},
 			Resources: corev1.ResourceRequirements{Requests: small, Limits: small},
 			SecurityContext: &corev1.SecurityContext{
-				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+				AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+				Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			},
 		}
 		spec.Containers = append(spec.Containers, c)
 	}
 	return &corev1.Pod{Spec: spec, ObjectMeta: metav1.ObjectMeta{
-		Name:            NameFor(validator),
-		Labels:          map[string]string{"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "pull"},
+		Name: NameFor(validator),
+		Labels: map[string]string{
+			"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "pull",
+		},
 		Annotations:     map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"},
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: validator.Name, UID: validator.UID}},
 	}}
@@ -69,11 +75,11 @@ var afterPull = []string{"CreateContainerConfigError", "CreateContainerError", "
 
 // Progress reports whether the node has all images, and otherwise the error of a pull, if there is one.
 func Progress(p *corev1.Pod) (pulled bool, trouble workload.Diagnosis) {
-	open := &corev1.Pod{ObjectMeta: p.ObjectMeta}
+	pending := &corev1.Pod{ObjectMeta: p.ObjectMeta}
 	for _, c := range p.Status.ContainerStatuses {
 		if w := c.State.Waiting; w != nil && !slices.Contains(afterPull, w.Reason) {
-			open.Status.ContainerStatuses = append(open.Status.ContainerStatuses, c)
+			pending.Status.ContainerStatuses = append(pending.Status.ContainerStatuses, c)
 		}
 	}
-	return len(p.Status.ContainerStatuses) > 0 && len(open.Status.ContainerStatuses) == 0, workload.Diagnose(open)
+	return len(p.Status.ContainerStatuses) > 0 && len(pending.Status.ContainerStatuses) == 0, workload.Diagnose(pending)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// NewTrial is New for one image, which also starts the node container's command with --help if the image must provide
-// that command. Like every pull pod, it has neither the keys nor the data.
+// NewTrial returns a pod that pulls one image and tests it. If the image must provide the node container's command, the
+// pod runs that command with --help. Like every pull pod, it has neither the keys nor the data.
 func NewTrial(validator *corev1.Pod, template *corev1.PodSpec, node corev1.Container, image string) *corev1.Pod {
 	pod := New(validator, template, []string{image})
 	if c := &pod.Spec.Containers[0]; commandIsInImage(node) {
@@ -32,10 +32,12 @@ func commandIsInImage(c corev1.Container) bool {
 		return strings.Contains(m.MountPath, "bin") // the directory may be in the image's PATH
 	}
 	mayChangePath := len(c.EnvFrom) > 0 || slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "PATH" })
-	return !slices.ContainsFunc(c.VolumeMounts, provides) && (path.IsAbs(command) || !mayChangePath && !strings.Contains(command, "/"))
+	inImagePath := !mayChangePath && !strings.Contains(command, "/")
+	return !slices.ContainsFunc(c.VolumeMounts, provides) && (path.IsAbs(command) || inImagePath)
 }
 
-// TrialResult reports whether a trial has passed. cause is empty unless there is evidence against the image.
+// TrialResult reports whether the pod of NewTrial has shown that the image works. cause is empty unless there is
+// evidence against the image.
 func TrialResult(p *corev1.Pod) (passed bool, cause string) {
 	pulled, trouble := Progress(p)
 	if !pulled {

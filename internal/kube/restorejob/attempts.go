@@ -11,11 +11,11 @@ import (
 // volume. A failure policy that ignored evictions would not count it. So the Job's own limit is high, and
 // Failed applies the limit for crashes.
 const (
-	mostPods    = 100
-	mostCrashes = 3
+	maxPods    = 100
+	maxCrashes = 3
 )
 
-// Failed reports whether a Job has failed for good. An evicted or deleted pod is no failure.
+// Failed reports whether a Job has failed permanently. An evicted or deleted pod does not count as a failure.
 func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
 	crashes := 0
 	for _, p := range pods {
@@ -26,7 +26,7 @@ func Failed(job *batchv1.Job, pods []corev1.Pod) bool {
 			crashes++
 		}
 	}
-	return crashes >= mostCrashes || slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+	return crashes >= maxCrashes || slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
 		return c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue
 	})
 }

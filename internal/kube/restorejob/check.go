@@ -23,8 +23,8 @@ var (
 	ErrShared = errors.New("cannot be stopped alone")
 )
 
-// Plan is a request with the home directory, the user and the Kubernetes node of its Job. Home is empty for
-// a node that runs rollcall-node, and so needs no Job.
+// Plan is a resync request, completed with the home directory, the user and the Kubernetes node of its Job. Home is
+// empty for a node that runs the wrapper rollcall-node, which replaces the data itself and needs no Job.
 type Plan struct {
 	v1alpha1.ResyncRequest
 	// Risk is set if it is unknown whether the node's next pod gets the same volume.
@@ -57,7 +57,8 @@ func RefuseStop(u *workload.Units, ordinal int, set *appsv1.StatefulSet) error {
 			Hint("give each node a StatefulSet of its own")
 	case u.Each[ordinal].Controller != "":
 		return workload.RefuseEdit(set.Name, u.Each[ordinal].Controller)
-	case retention != nil && retention.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType && len(set.Spec.VolumeClaimTemplates) > 0:
+	case retention != nil && retention.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType &&
+		len(set.Spec.VolumeClaimTemplates) > 0:
 		return fault.New(fault.Refused, "%s would delete its claims, and with them the signing state, when a resync stops its pod", title(set)).
 			Hint("retain the claims: %s", edit.Patch("StatefulSet", set, `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Retain"}}}`))
 	}
@@ -82,7 +83,7 @@ func Complete(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod
 	}
 	s, err := storageOf(set, p.Home)
 	if err == nil && s.onHost() {
-		err = p.pin(ctx, c.Of(pod), set, pod)
+		err = p.pinToHost(ctx, c.Of(pod), set, pod)
 	}
 	return p, cmp.Or(err, userErr)
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/schedule"
 )
 
-// placement returns a spec that is scheduled as a node's pod is, and only on host if that is set. Pod affinity
-// and spread constraints concern the labels of the node's pod, which a Service may select.
+// placement returns a spec with the scheduling constraints of a chain node's pod. A nonempty host restricts it to that
+// Kubernetes node. Pod affinity and spread constraints are omitted: they depend on the pod's labels, which the Job must
+// not copy because a Service may select them.
 func placement(t corev1.PodSpec, host string) corev1.PodSpec {
 	p := corev1.PodSpec{
 		NodeName: t.NodeName, NodeSelector: t.NodeSelector, Tolerations: t.Tolerations, SchedulerName: t.SchedulerName,
@@ -24,7 +25,9 @@ func placement(t corev1.PodSpec, host string) corev1.PodSpec {
 	case host != "":
 		p.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
 			NodeSelectorTerms: []corev1.NodeSelectorTerm{{
-				MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{host}}},
+				MatchFields: []corev1.NodeSelectorRequirement{
+					{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{host}},
+				},
 			}},
 		}}}
 	case t.Affinity != nil && t.Affinity.NodeAffinity != nil:
@@ -33,9 +36,9 @@ func placement(t corev1.PodSpec, host string) corev1.PodSpec {
 	return p
 }
 
-// pin binds the Job to the Kubernetes node that has a pod's hostPath. On any other, the node's next pod would
-// find other data and an older signing state.
-func (p *Plan) pin(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod) error {
+// pinToHost binds the Job to the Kubernetes node that has a pod's hostPath. It refuses a pod that could move: on
+// another Kubernetes node, it would find other data and an older signing state.
+func (p *Plan) pinToHost(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, pod *corev1.Pod) error {
 	template := set.Spec.Template.Spec
 	if namesHost(template) {
 		return nil
@@ -64,7 +67,9 @@ func namesHost(t corev1.PodSpec) bool {
 		return false
 	}
 	terms := t.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
-	return len(terms) == 1 && slices.ContainsFunc(slices.Concat(terms[0].MatchExpressions, terms[0].MatchFields), func(r corev1.NodeSelectorRequirement) bool {
-		return (r.Key == corev1.LabelHostname || r.Key == metav1.ObjectNameField) && r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1
-	})
+	selectsOneHost := func(r corev1.NodeSelectorRequirement) bool {
+		byName := r.Key == corev1.LabelHostname || r.Key == metav1.ObjectNameField
+		return byName && r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1
+	}
+	return len(terms) == 1 && slices.ContainsFunc(slices.Concat(terms[0].MatchExpressions, terms[0].MatchFields), selectsOneHost)
 }

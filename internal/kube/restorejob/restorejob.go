@@ -62,26 +62,36 @@ func New(set *appsv1.StatefulSet, own *corev1.Pod, planned v1alpha1.ResyncReques
 	pod.SecurityContext, pod.ImagePullSecrets, pod.Volumes = set.Spec.Template.Spec.SecurityContext, own.Spec.ImagePullSecrets, s.volumes
 	pod.Containers = []corev1.Container{{
 		Name: "restore", Image: own.Spec.Containers[i].Image, Command: []string{"rollcall", Command, planned.Home},
-		Env:          environment(r, planned.From != ""),
-		EnvFrom:      []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: settings}, Optional: new(true)}}},
+		Env: environment(r, planned.From != ""),
+		EnvFrom: []corev1.EnvFromSource{
+			{
+				ConfigMapRef: &corev1.ConfigMapEnvSource{
+					LocalObjectReference: corev1.LocalObjectReference{Name: settings}, Optional: new(true),
+				},
+			},
+		},
 		VolumeMounts: s.mounts, SecurityContext: security, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		Resources: corev1.ResourceRequirements{
 			Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
 			Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")},
 		},
 	}}
-	labels := map[string]string{"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "resync"}
+	labels := map[string]string{
+		"app.kubernetes.io/name": "rollcall", "app.kubernetes.io/part-of": "rollcall", "app.kubernetes.io/component": "resync",
+	}
 	annotations := map[string]string{
 		"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled", // a sidecar would outlive the Job
 		// Without the node's pod, its Kubernetes node seems underused.
 		"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
 	}
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: Name(r), Labels: labels}, Spec: batchv1.JobSpec{
-		BackoffLimit: new(int32(mostPods)),
+		BackoffLimit: new(int32(maxPods)),
 		// With a failure policy, a replacement pod starts only after its predecessor has ended.
 		PodFailurePolicy: &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
-			Action:      batchv1.PodFailurePolicyActionFailJob,
-			OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{int32(fault.Config), int32(fault.Refused)}},
+			Action: batchv1.PodFailurePolicyActionFailJob,
+			OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{
+				Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{int32(fault.Config), int32(fault.Refused)},
+			},
 		}}},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: annotations}, Spec: pod},
 	}}, nil

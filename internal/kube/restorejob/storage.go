@@ -20,7 +20,7 @@ func homeOf(set *appsv1.StatefulSet, given string) (string, error) {
 	node := workload.TemplateNode(set)
 	home, found := nodepod.HomeFlag(node, nodepod.CommandLine(node))
 	if given != "" || !found {
-		home = nodepod.Directory(node, cmp.Or(given, "$DAEMON_HOME")) // of Cosmovisor
+		home = nodepod.Directory(node, cmp.Or(given, "$DAEMON_HOME")) // Cosmovisor's variable
 	}
 	if home == "" {
 		return "", fault.New(fault.Config, "the home directory of the node in %s %w", title(set), ErrNeedsFlag).
@@ -64,18 +64,21 @@ func storageOf(set *appsv1.StatefulSet, home string) (s storage, err error) {
 	}
 	for _, inner := range node.VolumeMounts {
 		if at := path.Clean(inner.MountPath); path.Dir(at) == data && path.Ext(at) == ".db" {
-			return s, fault.New(fault.Config, "%s has the database %s on a mount of its own", title(set), at).Hint("keep all databases on the volume at %s", m.MountPath)
+			return s, fault.New(fault.Config, "%s has the database %s on a mount of its own", title(set), at).
+				Hint("keep all databases on the volume at %s", m.MountPath)
 		}
 	}
 	s.add(m, source)
-	if m, source = volumeAt(set, home); persistent(source) {
+	m, source = volumeAt(set, home)
+	if persistent(source) {
 		s.add(m, source)
 	} else {
 		s.dataOnly = true
 	}
 	// The settings name the signing state and the database backends.
 	for _, file := range []string{"config.toml", "app.toml"} {
-		if m, source = volumeAt(set, path.Join(home, "config", file)); persistent(source) || source.ConfigMap != nil {
+		m, source = volumeAt(set, path.Join(home, "config", file))
+		if persistent(source) || source.ConfigMap != nil {
 			s.add(m, source)
 		}
 	}
@@ -89,12 +92,15 @@ func persistent(v corev1.VolumeSource) bool {
 // volumeAt returns the innermost mount of the node container that holds a path. Its source is empty if another
 // pod cannot repeat the mount.
 func volumeAt(set *appsv1.StatefulSet, file string) (m corev1.VolumeMount, source corev1.VolumeSource) {
-	if m = nodepod.MountOf(workload.TemplateNode(set), file); m.SubPathExpr != "" {
+	m = nodepod.MountOf(workload.TemplateNode(set), file)
+	if m.SubPathExpr != "" {
 		return m, source
 	}
 	for _, t := range set.Spec.VolumeClaimTemplates {
 		if t.Name == m.Name {
-			return m, corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: t.Name + "-" + roster.PodName(set.Name, 0)}}
+			return m, corev1.VolumeSource{
+				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: t.Name + "-" + roster.PodName(set.Name, 0)},
+			}
 		}
 	}
 	for _, v := range set.Spec.Template.Spec.Volumes {

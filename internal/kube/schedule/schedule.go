@@ -25,7 +25,9 @@ const perPage = 100
 // empty if one would. template returns the successor's spec, or nil if that is the pod's own. An
 // error, such as a missing permission to read Nodes, means that the answer is unknown. With
 // autoscaler, a node that has yet to be created counts too.
-func Obstacle(ctx context.Context, c *kube.Clients, podName, nodeName string, autoscaler bool, template func() (*corev1.PodSpec, error)) (string, error) {
+func Obstacle(
+	ctx context.Context, c *kube.Clients, podName, nodeName string, autoscaler bool, template func() (*corev1.PodSpec, error),
+) (string, error) {
 	node, err := c.Kube.CoreV1().Nodes().Get(ctx, nodeName, metav1.GetOptions{})
 	if err != nil {
 		return "", err
@@ -74,7 +76,9 @@ func FitsElsewhere(ctx context.Context, c *kube.Clients, spec corev1.PodSpec, no
 // rejection returns why the scheduler would not put a pod on a node.
 func rejection(p *corev1.Pod, n *corev1.Node) string {
 	tolerated := func(taint corev1.Taint) bool {
-		return slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool { return t.ToleratesTaint(klog.Background(), &taint, true) })
+		return slices.ContainsFunc(p.Spec.Tolerations, func(t corev1.Toleration) bool {
+			return t.ToleratesTaint(klog.Background(), &taint, true)
+		})
 	}
 	if n.Spec.Unschedulable && !tolerated(corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}) {
 		return "is cordoned"
@@ -98,7 +102,8 @@ func volumeAffinities(ctx context.Context, c *kube.Clients, p *corev1.Pod) (all 
 			return nil, err
 		}
 		for _, v := range list.Items {
-			if a := v.Spec.NodeAffinity; a != nil && a.Required != nil && v.Status.Phase == corev1.VolumeBound && mounts(p, v.Spec.ClaimRef) {
+			usedByPod := v.Status.Phase == corev1.VolumeBound && mounts(p, v.Spec.ClaimRef)
+			if a := v.Spec.NodeAffinity; a != nil && a.Required != nil && usedByPod {
 				selector, err := nodeaffinity.NewNodeSelector(a.Required)
 				if err != nil {
 					return nil, err
@@ -106,7 +111,8 @@ func volumeAffinities(ctx context.Context, c *kube.Clients, p *corev1.Pod) (all 
 				all = append(all, selector)
 			}
 		}
-		if o.Continue = list.Continue; o.Continue == "" {
+		o.Continue = list.Continue
+		if o.Continue == "" {
 			return all, nil
 		}
 	}
@@ -127,7 +133,8 @@ func anyNode(ctx context.Context, c *kube.Clients, fits func(*corev1.Node) bool)
 		if slices.ContainsFunc(list.Items, func(n corev1.Node) bool { return fits(&n) }) {
 			return true, nil
 		}
-		if o.Continue = list.Continue; o.Continue == "" {
+		o.Continue = list.Continue
+		if o.Continue == "" {
 			return false, nil
 		}
 	}
@@ -141,13 +148,19 @@ func Alike(a, b corev1.PodSpec) bool {
 // constraints returns the fields of a pod spec that the scheduler reads.
 func constraints(p corev1.PodSpec) corev1.PodSpec {
 	s := corev1.PodSpec{
-		NodeSelector: p.NodeSelector, Affinity: p.Affinity, Tolerations: p.Tolerations, TopologySpreadConstraints: p.TopologySpreadConstraints,
-		SchedulerName: p.SchedulerName, SchedulingGates: p.SchedulingGates, PriorityClassName: p.PriorityClassName, RuntimeClassName: p.RuntimeClassName,
+		NodeSelector: p.NodeSelector, Affinity: p.Affinity, Tolerations: p.Tolerations,
+		TopologySpreadConstraints: p.TopologySpreadConstraints,
+		SchedulerName:             p.SchedulerName, SchedulingGates: p.SchedulingGates,
+		PriorityClassName: p.PriorityClassName, RuntimeClassName: p.RuntimeClassName,
 		Resources: p.Resources, ResourceClaims: p.ResourceClaims, HostNetwork: p.HostNetwork,
-		Volumes: slices.DeleteFunc(slices.Clone(p.Volumes), func(v corev1.Volume) bool { return v.PersistentVolumeClaim == nil && v.Ephemeral == nil }),
+		Volumes: slices.DeleteFunc(slices.Clone(p.Volumes), func(v corev1.Volume) bool {
+			return v.PersistentVolumeClaim == nil && v.Ephemeral == nil
+		}),
 	}
 	for _, c := range slices.Concat(p.InitContainers, p.Containers) {
-		ports := slices.DeleteFunc(slices.Clone(c.Ports), func(port corev1.ContainerPort) bool { return port.HostPort == 0 && !p.HostNetwork })
+		ports := slices.DeleteFunc(slices.Clone(c.Ports), func(port corev1.ContainerPort) bool {
+			return port.HostPort == 0 && !p.HostNetwork
+		})
 		s.Containers = append(s.Containers, corev1.Container{Resources: c.Resources, Ports: ports})
 	}
 	return s

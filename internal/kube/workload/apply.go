@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rollcall-dev/rollcall/internal/concurrent"
 	"github.com/rollcall-dev/rollcall/internal/control"
 	"github.com/rollcall-dev/rollcall/internal/fault"
 	"github.com/rollcall-dev/rollcall/internal/remedy"
@@ -17,9 +19,9 @@ import (
 
 // This file has the only writer of a StatefulSet's pod template and update strategy.
 
-// SetPlan is a change of one StatefulSet or Deployment. It restarts no pod.
+// SetPlan is a change of one StatefulSet or Deployment. Applying it restarts no pod.
 type SetPlan struct {
-	// Node is any node of the StatefulSet.
+	// Node is the ordinal of any chain node that the workload runs.
 	Node int
 	// Base is an earlier revision whose pod template replaces the current one, before the other changes.
 	Base string
@@ -34,15 +36,18 @@ type SetPlan struct {
 	Strategy Strategy
 }
 
-// Strategy decides which revision a lost pod gets. An OnDelete that the StatefulSet's owner chose stays under each.
+// Strategy decides which revision a pod gets if it is deleted or evicted. No value changes an OnDelete strategy that
+// the StatefulSet's owner has chosen.
 type Strategy int
 
 const (
-	// Keep leaves the strategy, unless the change of the template would restart pods.
+	// Keep leaves the update strategy unchanged, unless the change of the template would restart pods.
 	Keep Strategy = iota
-	// Pause gives a lost pod the current revision. A pin stays until every pod has its template.
+	// Pause sets a partition, so that a recreated pod gets status.currentRevision. An earlier Pin stays in effect until
+	// every pod has the pinned template.
 	Pause
-	// Pin gives a lost pod the template. In a Deployment, that holds only for a pod that is lost already.
+	// Pin sets OnDelete, so that a recreated pod gets the latest template. In a Deployment, it affects only a pod that
+	// is already gone.
 	Pin
 )
 
@@ -56,7 +61,9 @@ func (w sets) Apply(ctx context.Context, plans []SetPlan, c Change) (map[int]str
 	}
 	var mutex sync.Mutex
 	templates := map[int]string{}
-	return templates, forEach(first, func(owner roster.Workload, p SetPlan) error {
+	owners := slices.SortedFunc(maps.Keys(first), roster.Workload.Compare)
+	errs := concurrent.Map(owners, concurrentSets, func(owner roster.Workload) error {
+		p := first[owner]
 		revision, err := w.applyTo(ctx, owner.Kind, p, c)
 		if err == nil {
 			mutex.Lock()
@@ -65,6 +72,7 @@ func (w sets) Apply(ctx context.Context, plans []SetPlan, c Change) (map[int]str
 		}
 		return err
 	})
+	return templates, errors.Join(errs...)
 }
 
 func (w sets) applyTo(ctx context.Context, kind roster.Kind, p SetPlan, c Change) (revision string, _ error) {
@@ -90,10 +98,12 @@ func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.S
 	var generation int64 // of the restored template
 	var unpinned bool
 	s, err := w.write(ctx, c, func(s *appsv1.StatefulSet) (e setWrite) {
-		if e.template = base; base == nil || observed(s) && s.Status.UpdateRevision == p.Base {
+		e.template = base
+		if base == nil || observed(s) && s.Status.UpdateRevision == p.Base {
 			e.template = templatePatch(s, p)
 		}
-		if generation = s.Generation; e.template != nil {
+		generation = s.Generation
+		if e.template != nil {
 			generation++
 		}
 		e.strategy, unpinned = overrideFor(s, p.Strategy)
@@ -103,7 +113,7 @@ func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.S
 	switch {
 	case err != nil:
 		return nil, err
-	// The restored template may get another name, but a later edit must not pass for it.
+	// The restored template may get a new revision name, but another writer's later edit must not be mistaken for it.
 	case restores && s.Status.UpdateRevision != p.Base && s.Generation > generation:
 		return nil, fault.New(fault.Transient, "another writer has replaced the restored pod template of StatefulSet %s", w.name).
 			Hint("suspend the tool that manages that StatefulSet, or %s in its manifest; then %s", remedy.FixTemplate.As("revert the template"), remedy.CommandAgain)
@@ -113,9 +123,9 @@ func (w *statefulSet) apply(ctx context.Context, p SetPlan, c Change) (*appsv1.S
 	return s, nil
 }
 
-// overrideFor translates a strategy for a write. unpins is true if that ends a pin because all pods are ready.
+// overrideFor converts a Strategy to the value of setWrite.strategy. unpins is true if that ends a Pin.
 func overrideFor(s *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins bool) {
-	switch pinned := override(s) == OverridePinned && !passedPin(s); {
+	switch pinned := override(s) == OverridePinned && !rolledOutSincePin(s); {
 	case strategy == Pin && !control.Disabled("pin-revision"):
 		return new(OverridePinned), false
 	case strategy == Keep, pinned && !rolledOut(s):
@@ -128,12 +138,13 @@ func overrideFor(s *appsv1.StatefulSet, strategy Strategy) (_ *Override, unpins 
 // setWrite is one write of a StatefulSet. The zero value writes nothing.
 type setWrite struct {
 	template map[string]any // a strategic merge patch
-	strategy *Override      // the reason for OnDelete; empty for the partition
+	strategy *Override      // nil keeps the strategy, "" sets the partition, and any other value sets OnDelete
 	restores bool           // the template is that of an earlier revision
 }
 
-// marked adds the hold to a write that gives lost pods a template which a GitOps tool could replace.
-func (e setWrite) marked(s *appsv1.StatefulSet, annotations map[string]string) map[string]string {
+// withGitOpsHold adds HoldAnnotation to a write that pins a template, so that a GitOps tool does not replace that
+// template.
+func (e setWrite) withGitOpsHold(s *appsv1.StatefulSet, annotations map[string]string) map[string]string {
 	switch {
 	case e.strategy == nil || *e.strategy != OverridePinned:
 		return annotations
@@ -145,9 +156,9 @@ func (e setWrite) marked(s *appsv1.StatefulSet, annotations map[string]string) m
 	return withHold(annotations, s, "")
 }
 
-// write changes the template, the strategy and their annotations in one fenced patch. Between two patches, a pod
-// could be lost, or a GitOps tool could apply its template again. It returns the StatefulSet once its controller
-// has observed the change, and gives up the ownership of what was written.
+// write changes the template, the strategy and their annotations in one patch that carries the fencing token. Between
+// two patches, a pod could be recreated, or a GitOps tool could apply its template again. write waits until the
+// controller has observed the change, and then removes Rollcall as the manager of the written fields.
 func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.StatefulSet) setWrite) (*appsv1.StatefulSet, error) {
 	var e setWrite
 	_, err := w.change(ctx, "update", c, func(s *appsv1.StatefulSet) (spec map[string]any, annotations map[string]string) {
@@ -163,7 +174,7 @@ func (w *statefulSet) write(ctx context.Context, c Change, to func(*appsv1.State
 			maps.Copy(both, spec)
 			spec = both
 		}
-		return spec, e.marked(s, annotations)
+		return spec, e.withGitOpsHold(s, annotations)
 	})
 	if err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Claim is what the last run that changed a workload recorded on it. The zero value means
-// that no run has changed the workload.
+// Claim is the fencing token and the network of the last run that changed a workload. It is unrelated to a
+// PersistentVolumeClaim. The zero value means that no run has changed the workload.
 type Claim struct {
 	Token   int64
 	Network string
@@ -29,7 +29,7 @@ func claimOf(o metav1.Object) Claim {
 // cannot be read: they still refuse a lower token when they are changed.
 func Claims(ctx context.Context, c *kube.Clients, o roster.Order) (map[roster.Workload]Claim, error) {
 	clusters := o.Clusters()
-	found, errs := inEach(clusters, func(cluster string) (map[roster.Workload]Claim, error) { return claimsIn(ctx, c.In(cluster), o) })
+	found, errs := inEachCluster(clusters, func(cluster string) (map[roster.Workload]Claim, error) { return claimsIn(ctx, c.In(cluster), o) })
 	claims := map[roster.Workload]Claim{}
 	for w, node := range o.Workloads() {
 		i := slices.Index(clusters, o.Cluster(node))

@@ -22,31 +22,32 @@ import (
 // ErrUnknown is in the error of a list for which a member cluster could not be read.
 var ErrUnknown = errors.New("may still be signing")
 
-// unreadableError marks the failure of a request, as opposed to a fault in what it returned.
+// unreadableError marks a failed API request, as opposed to a problem with the objects that a request returned.
 type unreadableError struct{ error }
 
 func (e unreadableError) Unwrap() error { return e.error }
 
-// inEach calls read for each cluster, concurrently if there are several.
-func inEach[T any](clusters []string, read func(cluster string) (T, error)) ([]T, []error) {
+// inEachCluster calls read for each cluster, concurrently if there are several.
+func inEachCluster[T any](clusters []string, read func(cluster string) (T, error)) ([]T, []error) {
 	answers, errs := make([]T, len(clusters)), make([]error, len(clusters))
 	var all sync.WaitGroup
 	for i, cluster := range clusters {
-		if one := func() { answers[i], errs[i] = read(cluster) }; i == len(clusters)-1 {
-			one()
+		readOne := func() { answers[i], errs[i] = read(cluster) }
+		if i == len(clusters)-1 {
+			readOne()
 		} else {
-			all.Go(one)
+			all.Go(readOne)
 		}
 	}
 	all.Wait()
 	return answers, errs
 }
 
-// addFromClusters adds the units of nodes that have workloads of their own, each from its cluster.
+// addFromClusters reads the nodes that have workloads of their own from their clusters, and adds a Unit for each.
 func (w sets) addFromClusters(ctx context.Context, u *Units, nodes roster.Ordinals, template string) error {
 	groups := u.Order.ByCluster(nodes)
 	clusters := slices.Sorted(maps.Keys(groups))
-	parts, errs := inEach(clusters, func(cluster string) (*Units, error) {
+	parts, errs := inEachCluster(clusters, func(cluster string) (*Units, error) {
 		part := &Units{Order: u.Order, Each: map[int]Unit{}}
 		for o, unit := range u.Each { // a selector must not match their pods
 			if unit.Cluster == cluster {
@@ -65,7 +66,8 @@ func (w sets) addFromClusters(ctx context.Context, u *Units, nodes roster.Ordina
 		}
 		u.CopyImage = parts[i].CopyImage
 		for _, o := range groups[cluster] {
-			if u.Each[o] = parts[i].Each[o]; u.Order.PodNameVaries(o) {
+			u.Each[o] = parts[i].Each[o]
+			if u.Order.PodNameVaries(o) {
 				selected[o] = parts[i].Order.Pod(o)
 			}
 		}
@@ -82,7 +84,7 @@ func (w sets) listIn(ctx context.Context, cluster string, u *Units, nodes roster
 		return unreadableError{err}
 	}
 	c := w.client.In(cluster)
-	// Pods of releases have no label in common.
+	// List all pods, because those of separate Helm releases have no label in common.
 	pods := podList(func(see func(*corev1.Pod)) error { return eachPod(ctx, c, "", see) })
 	if c != w.client {
 		pods = pods.prefetch()
@@ -102,15 +104,16 @@ func (w sets) listIn(ctx context.Context, cluster string, u *Units, nodes roster
 	if err != nil {
 		return err
 	}
-	if err = u.addSeparate(sets, selected, pods, nodes); err == nil {
+	err = u.addSeparate(sets, selected, pods, nodes)
+	if err == nil {
 		err = w.addDeployments(ctx, u, deployments, selected)
 	}
-	u.locate(cluster)
+	u.setCluster(cluster)
 	return err
 }
 
-// locate notes the cluster of all units and of their pods.
-func (u *Units) locate(cluster string) {
+// setCluster records the cluster in all units and their pods.
+func (u *Units) setCluster(cluster string) {
 	if cluster == "" {
 		return
 	}
@@ -154,7 +157,7 @@ func unknownError(order roster.Order, cluster string, nodes roster.Ordinals, cau
 	return err.Hint("%s when the cluster responds, and do not start its keys elsewhere; if the cluster is lost, see docs/guides/multi-cluster.md#a-lost-cluster", remedy.CommandAgain)
 }
 
-// Unknown returns the nodes whose cluster could not be read, except those that are dispensable.
+// Unknown returns the nodes whose cluster could not be read, except those that the network can do without.
 func (u *Units) Unknown() (nodes roster.Ordinals) {
 	if u == nil || !u.Order.Spread() {
 		return nil

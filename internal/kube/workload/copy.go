@@ -14,16 +14,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ValidatorLabel of the pods that Rollcall has copied holds their validator's name. What
-// differs between validators beside keys and volumes, pods take from it by the downward API.
+// ValidatorLabel holds the validator's name on the pods of a StatefulSet that Rollcall has copied. A pod can read it
+// through the downward API to select its own settings.
 const ValidatorLabel = "rollcall.dev/validator"
 
-// maxSetName is the longest name of a StatefulSet whose pods can be made: their label with
-// the revision has ten characters and a dash more.
+// maxSetName is the longest StatefulSet name that can create pods. Their revision label adds a dash and ten characters,
+// and a label value has at most 63.
 const maxSetName = 52
 
-// copyFor makes the workload of a validator that has none, after the network's template.
-func (w *each) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, error) {
+// copyFor builds a StatefulSet for a validator that has none, from the one that spec.workload.template names.
+func (w *namedWorkloads) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, error) {
 	source, err := w.set(w.template).Get(ctx)
 	if err != nil {
 		return nil, err
@@ -32,17 +32,17 @@ func (w *each) copyFor(ctx context.Context, ordinal int) (*appsv1.StatefulSet, e
 	if !ok {
 		return nil, fault.New(fault.Config, "spec.workload.template %s does not match the name pattern %s of spec.workload.statefulSet", source.Name, w.order.Pattern())
 	}
-	theirs, err := w.order.ExpandFor(w.secret, from)
+	sourceSecret, err := w.order.ExpandFor(w.secret, from)
 	if err != nil {
 		return nil, err
 	}
 	secret := w.order.Expand(w.secret, ordinal)
-	if secret == theirs {
+	if secret == sourceSecret {
 		if err := selectsOwnKey(w.order, source, from, secret); err != nil {
 			return nil, err
 		}
 	}
-	return copied(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), theirs, secret)
+	return copyStatefulSet(source, w.order.StatefulSet(ordinal), w.order.Name(ordinal), sourceSecret, secret)
 }
 
 // selectsOwnKey refuses a template whose copies would all load the same consensus key from a
@@ -66,14 +66,15 @@ func selectsOwnKey(o roster.Order, source *appsv1.StatefulSet, name, secret stri
 		Hint("give each validator its own Secret with {name} in spec.keys.secret, or select the entry by the label %s through the downward API", ValidatorLabel)
 }
 
-// copied returns a validator's StatefulSet after that of another one: all of its
-// specification, with the keys in secret instead of those in theirs. Of its other metadata
-// it has nothing: with a label that a tool has put there, that tool would delete the copy.
-func copied(source *appsv1.StatefulSet, name, validator, theirs, secret string) (*appsv1.StatefulSet, error) {
+// copyStatefulSet returns a validator's StatefulSet with the spec of source, but with secret in place of sourceSecret.
+// It copies no other metadata: a deployment tool would prune a copy that had its labels.
+func copyStatefulSet(source *appsv1.StatefulSet, name, validator, sourceSecret, secret string) (*appsv1.StatefulSet, error) {
 	if len(name) > maxSetName {
 		return nil, fault.New(fault.Config, "StatefulSet %s could not create pods: its name is longer than %d characters", name, maxSetName)
 	}
-	c := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator}}}
+	c := &appsv1.StatefulSet{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: source.Namespace, Labels: map[string]string{ValidatorLabel: validator}},
+	}
 	source.Spec.DeepCopyInto(&c.Spec)
 	one := int32(1)
 	c.Spec.Replicas = &one
@@ -88,19 +89,19 @@ func copied(source *appsv1.StatefulSet, name, validator, theirs, secret string) 
 		(*labels)[ValidatorLabel] = validator
 	}
 	pod := &c.Spec.Template.Spec
-	own := rename(pod, theirs, secret)
+	isolated := replaceSecret(pod, sourceSecret, secret)
 	for _, v := range pod.Volumes {
-		own = own && v.PersistentVolumeClaim == nil
+		isolated = isolated && v.PersistentVolumeClaim == nil
 	}
-	if !own || len(c.Spec.VolumeClaimTemplates) == 0 {
+	if !isolated || len(c.Spec.VolumeClaimTemplates) == 0 {
 		return nil, fault.New(fault.Config, "StatefulSet %s cannot be copied: each copy needs its own volume and keys", source.Name).
-			Hint("add a volumeClaimTemplate to the StatefulSet, and mount its Secret %s", theirs)
+			Hint("add a volumeClaimTemplate to the StatefulSet, and mount its Secret %s", sourceSecret)
 	}
 	return c, nil
 }
 
-// rename has a pod use another Secret, and reports whether it used the first one.
-func rename(pod *corev1.PodSpec, from, to string) (found bool) {
+// replaceSecret replaces a pod's references to the Secret from, and reports whether there were any.
+func replaceSecret(pod *corev1.PodSpec, from, to string) (found bool) {
 	swap := func(name *string) {
 		if *name == from {
 			*name, found = to, true

@@ -14,7 +14,8 @@ const (
 	// daemonVariable names the binary that Cosmovisor runs. It proves nothing, not even beside
 	// DAEMON_HOME: charts also set both for scripts that start the binary directly.
 	daemonVariable = "DAEMON_NAME"
-	// detectedVariable exists only in abridged pods.
+	// detectedVariable is never set in a real pod. The function abridged adds it when it drops the arguments that show
+	// Cosmovisor.
 	detectedVariable = "ROLLCALL_COSMOVISOR_DETECTED"
 )
 
@@ -29,7 +30,8 @@ func runsCosmovisor(o roster.Order, c corev1.Container) bool {
 	return showsCosmovisor(c)
 }
 
-// cosmovisorMark stands for the evidence of Cosmovisor in an abridged pod, which has no arguments.
+// cosmovisorMark returns the variable that preserves the evidence of Cosmovisor in a listed pod, whose arguments are
+// dropped to save memory.
 func cosmovisorMark(c corev1.Container) []corev1.EnvVar {
 	switch {
 	case showsCosmovisor(c):

@@ -20,7 +20,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file reads the unit of a node that runs in a Deployment.
+// This file reads the state of a chain node that runs in a Deployment, as a Unit.
 
 // deployment is the Deployment of one node.
 type deployment struct {
@@ -129,11 +129,13 @@ func (w deployment) unit(ctx context.Context, order roster.Order, d *appsv1.Depl
 		return unit, err
 	}
 	// The controller compares in this way, so that 1Gi equals the same number of bytes.
-	if unit.Revision = unit.Current; !apiequality.Semantic.DeepEqual(unmarked(template), unmarked(d.Spec.Template)) {
+	unit.Revision = unit.Current
+	if !apiequality.Semantic.DeepEqual(normalized(template), normalized(d.Spec.Template)) {
 		unit.Revision = revisionOf(d.Name, template)
 	}
 	unit.Old = unit.Revision != unit.Template
-	// Two controllers act between the write and the deletion. Meanwhile the pod must not count as one that stays.
+	// After a template change, the Deployment and ReplicaSet controllers take a moment to delete the pod. Meanwhile the
+	// pod must count as being replaced.
 	replaced := unit.Revision != unit.Current || template.Annotations[RestartAnnotation] != d.Spec.Template.Annotations[RestartAnnotation]
 	unit.Unobserved = replaced && unit.Obstacle == nil && unit.Pod.DeletionTimestamp == nil
 	if i := slices.IndexFunc(pods, func(p *corev1.Pod) bool { return p != unit.Pod }); i >= 0 && unit.Obstacle == nil {
@@ -168,13 +170,15 @@ func obstacleOf(d *appsv1.Deployment) *fault.Error {
 		return fault.New(fault.Refused, "Deployment %s is being deleted", d.Name).Hint("install it again once its pod is gone")
 	case d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType:
 		return fault.New(fault.Refused, "Deployment %s has the strategy %s, which starts the new pod before the old pod has stopped", d.Name, d.Spec.Strategy.Type).
-			Hint("set the strategy Recreate, also in its manifest; that restarts no pod: %s", edit.Patch("Deployment", d, `{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`))
+			Hint("set the strategy Recreate, also in its manifest; that restarts no pod: %s",
+				edit.Patch("Deployment", d, `{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`))
 	case d.Spec.Replicas != nil && *d.Spec.Replicas > 1:
 		return fault.New(fault.Refused, "Deployment %s has %d replicas, which would all stop together", d.Name, *d.Spec.Replicas).
 			Hint("give each node its own Deployment, or run: %s", scaleToOne(d))
 	case d.Spec.Paused:
 		return fault.New(fault.Refused, "Deployment %s is paused", d.Name).
-			Hint("resume it, which restarts the pod if its template has changed: %s", edit.With("Deployment", d, "rollout resume deployment %s", d.Name))
+			Hint("resume it, which restarts the pod if its template has changed: %s",
+				edit.With("Deployment", d, "rollout resume deployment %s", d.Name))
 	}
 	return nil
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// disown removes Rollcall as a field manager of the update strategy and the pod template. A
-// server-side apply that changes them, such as Helm 4's, would otherwise fail with a conflict. A restored template
-// becomes that of the GitOps tool.
+// disown removes Rollcall as a field manager of the update strategy and the pod template. A server-side apply that
+// changes them, such as Helm 4's, would otherwise fail with a conflict. After a rollback (restored), the GitOps tool
+// becomes the manager of the template.
 func (w *statefulSet) disown(ctx context.Context, s *appsv1.StatefulSet, restored bool, c Change) error {
 	return w.object().setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if onDelete(s) && s.Annotations[OverrideAnnotation] == "" && override(s) != "" {
@@ -39,13 +39,16 @@ func (w object[T]) setManagers(ctx context.Context, s T, c Change, edit func(T) 
 		if err := c.Check(ctx); err != nil {
 			return err
 		}
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "managedFields": fields}})
+		patch, err := json.Marshal(map[string]any{
+			"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "managedFields": fields},
+		})
 		if err != nil {
 			return err
 		}
 		// The controller writes the status concurrently.
 		_, err = w.patch(ctx, types.MergePatchType, patch)
-		if again := apierrors.IsConflict(err) || kube.BriefFailure(err) && attempt+1 < conflictRetries; !again {
+		retryable := apierrors.IsConflict(err) || (kube.BriefFailure(err) && attempt+1 < conflictRetries)
+		if !retryable {
 			return w.explain(err)
 		}
 		if s, err = w.get(ctx); err != nil {

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// exit is the last end of a container.
+// exit is the last termination of a container.
 type exit struct {
 	*corev1.ContainerStateTerminated
 	container string
@@ -21,7 +21,9 @@ func exitOf(p *corev1.Pod, c corev1.ContainerStatus, initContainer bool) *exit {
 		return &exit{ContainerStateTerminated: t, container: c.Name, down: true}
 	}
 	if t := c.LastTerminationState.Terminated; t != nil {
-		return &exit{ContainerStateTerminated: t, container: c.Name, previous: true, down: c.State.Running == nil && c.State.Terminated == nil}
+		return &exit{
+			ContainerStateTerminated: t, container: c.Name, previous: true, down: c.State.Running == nil && c.State.Terminated == nil,
+		}
 	}
 	return nil
 }

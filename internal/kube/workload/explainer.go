@@ -24,8 +24,8 @@ const (
 	rereadWithin = 5 * time.Minute
 )
 
-// Explainer finds the failures of pods that are polled. It reads the cause of each exit once, and the log
-// of a running node at doubling intervals. It is not safe for concurrent use.
+// Explainer finds out why pods fail, for a caller that polls them. It reads the cause of each exit once, and the log of
+// a running node at doubling intervals. It is not safe for concurrent use.
 type Explainer struct {
 	Clients *kube.Clients
 	// Grace is how long a running node is polled before its log is read.

@@ -1,7 +1,7 @@
 package workload
 
 // Copied is for tests.
-var Copied = copied
+var Copied = copyStatefulSet
 
 // SelectsOwnKey is for tests.
 var SelectsOwnKey = selectsOwnKey

@@ -124,7 +124,10 @@ func RunningFailure(ctx context.Context, c *kube.Clients, p *corev1.Pod) Failure
 	if line == "" {
 		return Failure{}
 	}
-	return Failure{Kind: FailureDisk, Pod: p.Name, Container: name, Text: "container " + name + " has a full disk" + volumeAt(ctx, c, p, name, path) + ": " + line}
+	return Failure{
+		Kind: FailureDisk, Pod: p.Name, Container: name,
+		Text: "container " + name + " has a full disk" + volumeAt(ctx, c, p, name, path) + ": " + line,
+	}
 }
 
 func nodeRuns(p *corev1.Pod) bool {
@@ -176,14 +179,14 @@ func probeKill(ctx context.Context, c *kube.Clients, p *corev1.Pod, e *exit) str
 	events := slices.DeleteFunc(l.Items, func(v eventsv1.Event) bool {
 		return !strings.HasSuffix(v.Regarding.FieldPath, "{"+e.container+"}")
 	})
-	slices.SortStableFunc(events, func(a, b eventsv1.Event) int { return told(b).Compare(told(a)) })
+	slices.SortStableFunc(events, func(a, b eventsv1.Event) int { return lastObserved(b).Compare(lastObserved(a)) })
 	i := slices.IndexFunc(events, func(v eventsv1.Event) bool { return v.Reason == "Killing" && killedByProbe.MatchString(v.Note) })
 	if i < 0 {
 		return ""
 	}
 	probe := killedByProbe.FindStringSubmatch(events[i].Note)[1]
 	text := "was killed after a failed " + probe + " probe"
-	if !told(events[i]).After(e.StartedAt.Time) {
+	if !lastObserved(events[i]).After(e.StartedAt.Time) {
 		// The kubelet drops most events of a pod after the first 25, so a long crash loop has only old events.
 		if !slices.Contains(stopCodes, e.ExitCode) {
 			return ""

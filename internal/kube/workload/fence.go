@@ -14,9 +14,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// KeyMovedGate is the scheduling gate that fences a StatefulSet whose consensus key has left. A deployment
-// tool restores the replicas and the Secret. It keeps the gate, because both kinds of apply merge that list
-// by name. At zero replicas the template becomes the current revision, so the gate also holds below a partition.
+// KeyMovedGate is the scheduling gate that keeps a StatefulSet's pod from starting after its consensus key has moved
+// elsewhere. A deployment tool may restore the replicas and the Secret. It keeps the gate, because client-side and
+// server-side apply both merge that list by name. At zero replicas the template becomes the current revision, so the
+// gate also applies below a partition.
 const KeyMovedGate = "rollcall.dev/key-moved"
 
 // HasFence reports whether a StatefulSet's pod template has KeyMovedGate.
@@ -58,7 +59,8 @@ func Unfence(ctx context.Context, clients *kube.Clients, name string, c Change) 
 	if err != nil || s == nil {
 		return false, err
 	}
-	return true, retry.Do(ctx, retry.WithMaxDuration(terminationSlack, retry.NewConstant(200*time.Millisecond)), func(ctx context.Context) error {
+	backoff := retry.WithMaxDuration(terminationSlack, retry.NewConstant(200*time.Millisecond))
+	return true, retry.Do(ctx, backoff, func(ctx context.Context) error {
 		s, err := w.Get(ctx)
 		if err != nil || observed(s) && s.Status.Replicas == 0 {
 			return err

@@ -18,25 +18,28 @@ import (
 // gitops-guard and the tools' health checks read them.
 
 const (
-	// HoldAnnotation keeps the tool from changing the spec. It is set by the write that needs it.
+	// HoldAnnotation keeps the GitOps tool from changing the spec. Rollcall sets it in the same patch as the change
+	// that it protects.
 	HoldAnnotation = "rollcall.dev/hold"
 
 	scaledByAnnotation = "rollcall.dev/scaled-by"
 	outdatedAnnotation = "rollcall.dev/outdated-images"
 	reportedAnnotation = "rollcall.dev/reported-revision"
 
-	// plainHold is the value of a hold that has set no revision aside.
+	// plainHold is the value of HoldAnnotation unless a rollback has set it. After a rollback, the value is the
+	// replaced revision.
 	plainHold = "true"
 )
 
-// Marks are the values of those annotations.
+// Marks are the values of Rollcall's GitOps annotations on a StatefulSet.
 type Marks struct {
 	Hold string
 	// ScaledBy is the network whose count determines the replicas.
 	ScaledBy string
 	// OutdatedImages, separated by commas, must not return to the pod template.
 	OutdatedImages string
-	// Reported is a pending revision that no automatic roll is going to deploy. The network's conditions have the reason.
+	// Reported is a pending revision that no automatic rolling restart will deploy. The network's conditions have the
+	// reason.
 	Reported string
 }
 
@@ -52,7 +55,8 @@ func (m Marks) SetAside() string {
 type GitOps struct {
 	Tool      string
 	AppliedAt time.Time
-	// Known is true once it has TokenAnnotation, by which the guard and the health checks recognize it.
+	// Known is true once the StatefulSet has TokenAnnotation, by which the admission policy and the health checks
+	// recognize it.
 	Known bool
 	Token int64
 	Marks
@@ -68,7 +72,9 @@ func gitOpsOf(s *appsv1.StatefulSet) GitOps {
 	if !tracked || controllerOf(s) != "" || Of(s).Kind != roster.StatefulSet {
 		return GitOps{}
 	}
-	marks := Marks{Hold: a[HoldAnnotation], ScaledBy: a[scaledByAnnotation], OutdatedImages: a[outdatedAnnotation], Reported: a[reportedAnnotation]}
+	marks := Marks{
+		Hold: a[HoldAnnotation], ScaledBy: a[scaledByAnnotation], OutdatedImages: a[outdatedAnnotation], Reported: a[reportedAnnotation],
+	}
 	return GitOps{Tool: tool, AppliedAt: fieldmanager.AppliedAt(s), Known: a[TokenAnnotation] != "", Token: claimOf(s).Token, Marks: marks}
 }
 

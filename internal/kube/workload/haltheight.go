@@ -106,7 +106,9 @@ func DifferBesidesHaltHeight(ctx context.Context, c *kube.Clients, a, b string) 
 			return false, err
 		}
 		for i, container := range t.Spec.Containers {
-			t.Spec.Containers[i].Env = slices.DeleteFunc(slices.Clone(container.Env), func(e corev1.EnvVar) bool { return setsHaltHeight(container, e.Name) })
+			t.Spec.Containers[i].Env = slices.DeleteFunc(slices.Clone(container.Env), func(e corev1.EnvVar) bool {
+				return setsHaltHeight(container, e.Name)
+			})
 		}
 		both = append(both, t)
 	}

@@ -19,8 +19,8 @@ const (
 	rpcPort, p2pPort = 26657, 26656
 )
 
-// nodeContainer returns the container that runs the chain node: the default container of
-// kubectl, else one with a CometBFT port, else the first. A patch puts a new sidecar first.
+// nodeContainer returns the container that runs the chain node: kubectl's default container, else one with a CometBFT
+// port, else the first. The position is the last resort, because a strategic merge patch puts a new sidecar first.
 func nodeContainer(annotations map[string]string, all []corev1.Container) corev1.Container {
 	if len(all) == 0 {
 		return corev1.Container{}

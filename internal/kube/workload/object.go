@@ -19,7 +19,7 @@ import (
 
 const conflictRetries = 8
 
-// object makes the fenced writes of one StatefulSet or Deployment.
+// object writes one StatefulSet or Deployment. Each write checks and records the run's fencing token.
 type object[T metav1.Object] struct {
 	name      roster.Workload
 	namespace string
@@ -27,27 +27,30 @@ type object[T metav1.Object] struct {
 	send      func(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (T, error)
 }
 
-// change writes a part of the spec and annotations as the run with the token, and returns the result;
-// nil if to has nothing to write. It reads and decides again after a conflict or a brief failure.
-func (w object[T]) change(ctx context.Context, verb string, c Change, to func(T) (spec map[string]any, annotations map[string]string, _ error)) (now T, err error) {
+// change patches the spec fields and annotations that mutate returns, and returns the updated object. It returns nil if
+// mutate has nothing to write. After a conflict or a brief failure, it reads the object and calls mutate again.
+func (w object[T]) change(
+	ctx context.Context, verb string, c Change, mutate func(T) (spec map[string]any, annotations map[string]string, _ error),
+) (result T, err error) {
 	var none T
-	b := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
+	backoff := retry.WithMaxRetries(conflictRetries, retry.WithJitter(20*time.Millisecond, retry.NewConstant(50*time.Millisecond)))
 	unanswered := false // a patch may have been applied
-	err = retry.Do(ctx, b, func(ctx context.Context) error {
+	err = retry.Do(ctx, backoff, func(ctx context.Context) error {
 		s, err := w.get(ctx)
 		if err != nil {
 			return err
 		}
-		if err := w.fenced(s, verb, c); err != nil {
+		if err := w.checkToken(s, verb, c); err != nil {
 			return err
 		}
-		spec, annotations, err := to(s)
+		spec, annotations, err := mutate(s)
 		if err != nil {
 			return err
 		}
-		if now = none; spec == nil {
+		result = none
+		if spec == nil {
 			if unanswered {
-				now = s
+				result = s
 			}
 			return nil
 		}
@@ -59,22 +62,25 @@ func (w object[T]) change(ctx context.Context, verb string, c Change, to func(T)
 			all[NetworkAnnotation] = c.Network
 		}
 		for key, value := range annotations {
-			if all[key] = value; value == "" {
+			all[key] = value
+			if value == "" {
 				all[key] = nil // removes the annotation
 			}
 		}
 		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "annotations": all}, "spec": spec,
+			"metadata": map[string]any{"resourceVersion": s.GetResourceVersion(), "uid": string(s.GetUID()), "annotations": all},
+			"spec":     spec,
 		})
 		if err != nil {
 			return err
 		}
-		// Of lists, such as containers, it changes the entries that it names.
-		now, err = w.patch(ctx, types.StrategicMergePatchType, patch)
+		// A strategic merge patch changes only the named entries of lists such as containers.
+		result, err = w.patch(ctx, types.StrategicMergePatchType, patch)
 		if apierrors.IsConflict(err) {
 			return retry.RetryableError(fault.New(fault.Transient, "%s %s: %w", verb, w.name, err))
 		}
-		if err = w.explain(err); kube.BriefFailure(err) {
+		err = w.explain(err)
+		if kube.BriefFailure(err) {
 			unanswered = true
 			return retry.RetryableError(err)
 		}
@@ -83,11 +89,11 @@ func (w object[T]) change(ctx context.Context, verb string, c Change, to func(T)
 	if err != nil {
 		return none, err
 	}
-	return now, nil
+	return result, nil
 }
 
-// fenced refuses a run whose token is older than that of the object's last change.
-func (w object[T]) fenced(s T, verb string, c Change) error {
+// checkToken refuses a run whose fencing token is older than that of the object's last change.
+func (w object[T]) checkToken(s T, verb string, c Change) error {
 	if last := claimOf(s).Token; last > c.Token {
 		return fault.New(fault.LockLost, "%s %s: a newer run with token %d has changed it; this run has token %d", verb, w.name, last, c.Token)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// An operator recreates a deleted pod under its name. The API server keeps that name unique, so two such
+// A Kubernetes operator recreates a deleted pod under the same name. The API server keeps that name unique, so two such
 // pods never run together. The operator's template is unknown, so the node has one revision: its current pod.
 
 // podPrefix starts the name of that revision.
@@ -24,8 +24,10 @@ func FixedRevision(revision string) bool { return !strings.HasPrefix(revision, p
 // operatorUnit returns the unit of an operator's pod. p is nil while it does not exist.
 func operatorUnit(order roster.Order, ordinal int, p *corev1.Pod) Unit {
 	name := order.Pod(ordinal)
-	// Only the operator knows whether a missing pod returns. That of a member or a follower has to.
-	if p == nil && !roster.IsFollower(ordinal) && order.HasMembers() && !order.Members().Has(order.ValidatorOf(ordinal)) {
+	// Rollcall cannot see whether the operator will recreate a missing pod. It expects that only for followers and for
+	// the validators in status.members.
+	expected := roster.IsFollower(ordinal) || !order.HasMembers() || order.Members().Has(order.ValidatorOf(ordinal))
+	if p == nil && !expected {
 		return Unit{Lacks: "pod " + name + " does not exist"}
 	}
 	revision := podPrefix + name

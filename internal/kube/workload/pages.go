@@ -16,7 +16,7 @@ import (
 // for specifications that are then discarded.
 const perPage = 40
 
-// pages reads a list page by page. list reads one, and returns where the next one begins.
+// pages reads a paginated list. list reads one page, and returns its continue token.
 func pages(list func(metav1.ListOptions) (next string, err error)) error {
 	o := metav1.ListOptions{Limit: perPage}
 	for {
@@ -28,9 +28,9 @@ func pages(list func(metav1.ListOptions) (next string, err error)) error {
 	}
 }
 
-// eachPod shows the namespace's pods with a selector, those that are ending included,
-// with abridged specifications. Pods may share their list of containers.
-func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*corev1.Pod)) error {
+// eachPod calls visit for each pod that matches a selector, including terminating pods. To save memory, each spec is
+// reduced by abridged, and pods may share their slice of containers.
+func eachPod(ctx context.Context, c *kube.Clients, selector string, visit func(*corev1.Pod)) error {
 	var previous []corev1.Container
 	return pages(func(o metav1.ListOptions) (string, error) {
 		o.LabelSelector = selector
@@ -48,31 +48,32 @@ func eachPod(ctx context.Context, c *kube.Clients, selector string, see func(*co
 				p.Spec.Containers = previous
 			}
 			previous = p.Spec.Containers
-			see(&p)
+			visit(&p)
 		}
 		return l.Continue, nil
 	})
 }
 
-// podList calls see for each of some pods.
-type podList func(see func(*corev1.Pod)) error
+// podList calls visit for each pod of a list.
+type podList func(visit func(*corev1.Pod)) error
 
 // prefetch starts the list now. That saves a round trip, but keeps all abridged pods in memory.
 func (list podList) prefetch() podList {
 	var pods []*corev1.Pod
 	done := make(chan error, 1)
 	go func() { done <- list(func(p *corev1.Pod) { pods = append(pods, p) }) }()
-	return func(see func(*corev1.Pod)) error {
+	return func(visit func(*corev1.Pod)) error {
 		err := <-done
 		for _, p := range pods {
-			see(p)
+			visit(p)
 		}
 		return err
 	}
 }
 
-// abridged returns a pod's Kubernetes node, grace period and pull secrets, and its containers: first that of the
-// chain node, and then only the names, images and pull policies of those with another image or policy.
+// abridged returns the parts of a pod's spec that Rollcall needs: its Kubernetes node, grace period, pull secrets and
+// containers. The chain node's container comes first. Other containers are kept only if their image or pull policy
+// differs, and have only these fields and their name.
 func abridged(p *corev1.Pod) corev1.PodSpec {
 	node := NodeContainer(p)
 	containers := []corev1.Container{{

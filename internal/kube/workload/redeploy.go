@@ -34,10 +34,11 @@ type deploymentWrite struct {
 	replicas *int
 }
 
-// stays reports whether a unit has a pod that no write has replaced yet.
-func stays(u Unit) bool { return u.Pod != nil && u.Pod.DeletionTimestamp == nil && !u.Unobserved }
+// podStays reports whether a node has a pod that is neither terminating nor about to be replaced.
+func podStays(u Unit) bool { return u.Pod != nil && u.Pod.DeletionTimestamp == nil && !u.Unobserved }
 
-// apply stages a plan, and returns the revision of the result. If no pod runs, a pin reaches the template itself.
+// apply stores a plan in StagedAnnotation, and returns the resulting revision. It writes the pod template directly if
+// that restarts nothing: if the Deployment is scaled to zero, or if the plan is a Pin and no pod stays.
 func (w deployment) apply(ctx context.Context, p SetPlan, c Change) (revision string, err error) {
 	err = w.write(ctx, "update", c, time.Time{}, func(d *appsv1.Deployment, u Unit) (deploymentWrite, error) {
 		template, err := w.planned(ctx, d, p)
@@ -45,7 +46,8 @@ func (w deployment) apply(ctx context.Context, p SetPlan, c Change) (revision st
 			return deploymentWrite{}, err
 		}
 		revision = revisionOf(d.Name, template)
-		direct := revision != u.Current && (!u.Asked || p.Strategy == Pin && !stays(u)) && obstacleOf(d) == nil
+		restartsNothing := !u.Asked || (p.Strategy == Pin && !podStays(u))
+		direct := revision != u.Current && restartsNothing && obstacleOf(d) == nil
 		if revision == u.Template && !direct {
 			return deploymentWrite{}, nil
 		}
@@ -69,24 +71,25 @@ func (w deployment) planned(ctx context.Context, d *appsv1.Deployment, p SetPlan
 	return view.Spec.Template, nil
 }
 
-// recreate replaces a pod, and returns once that pod is terminating. A successor that exists already stays,
-// unless it lacks the requested change: a lost pod never gets a staged one.
+// recreate replaces a pod, and returns once that pod is terminating. If the pod was already replaced, its successor
+// stays, unless it lacks the requested revision: Kubernetes itself never applies a staged change.
 func (w deployment) recreate(ctx context.Context, r Replacement, c Change) error {
 	if err := r.recheck(ctx); err != nil {
 		return err
 	}
 	err := w.write(ctx, "restart", c, r.Deadline, func(d *appsv1.Deployment, u Unit) (deploymentWrite, error) {
 		switch change, _ := stagedOn(d); {
-		case r.Revision == u.Current && (!stays(u) || u.Pod.UID != r.Pod.UID):
+		case r.Revision == u.Current && (!podStays(u) || u.Pod.UID != r.Pod.UID):
 			return deploymentWrite{}, nil
 		case r.Revision == u.Current:
 			return deploymentWrite{restart: true}, nil
 		case r.Revision == u.Template:
 			return deploymentWrite{change: &change, restart: true}, nil
-		case !stays(u) || u.Pod.UID != r.Pod.UID: // another writer's template has replaced the pod
+		case !podStays(u) || u.Pod.UID != r.Pod.UID: // another writer's template has replaced the pod
 			return deploymentWrite{}, nil
 		}
-		return deploymentWrite{}, fault.New(fault.Refused, "Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, r.Revision, u.Template).
+		return deploymentWrite{}, fault.New(fault.Refused,
+			"Deployment %s cannot create a pod with revision %s: its pod template has revision %s", w.name, r.Revision, u.Template).
 			Hint("%s", remedy.CommandAgain)
 	})
 	if err != nil {
@@ -116,9 +119,13 @@ func (w deployment) scale(ctx context.Context, replicas int, c Change) error {
 	})
 }
 
-// write makes one fenced patch before the deadline, if there is one, and gives up the ownership of the template.
-func (w deployment) write(ctx context.Context, verb string, c Change, deadline time.Time, to func(*appsv1.Deployment, Unit) (deploymentWrite, error)) error {
-	d, err := w.object().change(ctx, verb, c.before(deadline, "Deployment "+w.name+" was not restarted"), func(d *appsv1.Deployment) (map[string]any, map[string]string, error) {
+// write sends one patch with the fencing token, unless a nonzero deadline has passed. It then removes Rollcall as the
+// field manager of the template.
+func (w deployment) write(
+	ctx context.Context, verb string, c Change, deadline time.Time, to func(*appsv1.Deployment, Unit) (deploymentWrite, error),
+) error {
+	inTime := c.before(deadline, "Deployment "+w.name+" was not restarted")
+	d, err := w.object().change(ctx, verb, inTime, func(d *appsv1.Deployment) (map[string]any, map[string]string, error) {
 		u, err := w.read(ctx, d)
 		if err != nil {
 			return nil, nil, err
@@ -170,5 +177,7 @@ func (w deployment) mayRestart(ctx context.Context) error {
 
 func (w deployment) object() object[*appsv1.Deployment] {
 	ns := w.clients.Namespace
-	return object[*appsv1.Deployment]{roster.Workload{Kind: roster.Deployment, Name: w.name}, ns, w.get, w.clients.Kube.AppsV1().Deployments(ns).Patch}
+	return object[*appsv1.Deployment]{
+		roster.Workload{Kind: roster.Deployment, Name: w.name}, ns, w.get, w.clients.Kube.AppsV1().Deployments(ns).Patch,
+	}
 }

@@ -29,11 +29,11 @@ type Replacement struct {
 	Revision string
 	// GraceSeconds replaces the pod's own grace period if it is positive, except in a Deployment.
 	GraceSeconds int64
-	// Pin leaves the StatefulSet pinned if it needs OnDelete for the revision.
+	// Pin keeps the OnDelete strategy afterwards if the revision needed it, so that later pods get that revision too.
 	Pin bool
 	// Surplus is true if a scale-down follows, so that no successor is intended.
 	Surplus bool
-	// Deadline is when the facts that permit the deletion are outdated; zero for never.
+	// Deadline is when the checks that permit the deletion expire. Zero means never.
 	Deadline time.Time
 	// Recheck repeats a check immediately before the deletion, which its error prevents. It may be nil.
 	Recheck func(context.Context) error
@@ -67,14 +67,9 @@ type sets struct {
 	templates *sync.Map // see deployment
 }
 
-// concurrentSets bounds the workloads that are changed concurrently.
+// concurrentSets bounds the workloads that are changed concurrently. Sequential changes would be slow: each waits for
+// the controller, and a pod may take its whole grace period to stop.
 const concurrentSets = 32
-
-// forEach calls do for each workload, concurrently: each change waits for the controller, and a pod may
-// take its whole grace period to stop.
-func forEach[T any](all map[roster.Workload]T, do func(roster.Workload, T) error) error {
-	return errors.Join(concurrent.Map(slices.SortedFunc(maps.Keys(all), roster.Workload.Compare), concurrentSets, func(w roster.Workload) error { return do(w, all[w]) })...)
-}
 
 func (w sets) of(ordinal int) *statefulSet {
 	return &statefulSet{w.client.In(w.order.Cluster(ordinal)), w.order.StatefulSet(ordinal)}
@@ -105,16 +100,19 @@ func (w sets) Recreate(ctx context.Context, all []Replacement, c Change) error {
 		}
 		pods[owner] = append(pods[owner], r)
 	}
-	return forEach(pods, func(owner roster.Workload, pods []Replacement) error {
+	owners := slices.SortedFunc(maps.Keys(pods), roster.Workload.Compare)
+	errs := concurrent.Map(owners, concurrentSets, func(owner roster.Workload) error {
+		owned := pods[owner]
 		switch node := nodes[owner]; owner.Kind {
 		case roster.Deployment:
-			return w.deployment(node).recreate(ctx, pods[0], c)
+			return w.deployment(node).recreate(ctx, owned[0], c)
 		case roster.OperatorPod:
-			return deleteInTime(ctx, w.client.In(w.order.Cluster(node)), pods[0], c)
+			return deleteInTime(ctx, w.client.In(w.order.Cluster(node)), owned[0], c)
 		default:
-			return w.of(node).recreateByRevision(ctx, pods, c)
+			return w.of(node).recreateByRevision(ctx, owned, c)
 		}
 	})
+	return errors.Join(errs...)
 }
 
 func (w *statefulSet) recreateByRevision(ctx context.Context, all []Replacement, c Change) error {
@@ -136,20 +134,20 @@ func (w *statefulSet) recreateByRevision(ctx context.Context, all []Replacement,
 // restoreLimit bounds the restoration of the update strategy after the run was interrupted.
 const restoreLimit = 10 * time.Second
 
-// recreate deletes pods under the strategy that gives their successors the revision. With more,
-// the strategy changes next, so the successors must exist before it returns.
-func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, more bool, c Change) (err error) {
+// recreate deletes pods under the update strategy that gives their successors the revision. With strategyChangesNext,
+// it waits until the successors exist.
+func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision string, strategyChangesNext bool, c Change) (err error) {
 	s, err := w.awaitObserved(ctx)
 	if err != nil {
 		return err
 	}
-	if err := w.object().fenced(s, "restart pods of", c); err != nil {
+	if err := w.object().checkToken(s, "restart pods of", c); err != nil {
 		return err
 	}
 	var needed Override
 	switch {
 	case paused(s) && revision == nextRevision(s, 0):
-		return w.replace(ctx, pods, more || override(s) == OverrideRestart, c)
+		return w.replace(ctx, pods, strategyChangesNext || override(s) == OverrideRestart, c)
 	case revision == s.Status.CurrentRevision && (!onDelete(s) || override(s) != ""):
 	case revision == s.Status.UpdateRevision && pods[0].Pin && !control.Disabled("pin-revision"):
 		needed = OverridePinned
@@ -160,7 +158,7 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 			Hint("deploy the pod template first: %s", remedy.Roll())
 	}
 	var after Override
-	if override(s) == OverridePinned && Replicas(s) > 1 { // an only pod keeps the revision that it has returned to
+	if override(s) == OverridePinned && Replicas(s) > 1 { // a single pod that has returned to its revision needs no pin
 		after = OverridePinned
 	}
 	defer func() { err = errors.Join(err, w.restoreStrategy(ctx, after, c)) }()
@@ -173,8 +171,8 @@ func (w *statefulSet) recreate(ctx context.Context, pods []Replacement, revision
 	return w.replace(ctx, pods, true, c)
 }
 
-// restoreStrategy sets the strategy in a run that may be ending. An OnDelete that remained would give the
-// template to every lost pod, so it repeats a failed request.
+// restoreStrategy sets the update strategy even if ctx is canceled. It retries failed requests, because a leftover
+// OnDelete would give the latest template to every recreated pod.
 func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Change) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreLimit)
 	defer cancel()
@@ -187,11 +185,12 @@ func (w *statefulSet) restoreStrategy(ctx context.Context, reason Override, c Ch
 	})
 }
 
-// setStrategyUnlessEdited sets the strategy for the pod template of checked. Under OnDelete, a template that
-// was edited since would reach every lost pod.
+// setStrategyUnlessEdited sets the update strategy, unless the pod template differs from that of checked. Under
+// OnDelete, such an unchecked template would reach every recreated pod.
 func (w *statefulSet) setStrategyUnlessEdited(ctx context.Context, checked *appsv1.StatefulSet, reason Override, c Change) error {
 	edited := func(now *appsv1.StatefulSet) bool {
-		return reason != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, checked.Spec.Template) && !control.Disabled("recheck-template")
+		return reason != "" && !apiequality.Semantic.DeepEqual(now.Spec.Template, checked.Spec.Template) &&
+			!control.Disabled("recheck-template")
 	}
 	now, err := w.write(ctx, c, func(now *appsv1.StatefulSet) setWrite {
 		if edited(now) {
@@ -282,9 +281,12 @@ func (w *statefulSet) awaitSuccessor(ctx context.Context, p *corev1.Pod, c Chang
 			if fault.Is(held, fault.LockLost) {
 				return held
 			}
-			err = errors.Join(fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).Hint("%s", remedy.Kubectl("describe statefulset %s", w.name)), held)
+			missing := fault.New(fault.TimedOut, "StatefulSet %s has not recreated pod %s", w.name, p.Name).
+				Hint("%s", remedy.Kubectl("describe statefulset %s", w.name))
+			err = errors.Join(missing, held)
 		case err != nil:
-			if err = kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name); !fault.Is(err, fault.Transient) {
+			err = kube.Explain(err, "get", "pods", w.clients.Namespace, p.Name)
+			if !fault.Is(err, fault.Transient) {
 				return err
 			}
 		case now.UID != p.UID:

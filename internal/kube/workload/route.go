@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// ToNodes is kube.ToPods for the validators of a network. A request's host is what Order.Pod
-// returns. It goes to the node's current pod, and to its podPort.
+// ToNodes returns a transport that reaches a network's nodes through the API server, like kube.ToPods. A request's host
+// must be a result of Order.Pod. The request goes to the node's current pod, and to its podPort if that is set.
 func ToNodes(c *kube.Clients, n *v1alpha1.ValidatorNetwork) http.RoundTripper {
 	r := &router{clients: c, order: roster.OrderOf(n), ordinals: map[string]int{}, pods: map[int]string{}}
 	for _, node := range n.Spec.Workload.Nodes {
@@ -34,7 +34,7 @@ type router struct {
 	ordinals map[string]int // by host
 
 	mu   sync.Mutex
-	pods map[int]string // whose names vary; dropped when a request fails
+	pods map[int]string // the current pods of nodes whose pod names vary; dropped when a request fails
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -49,7 +49,8 @@ func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 		port = strconv.Itoa(int(own))
 	}
 	if r.order.PodNameVaries(ordinal) {
-		if pod = r.known(ordinal); pod == "" {
+		pod = r.known(ordinal)
+		if pod == "" {
 			p, err := selectPod(request.Context(), r.clients, r.order, ordinal)
 			if err != nil {
 				return nil, err
@@ -58,13 +59,13 @@ func (r *router) RoundTrip(request *http.Request) (*http.Response, error) {
 			r.remember(ordinal, pod)
 		}
 	}
-	there := request.Clone(request.Context())
-	there.URL.Host = net.JoinHostPort(pod, port)
-	answer, err := proxy.RoundTrip(there)
+	forwarded := request.Clone(request.Context())
+	forwarded.URL.Host = net.JoinHostPort(pod, port)
+	response, err := proxy.RoundTrip(forwarded)
 	if err != nil {
 		r.remember(ordinal, "")
 	}
-	return answer, err
+	return response, err
 }
 
 func (r *router) known(ordinal int) string {

@@ -49,7 +49,7 @@ func newSelection(o roster.Order, nodes roster.Ordinals) (*selection, error) {
 	return s, nil
 }
 
-func (s *selection) see(p *corev1.Pod) {
+func (s *selection) observe(p *corev1.Pod) {
 	for ordinal, matches := range s.matches {
 		if matches(p) {
 			s.pods[ordinal] = append(s.pods[ordinal], p)
@@ -65,7 +65,7 @@ func currentPod(all []*corev1.Pod) *corev1.Pod {
 	return all[max(0, slices.IndexFunc(all, func(p *corev1.Pod) bool { return p.DeletionTimestamp == nil }))]
 }
 
-// pod is currentPod, and refuses two pods of a validator that both stay.
+// pod returns a node's current pod. It refuses a validator with two pods that are not terminating.
 func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
 	const risk = "two processes with the same consensus key would double-sign"
 	staying := slices.DeleteFunc(slices.Clone(s.pods[ordinal]), func(p *corev1.Pod) bool { return p.DeletionTimestamp != nil })
@@ -76,8 +76,10 @@ func (s *selection) pod(ordinal int) (*corev1.Pod, error) {
 		return nil, fault.New(fault.Refused, "%s has pods %s and %s: "+risk, w, staying[0].Name, staying[1].Name).
 			Hint("give it one replica and the strategy Recreate: %s", remedy.Kubectl("edit %s", w.Path()).In(s.order.Namespace()))
 	}
-	return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: "+risk, s.order.Title(ordinal), staying[0].Name, staying[1].Name).
-		Hint("stop one of them, or narrow the selector in spec.workload.nodes: %s", remedy.Kubectl("get pods -l '%s'", s.order.Node(ordinal).Selector).In(s.order.Namespace()))
+	return nil, fault.New(fault.Refused, "the selector of %s matches pods %s and %s: "+risk,
+		s.order.Title(ordinal), staying[0].Name, staying[1].Name).
+		Hint("stop one of them, or narrow the selector in spec.workload.nodes: %s",
+			remedy.Kubectl("get pods -l '%s'", s.order.Node(ordinal).Selector).In(s.order.Namespace()))
 }
 
 // addTo adds a unit for each node of the selection. That of a Deployment has only its pod.
@@ -95,7 +97,8 @@ func (s *selection) addTo(u *Units) error {
 		if err != nil {
 			return err
 		}
-		if u.Each[ordinal] = s.unit(ordinal, p); p == nil {
+		u.Each[ordinal] = s.unit(ordinal, p)
+		if p == nil {
 			continue
 		}
 		if other, taken := owners[p.Name]; taken {
@@ -130,7 +133,8 @@ func selectPod(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int
 	if err != nil {
 		return nil, err
 	}
-	if err := eachPod(ctx, c.In(o.Cluster(ordinal)), cmp.Or(o.Node(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey), s.see); err != nil {
+	selector := cmp.Or(o.Node(ordinal).Selector, appsv1.DefaultDeploymentUniqueLabelKey)
+	if err := eachPod(ctx, c.In(o.Cluster(ordinal)), selector, s.observe); err != nil {
 		return nil, err
 	}
 	p, err := s.pod(ordinal)

@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file lists the nodes that run outside of a StatefulSet of all validators. Such a node has a
-// StatefulSet of its own, shares one with other nodes, or belongs to a selection.
+// This file lists the nodes that do not run in the StatefulSet shared by all validators. Such a node has a StatefulSet
+// of its own, shares one with some other nodes, or runs in another kind of workload (see selection).
 
 // addSeparate adds the units of such nodes. sets are the namespace's StatefulSets by name.
 func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, selected *selection, pods podList, ordinals roster.Ordinals) error {
@@ -40,11 +40,11 @@ func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, selected *selec
 		}
 	}
 	err := pods(func(p *corev1.Pod) {
-		selected.see(p)
+		selected.observe(p)
 		if owner := metav1.GetControllerOf(p); owner != nil {
 			for _, o := range nodes[owner.UID] {
 				if len(nodes[owner.UID]) == 1 && !roster.IsFollower(o) || p.Name == u.Order.Pod(o) {
-					u.has(o, p)
+					u.setPod(o, p)
 				}
 			}
 		}
@@ -56,7 +56,7 @@ func (u *Units) addSeparate(sets map[string]*appsv1.StatefulSet, selected *selec
 }
 
 func separateUnit(order roster.Order, s *appsv1.StatefulSet, ordinal int) Unit {
-	unit := unitOf(order, s, max(0, int(order.Node(ordinal).Replica)-start(s)))
+	unit := unitOf(order, s, max(0, int(order.Node(ordinal).Replica)-firstOrdinal(s)))
 	if !unit.Asked {
 		unit.Lacks = fmt.Sprintf("StatefulSet %s is scaled to %d", s.Name, Replicas(s))
 	}
@@ -83,7 +83,7 @@ func checkReplicas(order roster.Order, s *appsv1.StatefulSet, nodes roster.Ordin
 			Hint("run: %s; only if each pod has its own key, or one remote signer serves all pods, describe each in spec.workload.nodes instead",
 				edit.With("StatefulSet", s, "scale statefulset %s --replicas=1", s.Name))
 	}
-	for replica := start(s); replica < start(s)+Replicas(s); replica++ {
+	for replica := firstOrdinal(s); replica < firstOrdinal(s)+Replicas(s); replica++ {
 		pod := roster.PodName(s.Name, replica)
 		if _, ok := described[pod]; ok {
 			continue
@@ -97,8 +97,8 @@ func checkReplicas(order roster.Order, s *appsv1.StatefulSet, nodes roster.Ordin
 	return nil
 }
 
-// Shared reports whether a node's StatefulSet is also for other pods, which have the same pod template.
-// The network need not describe those of a follower.
+// Shared reports whether a node's StatefulSet also runs other pods. For a follower, the network need not describe those
+// pods.
 func (u *Units) Shared(ordinal int) bool {
 	return u.Set != nil && !roster.IsFurther(ordinal) || u.Each[ordinal].Replicas > 1 || u.Order.SharesSet(ordinal)
 }
@@ -114,21 +114,25 @@ func (u *Units) SameSet(a, b int) bool {
 // AmongValidators reports whether a node follows every change of the template even without a stake, because
 // its StatefulSet also runs another validator.
 func (u *Units) AmongValidators(ordinal int) bool {
-	return u.Set != nil || u.Shared(ordinal) && slices.ContainsFunc(u.Asked(), func(o int) bool { return o != u.Order.ValidatorOf(ordinal) && u.SameSet(ordinal, o) })
+	return u.Set != nil || u.Shared(ordinal) &&
+		slices.ContainsFunc(u.Asked(), func(o int) bool { return o != u.Order.ValidatorOf(ordinal) && u.SameSet(ordinal, o) })
 }
 
-// AskedNodes is Asked with the further nodes, and without the nodes whose workloads are unknown.
+// AskedNodes returns all nodes that should have a pod, including followers and the additional nodes of validators. It
+// omits nodes whose cluster could not be read.
 func (u *Units) AskedNodes() roster.Ordinals {
-	return slices.DeleteFunc(append(u.Asked(), u.Order.Further()...), func(o int) bool { return !u.Each[o].Asked || u.Each[o].Unknown != nil })
+	return slices.DeleteFunc(append(u.Asked(), u.Order.Further()...), func(o int) bool {
+		return !u.Each[o].Asked || u.Each[o].Unknown != nil
+	})
 }
 
-// NodesOf returns some validators, and those of their further nodes whose pods are asked for.
+// NodesOf returns the given validators, and those of their additional nodes that should have a pod.
 func (u *Units) NodesOf(validators roster.Ordinals) roster.Ordinals {
 	return u.Order.NodesOf(validators).Without(slices.DeleteFunc(u.Order.Further(), func(o int) bool { return u.Each[o].Asked }))
 }
 
-// Unpins reports whether a node gets a revision only if its StatefulSet meanwhile gives that revision
-// to every lost pod, although another pod has left it for good.
+// Unpins reports whether giving a node this revision would suspend its StatefulSet's Pin while another pod depends on
+// it. If that pod were recreated meanwhile, it would get a revision that it must not run again.
 func (u *Units) Unpins(ordinal int, revision string) bool {
 	if unit := u.Each[ordinal]; unit.Override != OverridePinned || revision == unit.Template || revision != unit.Current {
 		return false

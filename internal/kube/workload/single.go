@@ -30,9 +30,8 @@ const NetworkAnnotation = "rollcall.dev/network"
 // OrderAnnotation of a StatefulSet holds the replicas that Rollcall has set last.
 const OrderAnnotation = "rollcall.dev/replicas"
 
-// KeptAnnotation of a StatefulSet is written by the admission policy keep-replicas when
-// Rollcall scales it: the token of that run. Nobody but Rollcall can change the number
-// then, so that manifests may have the field.
+// KeptAnnotation of a StatefulSet holds the token of the last run that scaled it. The admission policy keep-replicas
+// writes it, and then lets only Rollcall change spec.replicas. Manifests may therefore include that field.
 const KeptAnnotation = "rollcall.dev/kept"
 
 // Single is one StatefulSet that runs all validators of a network.
@@ -42,7 +41,7 @@ type Single struct {
 	images declaredImages
 }
 
-// statefulSet is one that runs validators.
+// statefulSet reads and writes one StatefulSet.
 type statefulSet struct {
 	clients *kube.Clients
 	name    string
@@ -61,8 +60,8 @@ func (w *statefulSet) Get(ctx context.Context) (*appsv1.StatefulSet, error) {
 	return s, nil
 }
 
-// start is the lowest ordinal of a StatefulSet's pods.
-func start(s *appsv1.StatefulSet) int {
+// firstOrdinal returns the lowest ordinal of a StatefulSet's pods.
+func firstOrdinal(s *appsv1.StatefulSet) int {
 	if s.Spec.Ordinals == nil {
 		return 0
 	}
@@ -75,7 +74,7 @@ func (w *Single) Order(ctx context.Context) (roster.Order, error) {
 	if err != nil {
 		return w.order, err
 	}
-	return w.order.StartingAt(start(s)), nil
+	return w.order.StartingAt(firstOrdinal(s)), nil
 }
 
 // List implements Workloads.
@@ -93,9 +92,9 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	}
 	u := UnitsOf(w.order, s)
 	for o, p := range pods {
-		u.has(o, p)
+		u.setPod(o, p)
 	}
-	u.locate(w.order.Cluster(0))
+	u.setCluster(w.order.Cluster(0))
 	if err := w.addFromClusters(ctx, u, w.order.Further(), ""); err != nil {
 		return nil, err
 	}
@@ -105,12 +104,13 @@ func (w *Single) List(ctx context.Context) (*Units, error) {
 	return u, nil
 }
 
-// Including returns the units together with that of a validator above the replicas of the shared StatefulSet.
+// Including returns a copy of u with a Unit for a validator whose ordinal is above the replicas of the shared
+// StatefulSet.
 func (u *Units) Including(ordinal int) *Units {
 	if u.Set == nil || u.Each[ordinal].Template != "" {
 		return u
 	}
-	unit := unitOf(u.Order, u.Set, ordinal-start(u.Set))
+	unit := unitOf(u.Order, u.Set, ordinal-firstOrdinal(u.Set))
 	unit.Cluster = u.Order.Cluster(ordinal)
 	extended := *u
 	extended.Each = maps.Clone(u.Each)
@@ -118,11 +118,11 @@ func (u *Units) Including(ordinal int) *Units {
 	return &extended
 }
 
-// UnitsOf returns the units that one StatefulSet asks for.
+// UnitsOf returns a Unit for each replica of a StatefulSet.
 func UnitsOf(o roster.Order, s *appsv1.StatefulSet) *Units {
-	u := &Units{Order: o.StartingAt(start(s)), Set: s, Each: map[int]Unit{}}
-	for ordinal := start(s); ordinal < start(s)+Replicas(s); ordinal++ {
-		u.Each[ordinal] = unitOf(o, s, ordinal-start(s))
+	u := &Units{Order: o.StartingAt(firstOrdinal(s)), Set: s, Each: map[int]Unit{}}
+	for ordinal := firstOrdinal(s); ordinal < firstOrdinal(s)+Replicas(s); ordinal++ {
+		u.Each[ordinal] = unitOf(o, s, ordinal-firstOrdinal(s))
 	}
 	return u
 }
@@ -132,12 +132,12 @@ func (w *Single) Run(ctx context.Context, wanted roster.Ordinals, c Change) (cha
 	return w.scale(ctx, c, func(s *appsv1.StatefulSet) int { return replicasFor(s, wanted) })
 }
 
-// replicasFor is how many replicas it takes for all of the wanted to run.
+// replicasFor returns the replica count that includes all wanted ordinals.
 func replicasFor(s *appsv1.StatefulSet, wanted roster.Ordinals) int {
 	if len(wanted) == 0 {
 		return 0
 	}
-	return wanted[len(wanted)-1] + 1 - start(s)
+	return wanted[len(wanted)-1] + 1 - firstOrdinal(s)
 }
 
 // MayRun implements Workloads.
@@ -149,13 +149,13 @@ func (w *Single) MayRun(ctx context.Context, wanted roster.Ordinals) error {
 	return w.mayScale(ctx, replicasFor(s, wanted))
 }
 
-// Ordered is the number of replicas that Rollcall has set last, if it ever has.
+// Ordered returns the replica count that Rollcall has set last. ok is false if it has never set one.
 func Ordered(s *appsv1.StatefulSet) (replicas int, ok bool) {
 	replicas, err := strconv.Atoi(s.Annotations[OrderAnnotation])
 	return replicas, err == nil
 }
 
-// Replicas returns the replicas asked for; Kubernetes' default is 1.
+// Replicas returns spec.replicas, or Kubernetes' default of 1.
 func Replicas(s *appsv1.StatefulSet) int {
 	if s.Spec.Replicas == nil {
 		return 1
@@ -163,8 +163,7 @@ func Replicas(s *appsv1.StatefulSet) int {
 	return int(*s.Spec.Replicas)
 }
 
-// Pods returns the StatefulSet's pods by ordinal, those that are ending included,
-// without their specifications.
+// Pods returns the StatefulSet's pods by ordinal, including terminating pods. Their specs are reduced; see abridged.
 func (w *Single) Pods(ctx context.Context, s *appsv1.StatefulSet) (map[int]*corev1.Pod, error) {
 	pods := map[int]*corev1.Pod{}
 	err := eachPod(ctx, w.clients, metav1.FormatLabelSelector(s.Spec.Selector), func(p *corev1.Pod) {
@@ -178,8 +177,7 @@ func (w *Single) Pods(ctx context.Context, s *appsv1.StatefulSet) (map[int]*core
 	return pods, nil
 }
 
-// watchPause is how long to wait between two watches. One ends with the time-out
-// of a request.
+// watchPause is the delay before a watch is restarted. Each watch ends at the client's request timeout.
 const watchPause = time.Second
 
 // Changes implements Workloads.
@@ -195,7 +193,7 @@ func (w *Single) Changes(ctx context.Context) <-chan struct{} {
 	return changed
 }
 
-// watchPods signals, until ctx ends, that one of the pods with a selector has changed.
+// watchPods signals on changed whenever a pod that matches the selector changes, until ctx ends.
 func watchPods(ctx context.Context, c *kube.Clients, changed chan<- struct{}, selector func(context.Context) (string, error)) {
 	go func() {
 		for ctx.Err() == nil {
@@ -208,7 +206,7 @@ func watchPods(ctx context.Context, c *kube.Clients, changed chan<- struct{}, se
 				for range events.ResultChan() {
 					select {
 					case changed <- struct{}{}:
-					default: // a wake-up is on its way already
+					default: // a signal is already pending
 					}
 				}
 				events.Stop()
@@ -221,7 +219,7 @@ func watchPods(ctx context.Context, c *kube.Clients, changed chan<- struct{}, se
 	}()
 }
 
-// Ready reports whether a pod is ready and not ending.
+// Ready reports whether a pod is ready and not terminating.
 func Ready(p *corev1.Pod) bool {
 	return p != nil && p.DeletionTimestamp == nil && Readiness(p).Status == corev1.ConditionTrue
 }
@@ -229,7 +227,7 @@ func Ready(p *corev1.Pod) bool {
 // Readiness returns a pod's condition Ready; the zero value if it has none.
 func Readiness(p *corev1.Pod) corev1.PodCondition { return condition(p, corev1.PodReady) }
 
-// Started is when the newest process of a pod's containers began; zero when nobody says it.
+// Started returns the latest start time of a pod's running containers, or zero if none is running.
 func Started(p *corev1.Pod) (at time.Time) {
 	for _, c := range p.Status.ContainerStatuses {
 		if r := c.State.Running; r != nil && r.StartedAt.After(at) {
@@ -239,23 +237,22 @@ func Started(p *corev1.Pod) (at time.Time) {
 	return at
 }
 
-// Scale sets the replicas as the run with the token. It returns false when they are right
-// already. The number is noted as Rollcall's order: what is there later and differs is
-// somebody else's.
+// Scale sets spec.replicas with a fencing token, and reports whether the value has changed. It records the count in
+// OrderAnnotation, so that a later change by another writer can be detected.
 func (w *statefulSet) Scale(ctx context.Context, replicas int, token int64, check func(context.Context) error) (changed bool, err error) {
 	return w.scale(ctx, Change{Token: token, Check: check}, func(*appsv1.StatefulSet) int { return replicas })
 }
 
-// scale is Scale to a number that depends on the StatefulSet.
-func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
+// scale is Scale with a count that is computed from the current StatefulSet.
+func (w *statefulSet) scale(ctx context.Context, c Change, desired func(*appsv1.StatefulSet) (replicas int)) (changed bool, err error) {
 	s, err := w.change(ctx, "scale", c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string) {
-		replicas := to(s)
-		if is, ok := Ordered(s); Replicas(s) == replicas && (!ok || is == replicas) {
+		replicas := desired(s)
+		if lastSet, ok := Ordered(s); Replicas(s) == replicas && (!ok || lastSet == replicas) {
 			return nil, nil
 		}
 		changed = Replicas(s) != replicas
 		annotations := map[string]string{OrderAnnotation: strconv.Itoa(replicas)}
-		if c.holds {
+		if c.holdGitOps {
 			annotations = withHold(annotations, s, "")
 		}
 		return map[string]any{"replicas": replicas}, annotations
@@ -263,15 +260,19 @@ func (w *statefulSet) scale(ctx context.Context, c Change, to func(*appsv1.State
 	if err != nil || s == nil {
 		return false, err
 	}
-	w.leaveToManifests(ctx, s, c)
+	w.disownReplicas(ctx, s, c)
 	return changed, nil
 }
 
-// change is object.change, and refuses what an operator would revert.
-func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string)) (*appsv1.StatefulSet, error) {
+// change patches the StatefulSet like object.change. It refuses a change that the StatefulSet's Kubernetes operator
+// would revert.
+func (w *statefulSet) change(
+	ctx context.Context, verb string, c Change, desired func(*appsv1.StatefulSet) (spec map[string]any, annotations map[string]string),
+) (*appsv1.StatefulSet, error) {
 	return w.object().change(ctx, verb, c, func(s *appsv1.StatefulSet) (map[string]any, map[string]string, error) {
-		spec, annotations := to(s)
-		if owner := controllerOf(s); owner != "" && (spec["template"] != nil || spec["replicas"] != nil && spec["replicas"] != Replicas(s)) {
+		spec, annotations := desired(s)
+		scales := spec["replicas"] != nil && spec["replicas"] != Replicas(s)
+		if owner := controllerOf(s); owner != "" && (spec["template"] != nil || scales) {
 			return nil, nil, RefuseEdit(w.name, owner)
 		}
 		return spec, annotations, nil
@@ -280,14 +281,15 @@ func (w *statefulSet) change(ctx context.Context, verb string, c Change, to func
 
 func (w *statefulSet) object() object[*appsv1.StatefulSet] {
 	ns := w.clients.Namespace
-	return object[*appsv1.StatefulSet]{roster.Workload{Kind: roster.StatefulSet, Name: w.name}, ns, w.Get, w.clients.Kube.AppsV1().StatefulSets(ns).Patch}
+	return object[*appsv1.StatefulSet]{
+		roster.Workload{Kind: roster.StatefulSet, Name: w.name}, ns, w.Get, w.clients.Kube.AppsV1().StatefulSets(ns).Patch,
+	}
 }
 
-// leaveToManifests takes Rollcall's name off spec.replicas, if the admission policy keeps
-// the number: whoever applies a manifest without force would meet a conflict otherwise.
-// Without the policy that conflict is what saves the pods. A failure means no more than
-// the conflict.
-func (w *statefulSet) leaveToManifests(ctx context.Context, s *appsv1.StatefulSet, c Change) {
+// disownReplicas removes Rollcall as the field manager of spec.replicas, so that a server-side apply of a manifest does
+// not conflict. It does so only if the admission policy keep-replicas protects the field: without the policy, that
+// conflict is what keeps the pods running. An error is ignored, because it only leaves the conflict in place.
+func (w *statefulSet) disownReplicas(ctx context.Context, s *appsv1.StatefulSet, c Change) {
 	_ = w.object().setManagers(ctx, s, c, func(s *appsv1.StatefulSet) ([]metav1.ManagedFieldsEntry, bool) {
 		if s.Annotations[KeptAnnotation] != strconv.FormatInt(c.Token, 10) {
 			return nil, false

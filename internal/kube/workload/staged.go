@@ -43,8 +43,9 @@ type staged struct {
 	At    metav1.Time     `json:"at"`
 }
 
-// unmarked returns a pod template without what differs between the ReplicaSets of one revision.
-func unmarked(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
+// normalized returns a pod template without the label and the annotation that differ between the ReplicaSets of one
+// revision.
+func normalized(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 	t.Labels, t.Annotations = maps.Clone(t.Labels), maps.Clone(t.Annotations)
 	delete(t.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 	delete(t.Annotations, RestartAnnotation)
@@ -53,7 +54,7 @@ func unmarked(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 
 // revisionOf names a Deployment's pod template by its content.
 func revisionOf(deployment string, t corev1.PodTemplateSpec) string {
-	content, _ := json.Marshal(unmarked(t)) // a pod template has no value that JSON cannot encode
+	content, _ := json.Marshal(normalized(t)) // a pod template has no value that JSON cannot encode
 	return fmt.Sprintf("%s%s-%.5x", deploymentPrefix, deployment, sha256.Sum256(content))
 }
 
@@ -61,7 +62,7 @@ func revisionOf(deployment string, t corev1.PodTemplateSpec) string {
 // that is outdated or invalid counts as absent.
 func stagedOn(d *appsv1.Deployment) (staged, corev1.PodTemplateSpec) {
 	var s staged
-	own := unmarked(d.Spec.Template)
+	own := normalized(d.Spec.Template)
 	if json.Unmarshal([]byte(d.Annotations[StagedAnnotation]), &s) == nil && s.From == revisionOf(d.Name, own) {
 		if template, err := patched(own, s.Patch); err == nil && revisionOf(d.Name, template) != s.From {
 			return s, template
@@ -76,14 +77,15 @@ func stage(d *appsv1.Deployment, template corev1.PodTemplateSpec) (staged, error
 	if s.From == revisionOf(d.Name, template) {
 		return staged{}, nil
 	}
-	before, errBefore := json.Marshal(withRestart(unmarked(d.Spec.Template)))
-	after, errAfter := json.Marshal(withRestart(unmarked(template)))
+	before, errBefore := json.Marshal(withRestart(normalized(d.Spec.Template)))
+	after, errAfter := json.Marshal(withRestart(normalized(template)))
 	patch, err := strategicpatch.CreateTwoWayMergePatch(before, after, template)
 	s.Patch = patch
 	return s, errors.Join(errBefore, errAfter, err)
 }
 
-// withRestart keeps a difference of templates from deleting the whole map of annotations.
+// withRestart adds an empty RestartAnnotation, so that a patch between two templates never deletes the whole
+// annotations map.
 func withRestart(t corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 	metav1.SetMetaDataAnnotation(&t.ObjectMeta, RestartAnnotation, "")
 	return t
@@ -94,7 +96,8 @@ func patched(t corev1.PodTemplateSpec, patch any) (result corev1.PodTemplateSpec
 	before, errBefore := json.Marshal(t)
 	change, errChange := json.Marshal(patch)
 	after, err := strategicpatch.StrategicMergePatch(before, change, t)
-	if err = errors.Join(errBefore, errChange, err); err == nil {
+	err = errors.Join(errBefore, errChange, err)
+	if err == nil {
 		err = json.Unmarshal(after, &result)
 	}
 	return result, err
@@ -107,14 +110,16 @@ func deploymentRevision(ctx context.Context, c *kube.Clients, revision string) (
 	if err != nil {
 		return template, written, err
 	}
-	history, err := c.Kube.AppsV1().ReplicaSets(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector)})
+	history, err := c.Kube.AppsV1().ReplicaSets(c.Namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
+	})
 	if err != nil {
 		return template, written, kube.Explain(err, "list", "replicasets.apps", c.Namespace, "")
 	}
 	found := false
 	consider := func(t corev1.PodTemplateSpec, at time.Time) {
 		if revisionOf(name, t) == revision && (!found || at.Before(written)) {
-			template, written, found = unmarked(t), at, true
+			template, written, found = normalized(t), at, true
 		}
 	}
 	consider(d.Spec.Template, time.Now()) // it has no ReplicaSet until the previous pod is gone

@@ -22,9 +22,10 @@ func (w sets) SetRunning(ctx context.Context, ordinal int, running bool, c Chang
 	case w.order.Uneditable(ordinal):
 		return w.order.RefuseEdit(ordinal)
 	case w.order.SharesSet(ordinal):
-		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.Title(ordinal), owner).Hint("move it to a StatefulSet of its own")
+		return fault.New(fault.Refused, "%s cannot be started or stopped alone in %s", w.order.Title(ordinal), owner).
+			Hint("move it to a StatefulSet of its own")
 	}
-	c.holds = !running
+	c.holdGitOps = !running
 	_, err := w.of(ordinal).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
 	return err
 }

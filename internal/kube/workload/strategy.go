@@ -28,7 +28,7 @@ const pausePartition = 1000
 // an Override.
 const OverrideAnnotation = "rollcall.dev/on-delete"
 
-// pinnedFromAnnotation holds the status.currentRevision that a pin keeps from running again.
+// pinnedFromAnnotation holds the status.currentRevision at the time of a Pin: the revision that must not run again.
 const pinnedFromAnnotation = "rollcall.dev/pinned-from"
 
 // Override is the reason why Rollcall has set OnDelete.
@@ -75,8 +75,8 @@ func override(s *appsv1.StatefulSet) Override {
 	marked := Override(s.Annotations[OverrideAnnotation])
 	chose := func(w fieldmanager.Writer) bool {
 		// These tools copy the live value of an ignored field into their apply, and so become its manager.
-		copied := marked != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
-		return w.Kind != fieldmanager.Run && !copied
+		copyStatefulSet := marked != "" && (w.Name == fieldmanager.Flux || w.Name == fieldmanager.ArgoCD)
+		return w.Kind != fieldmanager.Run && !copyStatefulSet
 	}
 	if slices.ContainsFunc(writers, chose) {
 		return "" // the owner has applied OnDelete since
@@ -97,9 +97,9 @@ func rolledOut(s *appsv1.StatefulSet) bool {
 	return observed(s) && s.Status.Replicas == n && s.Status.UpdatedReplicas == n && s.Status.ReadyReplicas == n
 }
 
-// passedPin reports whether a pinned StatefulSet has been rolled out, although its template may have been
-// edited since. The pin would then only give that untried template to every lost pod.
-func passedPin(s *appsv1.StatefulSet) bool {
+// rolledOutSincePin reports whether a pinned StatefulSet has been rolled out, although its template may have been
+// edited since. Keeping OnDelete would then only give that untested template to every recreated pod.
+func rolledOutSincePin(s *appsv1.StatefulSet) bool {
 	return pinIsStale(s) && observed(s) && s.Status.CurrentReplicas == s.Status.Replicas
 }
 
@@ -110,20 +110,22 @@ func pinIsStale(s *appsv1.StatefulSet) bool {
 
 func observed(s *appsv1.StatefulSet) bool { return s.Status.ObservedGeneration >= s.Generation }
 
-// strategyFor returns the spec fields and annotations that set OnDelete for a reason, or the partition for
-// none; nil if nothing is to be written. newTemplate is true if the same write changes the template.
+// strategyFor returns the spec fields and annotations that set OnDelete with a reason, or the partition if reason is
+// empty. It returns nil if there is nothing to write. newTemplate is true if the same write changes the template.
 func strategyFor(s *appsv1.StatefulSet, reason Override, newTemplate bool) (map[string]any, map[string]string) {
 	unmark := map[string]string{OverrideAnnotation: "", pinnedFromAnnotation: ""}
 	mark := map[string]string{OverrideAnnotation: string(reason), pinnedFromAnnotation: ""}
 	if reason == OverridePinned {
 		mark[pinnedFromAnnotation] = s.Status.CurrentRevision
 	}
-	own := override(s)
+	current := override(s)
+	staysPinned := current == OverridePinned && reason == current
+	hasPendingTemplate := newTemplate || s.Status.CurrentRevision != s.Status.UpdateRevision
 	switch {
-	case own == OverridePinned && reason == own && pinIsStale(s) && (newTemplate || s.Status.CurrentRevision != s.Status.UpdateRevision):
+	case staysPinned && pinIsStale(s) && hasPendingTemplate:
 		return map[string]any{}, mark
-	case onDelete(s) && own == "" && !control.Disabled("respect-on-delete"), own == reason && paused(s):
-		if own == "" && s.Annotations[OverrideAnnotation] != "" {
+	case onDelete(s) && current == "" && !control.Disabled("respect-on-delete"), current == reason && paused(s):
+		if current == "" && s.Annotations[OverrideAnnotation] != "" {
 			return map[string]any{}, unmark
 		}
 		return nil, nil
@@ -140,12 +142,14 @@ const controllerLimit = time.Minute
 
 // awaitObserved returns the StatefulSet once its status describes its spec.
 func (w *statefulSet) awaitObserved(ctx context.Context) (*appsv1.StatefulSet, error) {
-	return retry.DoValue(ctx, retry.WithMaxDuration(controllerLimit, retry.NewConstant(50*time.Millisecond)), func(ctx context.Context) (*appsv1.StatefulSet, error) {
+	backoff := retry.WithMaxDuration(controllerLimit, retry.NewConstant(50*time.Millisecond))
+	return retry.DoValue(ctx, backoff, func(ctx context.Context) (*appsv1.StatefulSet, error) {
 		s, err := w.Get(ctx)
 		if err != nil || observed(s) {
 			return s, err
 		}
-		return nil, retry.RetryableError(fault.New(fault.TimedOut, "the controller of StatefulSet %s has not observed generation %d", w.name, s.Generation).
+		return nil, retry.RetryableError(fault.New(fault.TimedOut,
+			"the controller of StatefulSet %s has not observed generation %d", w.name, s.Generation).
 			Hint("check that kube-controller-manager is running"))
 	})
 }

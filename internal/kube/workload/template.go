@@ -17,7 +17,8 @@ import (
 // templatePatch returns the patch that gives the current template a plan's image, halt height and volume; nil if that changes nothing.
 func templatePatch(s *appsv1.StatefulSet, p SetPlan) map[string]any {
 	node, pod := templateNode(s), map[string]any{}
-	for field, all := range map[string][]corev1.Container{"initContainers": s.Spec.Template.Spec.InitContainers, "containers": s.Spec.Template.Spec.Containers} {
+	spec := &s.Spec.Template.Spec
+	for field, all := range map[string][]corev1.Container{"initContainers": spec.InitContainers, "containers": spec.Containers} {
 		var changed []map[string]any
 		for _, c := range all {
 			container := map[string]any{"name": c.Name}

@@ -12,8 +12,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// StatefulSetOf returns the StatefulSet that runs a node. For a Deployment or an operator's pod, it
-// returns a view with that object's metadata, replicas and pod template, which must not be written.
+// StatefulSetOf returns the StatefulSet that runs a node. For a Deployment or a Kubernetes operator's pod, it returns a
+// view: an in-memory StatefulSet with that object's metadata, replicas and pod template. A view must not be written to
+// the API server.
 func StatefulSetOf(ctx context.Context, c *kube.Clients, o roster.Order, ordinal int) (*appsv1.StatefulSet, error) {
 	c = c.In(o.Cluster(ordinal))
 	switch w := o.Workload(ordinal); w.Kind {
@@ -40,11 +41,13 @@ func Of(s *appsv1.StatefulSet) roster.Workload {
 }
 
 func newView(kind roster.Kind, meta metav1.ObjectMeta, template corev1.PodTemplateSpec) *appsv1.StatefulSet {
-	return &appsv1.StatefulSet{TypeMeta: metav1.TypeMeta{Kind: string(kind)}, ObjectMeta: meta, Spec: appsv1.StatefulSetSpec{Template: template}}
+	return &appsv1.StatefulSet{
+		TypeMeta: metav1.TypeMeta{Kind: string(kind)}, ObjectMeta: meta, Spec: appsv1.StatefulSetSpec{Template: template},
+	}
 }
 
-// viewOf returns the paused StatefulSet that behaves like a Deployment: the staged change is its pending
-// template, and a lost pod gets the Deployment's own.
+// viewOf presents a Deployment as a StatefulSet with a paused rollout. The update revision includes the change in
+// StagedAnnotation, and the current revision is the Deployment's actual template.
 func viewOf(d *appsv1.Deployment) *appsv1.StatefulSet {
 	change, template := stagedOn(d)
 	s := newView(roster.Deployment, d.ObjectMeta, template)
@@ -53,6 +56,8 @@ func viewOf(d *appsv1.Deployment) *appsv1.StatefulSet {
 	s.Spec.PodManagementPolicy = appsv1.ParallelPodManagement
 	s.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(pausePartition))}
 	revision := revisionOf(d.Name, template)
-	s.Status = appsv1.StatefulSetStatus{ObservedGeneration: d.Generation, CurrentRevision: cmp.Or(change.From, revision), UpdateRevision: revision}
+	s.Status = appsv1.StatefulSetStatus{
+		ObservedGeneration: d.Generation, CurrentRevision: cmp.Or(change.From, revision), UpdateRevision: revision,
+	}
 	return s
 }

@@ -25,18 +25,18 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Workloads are what runs the validators of one network.
+// Workloads manages the Kubernetes workloads that run one network's nodes. A node is identified by its ordinal, which
+// is its index in the network.
 type Workloads interface {
-	// Order returns who the validators are.
+	// Order returns the mapping between ordinals, validator names and workloads.
 	Order(ctx context.Context) (roster.Order, error)
-	// List returns what runs now. A pod's node container has the image of its revision, even if
-	// admission has rewritten that image. It fails with ErrUnknown if a validator's cluster cannot be read.
+	// List returns the current state of all nodes. A pod's node container has the image of its revision, even if
+	// admission has rewritten that image. List fails with ErrUnknown if a validator's cluster cannot be read.
 	List(ctx context.Context) (*Units, error)
-	// Run has the pods of Units.After run and no others. It reports whether that changed
+	// Run scales the workloads so that exactly the pods of Units.After(wanted) run. It reports whether it changed
 	// anything.
 	Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error)
-	// MayRun asks the API server whether it would let this run do that, by its rights and the
-	// admission rules. It changes nothing.
+	// MayRun checks by a server-side dry run that RBAC and admission control would allow Run.
 	MayRun(ctx context.Context, wanted roster.Ordinals) error
 	// Apply changes pod templates and update strategies, with one write for each StatefulSet. Of several plans
 	// for one StatefulSet, the first counts. It returns each template's revision, by the node of its plan.
@@ -44,33 +44,33 @@ type Workloads interface {
 	// Recreate replaces pods so that their successors get the given revisions, which their units
 	// must be able to create. The caller verifies the result: another writer may interfere.
 	Recreate(ctx context.Context, pods []Replacement, c Change) error
-	// Image is that of the node container in a validator's pod template.
+	// Image returns the image of the node container in a validator's pod template.
 	Image(ctx context.Context, ordinal int) (string, error)
 	// SetRunning starts or stops the pod of a node that has a StatefulSet or a Deployment of its own,
 	// whichever tool manages that workload.
 	SetRunning(ctx context.Context, ordinal int, running bool, c Change) error
 	// MayRestart asks the API server whether it would let this run restart a pod.
 	MayRestart(ctx context.Context, p *corev1.Pod) error
-	// Changes says that a pod has changed, until ctx ends: there is something in the channel
-	// then. It only wakes whoever waits: a watch may end or hang, and what happens between
-	// two of them isn't told.
+	// Changes returns a channel that signals pod changes until ctx ends. Use it only to poll earlier: a watch may end
+	// or hang, and changes between two watches are missed.
 	Changes(ctx context.Context) <-chan struct{}
 }
 
-// Change is under whose lock pods are started and stopped.
+// Change authorizes a write to a workload on behalf of the run that holds the network's lock.
 type Change struct {
+	// Token is the lock's fencing token.
 	Token int64
-	// Check is asked right before a write and proves that the lock is still the run's.
+	// Check is called right before each write, and fails if the run has lost the lock.
 	Check func(context.Context) error
 	// Network is the name of the run's ValidatorNetwork; see NetworkAnnotation.
 	Network string
 	// CopyImage is the Units.CopyImage that the caller of Run has checked; empty to copy any image.
 	CopyImage string
 
-	holds bool // a GitOps tool must not restore the replicas
+	holdGitOps bool // a GitOps tool must not restore the replicas
 }
 
-// before returns the change whose Check also fails with ErrLate after a deadline; zero is none.
+// before returns a copy whose Check also fails with ErrLate after a deadline. A zero deadline never expires.
 func (c Change) before(deadline time.Time, consequence string) Change {
 	check := c.Check
 	c.Check = func(ctx context.Context) error {
@@ -96,7 +96,10 @@ func NewTolerating(c *kube.Clients, n *v1alpha1.ValidatorNetwork, tolerates func
 	o := roster.OrderOf(n)
 	if o.Named() {
 		joined := slices.ContainsFunc(n.Status.Roster, func(e v1alpha1.RosterEntry) bool { return e.JoinedHeight > 0 })
-		return &each{clients: c, sets: sets{c, o, tolerates, &sync.Map{}}, template: n.Spec.Workload.Template, secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined}
+		return &namedWorkloads{
+			clients: c, sets: sets{c, o, tolerates, &sync.Map{}}, template: n.Spec.Workload.Template,
+			secret: n.Spec.Keys.Secret, replicated: n.Spec.Clusters != nil && joined,
+		}
 	}
 	w := NewSingle(c, o)
 	w.tolerates = tolerates
@@ -108,21 +111,21 @@ func NewSingle(c *kube.Clients, o roster.Order) *Single {
 	return &Single{statefulSet: statefulSet{c.In(o.Cluster(0)), o.Pattern()}, sets: sets{client: c, order: o, templates: &sync.Map{}}}
 }
 
-// Unit is what runs one validator.
+// Unit is the state of one chain node's pod and workload.
 type Unit struct {
 	// Cluster is the member that runs it; empty unless the network assigns clusters.
 	Cluster string
-	// Unknown is why that cluster could not be read. A pod may then run although Pod is nil.
+	// Unknown is the error if that cluster could not be read. A pod may then run although Pod is nil.
 	Unknown error
 
-	Asked bool        // for its pod, by whoever is to say that
-	Pod   *corev1.Pod // nil when there is none; it may be ending
-	Old   bool        // the pod lacks its workload's present template
-	Lacks string      // what somebody has to do before there can be a pod; empty when nothing
-	// Revision is that of the pod, Template that of its StatefulSet's pod template, and Next the
-	// one that the pod gets if it is recreated now.
+	Asked bool        // the workload's spec calls for this pod
+	Pod   *corev1.Pod // nil if there is none; may be terminating
+	Old   bool        // the pod's revision is not the latest template
+	Lacks string      // why no pod can exist until a user acts; empty otherwise
+	// Revision is the pod's revision, and Template is the revision of the workload's pod template. Next is the revision
+	// that the pod would get if it were recreated now.
 	Revision, Template, Next string
-	// Current is the revision that a partition gives a pod; empty under the owner's OnDelete.
+	// Current is the StatefulSet's status.currentRevision. It is empty if the StatefulSet's owner has chosen OnDelete.
 	Current string
 	// Image of the node container in the pod template; empty unless the node is roster.Order.Editable.
 	Image string
@@ -131,16 +134,16 @@ type Unit struct {
 	// Unobserved is true while the revisions describe an earlier spec of the StatefulSet, or while
 	// a Deployment's controller has yet to stop a replaced pod.
 	Unobserved bool
-	// Paused is true when Apply needs no other strategy to keep the pods.
+	// Paused is true if a change of the pod template restarts no pod.
 	Paused bool
-	// Override is why Rollcall has set OnDelete; Unpinnable is true once a pin can end.
+	// Override is why Rollcall has set OnDelete. Unpinnable is true once the rollout that needed a Pin is complete.
 	Override   Override
 	Unpinnable bool
 	// Switches is true when cosmovisor changes the binary at an upgrade.
 	Switches bool
 	// SuggestsCosmovisor is true when only DAEMON_NAME indicates Cosmovisor.
 	SuggestsCosmovisor bool
-	// HaltHeight is the one that Rollcall has set in the pod template; 0 if there is none.
+	// HaltHeight is the halt height that Rollcall has set in the pod template, or 0.
 	HaltHeight int64
 	// HaltVariable is the result of HaltVariable for the pod template.
 	HaltVariable string
@@ -161,29 +164,30 @@ func unitOf(o roster.Order, s *appsv1.StatefulSet, index int) Unit {
 	node := templateNode(s)
 	u := Unit{
 		Asked: index < Replicas(s), Template: s.Status.UpdateRevision, Next: nextRevision(s, index), Image: node.Image,
-		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node), HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
+		Unobserved: !observed(s), Paused: paused(s), Override: override(s), Switches: runsCosmovisor(o, node),
+		HaltHeight: HaltHeight(node), HaltVariable: HaltVariable(node),
 		Images: Images(&s.Spec.Template.Spec), SetSettings: settingsOf(s), SuggestsCosmovisor: suggestsCosmovisor(o, node),
 	}
-	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || passedPin(s))
+	u.Unpinnable = u.Override == OverridePinned && (rolledOut(s) || rolledOutSincePin(s))
 	if !onDelete(s) || u.Override != "" {
 		u.Current = s.Status.CurrentRevision
 	}
 	return u
 }
 
-// Units are what runs the validators at one moment.
+// Units is a snapshot of the pods and workloads of a network's nodes.
 type Units struct {
 	Order roster.Order
-	// Set runs all of them; nil when each has a StatefulSet of its own.
+	// Set is the StatefulSet that runs all validators. It is nil if they have separate workloads.
 	Set  *appsv1.StatefulSet
-	Each map[int]Unit // by ordinal, with the further nodes
+	Each map[int]Unit // by ordinal; includes followers and the additional nodes of validators
 	// CopyImage is the node image in the StatefulSet that spec.workload.template names; empty without one.
 	CopyImage string
-	// foreign: others start and stop the pods.
+	// foreign is true if another tool starts and stops the pods.
 	foreign bool
 }
 
-// Asked are the validators whose pods are asked for.
+// Asked returns the validators whose workloads call for a pod.
 func (u *Units) Asked() (w roster.Ordinals) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		if u.Each[o].Asked && !roster.IsFurther(o) {
@@ -193,8 +197,8 @@ func (u *Units) Asked() (w roster.Ordinals) {
 	return w
 }
 
-// After returns whose pods run once these validators are wanted. One StatefulSet can't leave
-// out an ordinal: a retired validator below others runs on, without a stake.
+// After returns the validators that have a pod after scaling to the desired validators w. A shared StatefulSet cannot
+// skip an ordinal, so a retired validator below a desired one keeps running without a stake.
 func (u *Units) After(w roster.Ordinals) (after roster.Ordinals) {
 	switch {
 	case u.foreign:
@@ -208,8 +212,8 @@ func (u *Units) After(w roster.Ordinals) (after roster.Ordinals) {
 	return after
 }
 
-// has records a validator's pod.
-func (u *Units) has(ordinal int, p *corev1.Pod) {
+// setPod records a node's pod.
+func (u *Units) setPod(ordinal int, p *corev1.Pod) {
 	unit := u.Each[ordinal]
 	unit.Pod, unit.Revision = p, Revision(p)
 	unit.Old = unit.Template != "" && unit.Revision != unit.Template
@@ -227,8 +231,7 @@ func (u *Units) Unobserved() bool {
 	return false
 }
 
-// Templates stands for the present templates of validators: it is another text when one of
-// them has changed.
+// Templates returns a hash of the validators' template revisions, to detect a change of any of them.
 func (u *Units) Templates(w roster.Ordinals) string {
 	h := fnv.New64a()
 	for _, o := range w {
@@ -237,10 +240,10 @@ func (u *Units) Templates(w roster.Ordinals) string {
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
-// Foreign reports whether others start and stop the pods.
+// Foreign reports whether another tool starts and stops the pods.
 func (u *Units) Foreign() bool { return u.foreign }
 
-// Pods by ordinal, those that are ending included.
+// Pods returns the pods by ordinal, including terminating pods.
 func (u *Units) Pods() map[int]*corev1.Pod {
 	pods := map[int]*corev1.Pod{}
 	for o, unit := range u.Each {

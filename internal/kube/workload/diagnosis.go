@@ -17,18 +17,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// Outlook says whether a pod's trouble may end without anybody's help.
+// Outlook classifies whether a pod's startup problem can resolve without intervention.
 type Outlook int
 
 // The outlooks.
 const (
-	// Unclear: Kubernetes repeats that something failed and doesn't say why. What was
-	// known before still holds.
+	// Unclear means that Kubernetes reports no cause. An earlier diagnosis still applies.
 	Unclear Outlook = iota
-	// Passing troubles end by themselves on a healthy cluster: a machine or a volume
-	// comes late, a program fails until what it needs is there, a registry is away.
+	// Passing problems resolve by themselves on a healthy cluster. Examples are a Kubernetes node or a volume that is
+	// still being provisioned, a crash while a dependency starts, and a registry outage.
 	Passing
-	// Lasting ones need somebody: an image, a command, or a Secret that isn't there.
+	// Lasting problems need a user's action. Examples are a missing image, command or Secret.
 	Lasting
 )
 
@@ -40,24 +39,23 @@ type Diagnosis struct {
 	Crashing string
 }
 
-// Trouble tells in one line why a pod doesn't run, such as an image that can't be
-// pulled; empty when there is no sign of it.
+// Trouble returns in one line why a pod does not run, such as a failed image pull. It is empty if the status shows no
+// problem.
 func Trouble(p *corev1.Pod) string { return Diagnose(p).Text }
 
-// Diagnose reads a pod's trouble from what the scheduler and the kubelet say in its
-// status. What keeps a volume from being mounted isn't there: see Preparing.
+// Diagnose finds why a pod does not run, from its status. Volume mount failures appear only in events; see Preparing.
 func Diagnose(p *corev1.Pod) Diagnosis {
 	if p == nil {
 		return Diagnosis{}
 	}
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			// Nodes and volumes may come at any time, by hand or by an autoscaler.
+			// A user or an autoscaler may add nodes and volumes at any time.
 			return Diagnosis{Text: fmt.Sprintf("pod %s cannot be scheduled: %s", p.Name, c.Message), Outlook: Passing}
 		}
 	}
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		if reason, why, outlook := container(c); reason != "" {
+		if reason, why, outlook := diagnoseContainer(c); reason != "" {
 			d := Diagnosis{Text: fmt.Sprintf("pod %s, container %s: %s: %s", p.Name, c.Name, reason, why), Outlook: outlook}
 			if reason == "CrashLoopBackOff" && outlook == Passing { // a command that cannot start writes no log
 				d.Crashing = c.Name
@@ -68,21 +66,21 @@ func Diagnose(p *corev1.Pod) Diagnosis {
 	return Diagnosis{}
 }
 
-// CrashLooping reports whether a container of the pod exits again and again.
+// CrashLooping reports whether a container of the pod is in CrashLoopBackOff.
 func CrashLooping(p *corev1.Pod) bool {
-	return slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
+	all := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	return slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
 		return c.State.Waiting != nil && c.State.Waiting.Reason == "CrashLoopBackOff"
 	})
 }
 
-// The reasons with which runtimes end a container whose command can't be started:
-// containerd's and Docker's.
+// unstartable are the termination reasons of containerd and Docker for a command that cannot be started.
 var unstartable = []string{"StartError", "ContainerCannotRun"}
 
-// container returns a container's trouble; no reason when it has none. The reasons
-// are those of the kubelet (pkg/kubelet/images/types.go, pkg/kubelet/container and
-// pkg/kubelet/kuberuntime) and of the runtimes' interface (k8s.io/cri-api/pkg/errors).
-func container(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
+// diagnoseContainer returns why a container does not run. reason is empty if there is no problem. The reasons come from
+// the kubelet (pkg/kubelet/images/types.go, pkg/kubelet/container and pkg/kubelet/kuberuntime) and from the CRI
+// (k8s.io/cri-api/pkg/errors).
+func diagnoseContainer(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
 	if t := c.State.Terminated; t != nil && slices.Contains(unstartable, t.Reason) {
 		return t.Reason, strings.TrimSpace(t.Message), Lasting
 	}
@@ -103,16 +101,20 @@ func container(c corev1.ContainerStatus) (reason, why string, outlook Outlook) {
 	case "RegistryUnavailable", "ImageInspectError":
 		return w.Reason, why, Passing
 	case "ImagePullBackOff":
-		// Before Kubernetes 1.32 the cause is in ErrImagePull only, which comes in between.
+		// Before Kubernetes 1.32, only ErrImagePull has the cause. The two reasons alternate.
 		if bareBackOff.MatchString(w.Message) {
 			return w.Reason, why, Unclear
 		}
 	}
-	if !strings.HasPrefix(w.Reason, "Err") && !strings.HasSuffix(w.Reason, "BackOff") && !strings.HasPrefix(w.Reason, "Invalid") &&
-		!strings.HasSuffix(w.Reason, "Error") && !strings.HasSuffix(w.Reason, "Failed") {
+	isFailure := strings.HasPrefix(w.Reason, "Err") ||
+		strings.HasPrefix(w.Reason, "Invalid") ||
+		strings.HasSuffix(w.Reason, "BackOff") ||
+		strings.HasSuffix(w.Reason, "Error") ||
+		strings.HasSuffix(w.Reason, "Failed")
+	if !isFailure {
 		return "", "", Unclear
 	}
-	if passes.MatchString(why) {
+	if transientMessage.MatchString(why) {
 		return w.Reason, why, Passing
 	}
 	return w.Reason, why, Lasting
@@ -132,13 +134,13 @@ func crashLoop(last *corev1.ContainerStateTerminated, message string) (string, O
 
 var bareBackOff = regexp.MustCompile(`^Back-off pulling image "[^"]*"$`)
 
-// passes finds, in the words of registries and runtimes, what a later try may well
-// do better: a network, a registry or a node that is slow, busy or away.
-var passes = regexp.MustCompile(`(?i)time-?out|timed out|deadline exceeded|connection (refused|reset)|no route to host|network is unreachable|` +
+// transientMessage matches the registry and runtime errors that a retry may overcome: a slow, busy or unreachable
+// network, registry or node.
+var transientMessage = regexp.MustCompile(`(?i)time-?out|timed out|deadline exceeded|connection (refused|reset)|no route to host|network is unreachable|` +
 	`temporar|unavailable|too ?many ?requests|unexpected EOF|is reserved for|server misbehaving|\b(429|50[0-4]) [A-Z]|no space left`)
 
-// Creating reports whether a pod has a node and none of its containers has been
-// started yet: its volumes are being attached and mounted, its sandbox is made.
+// Creating reports whether a pod is pending and none of its containers has started, as while the kubelet mounts its
+// volumes and creates its sandbox.
 func Creating(p *corev1.Pod) bool {
 	all := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
 	return p.Status.Phase == corev1.PodPending && !slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool {
@@ -146,21 +148,21 @@ func Creating(p *corev1.Pod) bool {
 	})
 }
 
-// Preparing tells what keeps a pod that is Creating: the kubelet and the attacher say
-// that in events only. Without the right to list events nothing is told.
+// Preparing returns why a pod is stuck in Creating. The kubelet and the attach-detach controller report that only in
+// events, so the result is empty without permission to list events.
 func Preparing(ctx context.Context, c *kube.Clients, p *corev1.Pod) Diagnosis {
 	warnings := fields.AndSelectors(
 		fields.Set{"regarding.uid": string(p.UID), "type": corev1.EventTypeWarning}.AsSelector(),
-		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // that is over once it has a node
-		fields.OneTermNotEqualSelector("reason", ownershipReason),    // that is progress
+		fields.OneTermNotEqualSelector("reason", "FailedScheduling"), // obsolete once the pod has a node
+		fields.OneTermNotEqualSelector("reason", ownershipReason),    // reports progress, not a failure
 	)
 	l, err := c.Of(p).Kube.EventsV1().Events(c.Namespace).List(ctx, metav1.ListOptions{FieldSelector: warnings.String(), Limit: maxWarnings})
 	if err != nil || len(l.Items) == 0 {
 		return Diagnosis{}
 	}
-	last := slices.MaxFunc(l.Items, func(a, b eventsv1.Event) int { return told(a).Compare(told(b)) })
+	last := slices.MaxFunc(l.Items, func(a, b eventsv1.Event) int { return lastObserved(a).Compare(lastObserved(b)) })
 	outlook := Passing
-	if missing.MatchString(last.Note) {
+	if missingVolumeSource.MatchString(last.Note) {
 		outlook = Lasting
 	}
 	return Diagnosis{Text: fmt.Sprintf("pod %s has not started: %s: %s", p.Name, last.Reason, last.Note), Outlook: outlook}
@@ -169,8 +171,8 @@ func Preparing(ctx context.Context, c *kube.Clients, p *corev1.Pod) Diagnosis {
 // maxWarnings bounds how many events of one pod are read.
 const maxWarnings = 100
 
-// told is when an event was last told. Old reporters set the deprecated fields only.
-func told(e eventsv1.Event) time.Time {
+// lastObserved returns when an event last occurred. Older components set only the deprecated fields.
+func lastObserved(e eventsv1.Event) time.Time {
 	t := e.EventTime.Time
 	if e.Series != nil && e.Series.LastObservedTime.After(t) {
 		t = e.Series.LastObservedTime.Time
@@ -181,5 +183,5 @@ func told(e eventsv1.Event) time.Time {
 	return t
 }
 
-// missing finds the kubelet's words for a Secret or ConfigMap that a volume needs.
-var missing = regexp.MustCompile(`(?i)(secret|configmap) "[^"]*" not found|references non-existent (secret|config) key`)
+// missingVolumeSource matches the kubelet's message for a volume whose Secret, ConfigMap or key does not exist.
+var missingVolumeSource = regexp.MustCompile(`(?i)(secret|configmap) "[^"]*" not found|references non-existent (secret|config) key`)

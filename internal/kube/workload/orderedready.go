@@ -47,7 +47,8 @@ func (u *Units) HeldBack() (held roster.Ordinals) {
 // Lingers reports whether the controller keeps a pod above the replicas, because a lower pod is not ready.
 func (u *Units) Lingers(ordinal int) bool {
 	unit := u.Each[ordinal]
-	if u.Set == nil || u.Set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement || unit.Asked || unit.Pod == nil {
+	orderedReady := u.Set != nil && u.Set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+	if !orderedReady || unit.Asked || unit.Pod == nil {
 		return false
 	}
 	return unit.Pod.DeletionTimestamp == nil && slices.ContainsFunc(u.Asked(), func(o int) bool { return !Ready(u.Each[o].Pod) })
@@ -98,18 +99,22 @@ func MayStartHeldBack(ctx context.Context, clients *kube.Clients, u *Units) erro
 	if !sequential(u.Set) {
 		return nil
 	}
-	pod := podOf(u.Set, &u.Set.Spec.Template, u.Set.Status.UpdateRevision, start(u.Set))
+	pod := podOf(u.Set, &u.Set.Spec.Template, u.Set.Status.UpdateRevision, firstOrdinal(u.Set))
 	return createPod(ctx, clients.In(u.Order.Cluster(0)), u.Set, pod, []string{metav1.DryRunAll})
 }
 
 func createPod(ctx context.Context, clients *kube.Clients, s *appsv1.StatefulSet, pod *corev1.Pod, dryRun []string) error {
-	_, err := clients.Kube.CoreV1().Pods(clients.Namespace).Create(ctx, pod, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall, DryRun: dryRun})
+	_, err := clients.Kube.CoreV1().Pods(clients.Namespace).Create(ctx, pod, metav1.CreateOptions{
+		FieldManager: fieldmanager.Rollcall, DryRun: dryRun,
+	})
 	switch {
 	// A quota counts the dry run's pod in addition to the pod that it would replace.
-	case apierrors.IsAlreadyExists(err), dryRun != nil && apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota"):
+	case apierrors.IsAlreadyExists(err),
+		dryRun != nil && apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota"):
 		return nil
 	case apierrors.IsForbidden(err):
-		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", s.Name).Because("%w", err).
+		return fault.New(fault.Config, "StatefulSet %s starts its pods sequentially, and Rollcall may not create them to start them together", s.Name).
+			Because("%w", err).
 			Hint("run: %s; if an admission policy rejects the pod, recreate the StatefulSet with podManagementPolicy: Parallel after kubectl delete --cascade=orphan", remedy.ApplyRBAC())
 	}
 	return kube.Explain(err, "create", "pods", clients.Namespace, pod.Name)
@@ -121,7 +126,9 @@ func podOf(s *appsv1.StatefulSet, template *corev1.PodTemplateSpec, revision str
 	pod := &corev1.Pod{Spec: t.Spec, ObjectMeta: metav1.ObjectMeta{
 		Name: name, GenerateName: s.Name + "-", Labels: t.Labels, Annotations: t.Annotations, Finalizers: t.Finalizers,
 		// blockOwnerDeletion would need a permission for the StatefulSet's finalizers.
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: s.Name, UID: s.UID, Controller: new(true)}},
+		OwnerReferences: []metav1.OwnerReference{
+			{APIVersion: "apps/v1", Kind: "StatefulSet", Name: s.Name, UID: s.UID, Controller: new(true)},
+		},
 	}}
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.StatefulSetPodNameLabel, name)
 	metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.PodIndexLabel, strconv.Itoa(ordinal))

@@ -11,8 +11,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file keeps the advice to the fields that the installed Flux or Argo CD serves. A commit with an
-// unknown field fails the apply of every later commit, or the field is dropped.
+// This file limits advice to the fields that the installed Flux or Argo CD serves. An unknown field in a commit is
+// either dropped, or fails the apply of every later commit.
 
 // newField is a field of a tool's spec that its older releases lack.
 type newField struct {

@@ -22,11 +22,15 @@ type declaredImages struct {
 	byRevision map[string]string // a revision never changes
 }
 
-// restore sends no request unless a pod differs from its template in both revision and image.
+// restore replaces the rewritten images in u. It sends no request unless a pod differs from its template in both
+// revision and image.
 func (d *declaredImages) restore(ctx context.Context, c *kube.Clients, u *Units) (err error) {
 	for _, o := range slices.Sorted(maps.Keys(u.Each)) {
 		unit := u.Each[o]
-		if unit.Revision == "" || unit.Image == "" || NodeContainer(unit.Pod).Image == unit.Image || len(imageEdits(unit.Pod)) > 0 {
+		if unit.Revision == "" || unit.Image == "" {
+			continue
+		}
+		if NodeContainer(unit.Pod).Image == unit.Image || len(imageEdits(unit.Pod)) > 0 {
 			continue
 		}
 		image := unit.Image
@@ -35,7 +39,7 @@ func (d *declaredImages) restore(ctx context.Context, c *kube.Clients, u *Units)
 				return err
 			}
 		}
-		if image != "" { // abridged pods share their containers, of which the node's is the first
+		if image != "" { // listed pods share this slice, in which the node container is first
 			unit.Pod.Spec.Containers = slices.Clone(unit.Pod.Spec.Containers)
 			unit.Pod.Spec.Containers[0].Image = image
 		}
@@ -74,7 +78,8 @@ func imageEdits(p *corev1.Pod) (edits []metav1.ManagedFieldsEntry) {
 		if e.Subresource != "" || e.FieldsV1 == nil {
 			continue
 		}
-		if fields := e.FieldsV1.GetRawBytes(); bytes.Contains(fields, []byte(`"f:image"`)) && !bytes.Contains(fields, []byte(`"f:restartPolicy"`)) {
+		if fields := e.FieldsV1.GetRawBytes(); bytes.Contains(fields, []byte(`"f:image"`)) &&
+			!bytes.Contains(fields, []byte(`"f:restartPolicy"`)) {
 			edits = append(edits, e)
 		}
 	}

@@ -30,12 +30,13 @@ const eventPause = 5 * time.Minute
 func (u *Units) Absent(nodes roster.Ordinals) roster.Ordinals {
 	return slices.DeleteFunc(slices.Clone(nodes.Without(u.HeldBack())), func(o int) bool {
 		unit := u.Each[o]
-		return unit.Pod != nil || !unit.Asked || unit.Unknown != nil || !u.Order.Editable(o)
+		expected := unit.Asked && unit.Unknown == nil && u.Order.Editable(o)
+		return unit.Pod != nil || !expected
 	})
 }
 
-// Refusals returns, by ordinal, why the first few absent pods of some nodes were not created, in their controllers' words.
-// It omits a cause that cannot be read.
+// Refusals returns, by ordinal, the controllers' FailedCreate messages for the first MaxExplained missing pods. It
+// omits a cause that cannot be read.
 func Refusals(ctx context.Context, c *kube.Clients, u *Units, nodes roster.Ordinals) map[int]Failure {
 	found, absent := map[int]Failure{}, u.Absent(nodes)
 	for _, o := range absent[:min(len(absent), MaxExplained)] {
@@ -59,12 +60,12 @@ func failedCreate(ctx context.Context, c *kube.Clients, order roster.Order, node
 	if err != nil {
 		return ""
 	}
-	slices.SortStableFunc(l.Items, func(a, b eventsv1.Event) int { return told(b).Compare(told(a)) })
+	slices.SortStableFunc(l.Items, func(a, b eventsv1.Event) int { return lastObserved(b).Compare(lastObserved(a)) })
 	if i := slices.IndexFunc(l.Items, func(e eventsv1.Event) bool { return strings.Contains(e.Note, " "+order.Pod(node)+" ") }); i >= 0 {
 		return l.Items[i].Note
 	}
 	// The controller stops at the first pod that fails, and this pod's own event may have been dropped.
-	if len(l.Items) > 0 && time.Since(told(l.Items[0])) < eventPause {
+	if len(l.Items) > 0 && time.Since(lastObserved(l.Items[0])) < eventPause {
 		return l.Items[0].Note
 	}
 	return ""
@@ -98,7 +99,8 @@ func TrySuccessor(ctx context.Context, c *kube.Clients, u *Units, node int, temp
 	if w := u.Order.Workload(node); w.Kind == roster.StatefulSet {
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: w.Name}}
 		for _, claim := range unit.Claims {
-			set.Spec.VolumeClaimTemplates = append(set.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: claim}})
+			set.Spec.VolumeClaimTemplates = append(set.Spec.VolumeClaimTemplates,
+				corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: claim}})
 		}
 		index, _ := strconv.Atoi(strings.TrimPrefix(unit.Pod.Name, w.Name+"-")) // the controller has named the pod
 		pod = podOf(set, &corev1.PodTemplateSpec{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, unit.Revision, index)

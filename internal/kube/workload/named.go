@@ -17,12 +17,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// each is the workloads of named validators. Another tool creates and stops them, unless the network
-// names a template.
-type each struct {
+// namedWorkloads implements Workloads for a network whose validators have names and separate workloads. Another tool
+// creates and stops those workloads, unless spec.workload.template is set.
+type namedWorkloads struct {
 	sets
 	clients  *kube.Clients
-	template string // a StatefulSet to copy; empty when others make the workloads
+	template string // the StatefulSet to copy; empty if another tool creates the workloads
 	secret   string // spec.keys.secret
 	images   declaredImages
 	// replicated is true if other clusters have a copy of the network, and its validators have run.
@@ -30,10 +30,10 @@ type each struct {
 }
 
 // Order implements Workloads.
-func (w *each) Order(context.Context) (roster.Order, error) { return w.order, nil }
+func (w *namedWorkloads) Order(context.Context) (roster.Order, error) { return w.order, nil }
 
 // List implements Workloads.
-func (w *each) List(ctx context.Context) (*Units, error) {
+func (w *namedWorkloads) List(ctx context.Context) (*Units, error) {
 	if err := w.order.CheckClusters(); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,8 @@ func (w *each) List(ctx context.Context) (*Units, error) {
 	if err := w.images.restore(ctx, w.clients, u); err != nil {
 		return nil, err
 	}
-	// Absent here is not absent everywhere, and all clusters share the status.
+	// The workloads may run in another member cluster. Reporting them as absent would corrupt the status, which all
+	// clusters share.
 	exists := func(o int) bool { return u.Each[o].Pod != nil || len(u.Each[o].Images) > 0 }
 	if w.replicated && !w.order.Spread() && !slices.ContainsFunc(w.order.Separate(), exists) {
 		return nil, fault.New(fault.Config, "namespace %s of this member cluster has no workload of the network's validators", w.clients.Namespace).
@@ -74,7 +75,7 @@ func listSets(ctx context.Context, c *kube.Clients) (map[string]*appsv1.Stateful
 }
 
 // Changes implements Workloads.
-func (w *each) Changes(ctx context.Context) <-chan struct{} {
+func (w *namedWorkloads) Changes(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{}, 1)
 	for _, cluster := range w.order.Clusters() {
 		watchPods(ctx, w.clients.In(cluster), changed, func(context.Context) (string, error) { return "", nil })
@@ -83,30 +84,30 @@ func (w *each) Changes(ctx context.Context) <-chan struct{} {
 }
 
 // Run implements Workloads.
-func (w *each) Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error) {
+func (w *namedWorkloads) Run(ctx context.Context, wanted roster.Ordinals, c Change) (changed bool, err error) {
 	if w.template == "" {
 		return false, nil
 	}
-	err = w.toChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
-		did := true
+	err = w.forEachChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
+		applied := true
 		var err error
 		if missing != nil {
 			err = w.create(ctx, missing, c)
 		} else {
-			did, err = w.set(name).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
+			applied, err = w.set(name).scale(ctx, c, func(*appsv1.StatefulSet) int { return replicas })
 		}
-		changed = changed || did && err == nil
+		changed = changed || applied && err == nil
 		return err
 	})
 	return changed, err
 }
 
 // MayRun implements Workloads.
-func (w *each) MayRun(ctx context.Context, wanted roster.Ordinals) error {
+func (w *namedWorkloads) MayRun(ctx context.Context, wanted roster.Ordinals) error {
 	if w.template == "" {
 		return nil
 	}
-	return w.toChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
+	return w.forEachChange(ctx, wanted, func(name string, replicas int, missing *appsv1.StatefulSet) error {
 		if missing == nil {
 			return w.set(name).mayScale(ctx, replicas)
 		}
@@ -118,11 +119,15 @@ func (w *each) MayRun(ctx context.Context, wanted roster.Ordinals) error {
 	})
 }
 
-func (w *each) set(name string) *statefulSet { return &statefulSet{clients: w.clients, name: name} }
+func (w *namedWorkloads) set(name string) *statefulSet {
+	return &statefulSet{clients: w.clients, name: name}
+}
 
-// toChange calls do for each StatefulSet that isn't as wanted: with the replicas that it
-// needs, or with the copy that is to be made. All problems are in one error.
-func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(name string, replicas int, missing *appsv1.StatefulSet) error) error {
+// forEachChange calls do for each StatefulSet that differs from the desired state. It passes the desired replicas and,
+// if the StatefulSet does not exist, the copy to create. It returns all errors joined.
+func (w *namedWorkloads) forEachChange(
+	ctx context.Context, wanted roster.Ordinals, do func(name string, replicas int, missing *appsv1.StatefulSet) error,
+) error {
 	sets, err := listSets(ctx, w.clients)
 	if err != nil {
 		return err
@@ -155,7 +160,7 @@ func (w *each) toChange(ctx context.Context, wanted roster.Ordinals, do func(nam
 	return errors.Join(errs...)
 }
 
-func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
+func (w *namedWorkloads) create(ctx context.Context, s *appsv1.StatefulSet, c Change) error {
 	if image := templateNode(s).Image; c.CopyImage != "" && image != c.CopyImage {
 		return fault.New(fault.Transient, "StatefulSet %s is not created, because the image of its template %s has just changed to %s", s.Name, w.template, image).
 			Hint("%s", remedy.CommandAgain)
@@ -164,10 +169,11 @@ func (w *each) create(ctx context.Context, s *appsv1.StatefulSet, c Change) erro
 	if err := c.Check(ctx); err != nil {
 		return err
 	}
-	_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).Create(ctx, s, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
+	_, err := w.clients.Kube.AppsV1().StatefulSets(w.clients.Namespace).
+		Create(ctx, s, metav1.CreateOptions{FieldManager: fieldmanager.Rollcall})
 	return w.explainCreate(err, s.Name)
 }
 
-func (w *each) explainCreate(err error, name string) error {
+func (w *namedWorkloads) explainCreate(err error, name string) error {
 	return kube.Explain(err, "create", "statefulsets.apps", w.clients.Namespace, name)
 }
