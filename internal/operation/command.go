@@ -41,7 +41,7 @@ type Confirmation struct {
 	Unless string
 }
 
-// RetrySource specifies which part of a failed run's record has the arguments that continue it.
+// RetrySource specifies which part of a failed run's status supplies the arguments of the command that retries it.
 type RetrySource int
 
 // The sources of a retry command.
@@ -85,7 +85,7 @@ func (o Operation) CommandLine(values Values) string {
 	}
 	for _, p := range o.Parameters() {
 		switch value := values[p.Name]; {
-		case value == "" || value == p.Default || o.Flags(p) == nil:
+		case value == "" || value == p.Default || o.Flags(p) == nil: // needs no flag
 		case len(p.Choices) > 0:
 			words = append(words, "--"+value)
 		case p.Kind == Boolean:

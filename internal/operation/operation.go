@@ -1,9 +1,9 @@
-// Package operation declares Rollcall's operations in one table: their steps, parameters,
-// traits and plugin commands.
+// Package operation declares Rollcall's operations in one table: their steps, parameters, traits (Boolean properties
+// such as Stakes) and commands of the kubectl plugin.
 //
-// The WorkflowTemplates, the CronJobs, the plugin's commands and flags, doctor's checks, the
-// board's step list and the reference are derived from the table. The package does not run
-// anything: steps are declared by name, and steps/run resolves them.
+// The WorkflowTemplates, the CronJobs, the plugin's commands and flags, the checks of kubectl rollcall doctor, the
+// status display's step list and the reference are derived from the table. The package does not run anything: steps are
+// declared by name, and steps/run resolves them.
 package operation
 
 import (
@@ -37,12 +37,12 @@ type Operation struct {
 	// Description is a paragraph with line breaks. It names neither flags nor parameters, because
 	// both the plugin and Argo show it.
 	Description string
-	// Activity describes a run in progress on the board, after the user's name. It is empty if
-	// the validator counts describe the run.
+	// Activity describes a run in progress in the status display, after the user's name. It is empty if the validator
+	// counts describe the run.
 	Activity string
 	Steps    []Step
-	// Own are the parameters in addition to the shared ones. One with the name of a shared
-	// parameter replaces it.
+	// Own are the operation's parameters in addition to the shared parameters. An entry with the name of a shared
+	// parameter overrides it.
 	Own     []Parameter
 	Command Command
 	Retry   RetrySource

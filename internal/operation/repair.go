@@ -23,7 +23,7 @@ func Repair() Operation {
 	for _, p := range shared {
 		switch p.Name {
 		case ParamLockWait, ParamDryRun:
-			// A repair rests on current facts, so it never waits for the lock.
+			// A repair is decided from the current state, which a wait for the lock would make stale.
 		case ParamNetwork:
 			parameters = append(parameters, p,
 				Parameter{Name: ParamAfterToken, Kind: Integer, Description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."},

@@ -12,7 +12,9 @@ state is kept; a volume that has lost it gets a minimum signing height. A jailed
 is unjailed if spec.safety.unjail is set. The name may also be that of a follower, such as a
 sentry or an RPC node, unless a validator has no other connection to the chain.`,
 	Activity: "replaces a validator's chain data",
-	Steps:    slices.Concat(begin, []Step{{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"}}, end),
+	Steps: slices.Concat(begin, []Step{
+		{Name: "resync", Summary: "replace the chain data and verify that the validator signs again"},
+	}, end),
 	Own: []Parameter{
 		oneValidator,
 		{Name: ParamSnapshot, Description: "The URL of a tar archive, optionally compressed with lz4, zstd or gzip; if unset, the node uses state sync."},

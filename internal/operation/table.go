@@ -68,7 +68,9 @@ var (
 		Name: ParamReadyTimeout, Kind: Duration, Default: "10m", InCronJob: true,
 		Description: "How long pods may take to become ready and synced or to terminate, including the provisioning of nodes and volumes.",
 	}
-	validators   = Parameter{Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits."}
+	validators = Parameter{
+		Name: ParamValidators, Kind: Integer, Required: true, Description: "Desired number of validators, in decimal digits.",
+	}
 	leaving      = Parameter{Name: ParamNames, Required: true, Description: "Comma-separated names of the validators to remove; pod names if they share a StatefulSet."}
 	oneValidator = Parameter{Name: ParamNames, Required: true, Description: "Name of the validator; its pod name if the validators share a StatefulSet."}
 
@@ -92,14 +94,14 @@ var (
 	makePlan    = Step{Name: "plan", Summary: "plan the operation and check that it is safe"}
 
 	begin = []Step{acquireLock, {Name: "load-keys", Summary: "validate the validators' keys"}, makePlan}
-	// A node is synced before it is staked.
+	// join adds validators. A node is synced before it is staked.
 	join = []Step{
 		{Name: "scale", Summary: "start the new validators' pods"},
 		{Name: "wait-ready", Summary: "wait until the new nodes are synced"},
 		{Name: "stake", Summary: "stake the new validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the new validators sign blocks"},
 	}
-	// A validator leaves consensus before its pod stops.
+	// leave removes validators. A validator leaves consensus before its pod stops.
 	leave = []Step{
 		{Name: "unstake", Summary: "unstake the departing validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the departing validators have left consensus"},
@@ -112,7 +114,7 @@ var (
 	}
 )
 
-// as returns steps that follow the rules of another operation than their run's.
+// as returns a copy of steps that follow the rules of the named operation instead of the run's operation.
 func as(name Name, steps []Step) []Step {
 	steps = slices.Clone(steps)
 	for i := range steps {
@@ -237,7 +239,10 @@ its public key. A move between two networks takes runs in both networks.`,
 			},
 			{
 				Name: ParamSide, Description: "For a move between networks: in for the destination, out for the source.",
-				Choices: []Choice{{"in", "Move the key from another network to this network."}, {"out", "Move the key from this network to another network."}},
+				Choices: []Choice{
+					{"in", "Move the key from another network to this network."},
+					{"out", "Move the key from this network to another network."},
+				},
 			},
 			{
 				Name: ParamFloor, Kind: Integer,

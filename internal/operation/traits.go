@@ -1,7 +1,7 @@
 package operation
 
-// Code outside an operation's own package asks for a trait, not for a name, so that a rule also covers
-// the next operation with that trait.
+// Code outside an operation's own package checks these properties instead of the operation's name, so that a rule also
+// covers any future operation with the same property.
 
 // OnlyStakes reports whether the operation adds validators, and neither unstakes nor stops any.
 func (o Operation) OnlyStakes() bool { return o.Stakes && !o.Unstakes }

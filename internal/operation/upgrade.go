@@ -10,7 +10,8 @@ height without holding the lock. Each node that halts there gets the image and m
 above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
 reconcile CronJob carries out the upgrade.`,
 	Activity: "deploys the chain upgrade",
-	// The lock is held only when the height is near. Only a proposal needs the lock before that, and keys.
+	// The lock is acquired only when the height is near. Before that, only a governance proposal needs the lock and the
+	// keys.
 	Steps: slices.Concat([]Step{
 		{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
 		acquireLock, makePlan,
