@@ -19,26 +19,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file compares a restarted node with what it was: the same data, chain and image.
+// This file checks that a restarted node has the same data, block history and image as before its restart.
 
-// Baselines records what nodes were before their restart, and compares their new pods with that.
+// Baselines records the state of each node before its restart (its baseline), and compares the new pod with it. The
+// baseline is stored in the node's transition, which is the entry for an unfinished restart in the
+// ValidatorNetwork's status.
 type Baselines struct {
 	g *Gate
-	// anchor has the block that identifies the chain's history for this run.
+	// anchor holds the height and hash of a block that the chain must still contain after this run's restarts.
 	anchor v1alpha1.Baseline
-	// returned are the new pods that have their node's chain data, and continued those on the same chain.
-	returned, continued map[types.UID]bool
+	// keptData marks the new pods whose data check is complete, and sameHistory those whose history check is complete.
+	keptData, sameHistory map[types.UID]bool
 }
 
-// ErrOtherHistory is in the error of a proof whose chain does not continue the recorded block.
+// ErrOtherHistory reports that a restarted node's chain has a different block at the recorded height.
 var ErrOtherHistory = errors.New("is on another history of the chain")
 
 // anchorDepth is how far the recorded block is below the head. A rollback of the last block, which
 // is a remedy for a wrong app hash, does not change the history.
 const anchorDepth = 3
 
-// Anchor notes a block of a node that has reached a height, unless this run has noted one. Nodes
-// that exit at a halt cannot report a block later.
+// Anchor records the hash of a block shortly below head, unless this run has recorded a block already. Call it
+// early: nodes that exit at a halt cannot be queried afterwards.
 func (b *Baselines) Anchor(ctx context.Context, e chain.Endpoint, head int64) {
 	historian, ok := b.g.s.Adapter.(chain.Historian)
 	if !ok || b.anchor.BlockHash != "" || head <= anchorDepth+1 { // two histories share their first block
@@ -49,8 +51,8 @@ func (b *Baselines) Anchor(ctx context.Context, e chain.Endpoint, head int64) {
 	}
 }
 
-// Take adds the baseline to a transition that has none. dataHeight is a height that the node is known
-// to have reached; 0 for none.
+// Take adds the baseline to a transition that has none. dataHeight is a height that the node is known to have
+// reached, or 0 if that is unknown.
 func (b *Baselines) Take(ordinal int, t *v1alpha1.Transition, pod *corev1.Pod, dataHeight int64) {
 	if t.Before == nil && pod != nil {
 		before := b.anchor
@@ -61,11 +63,12 @@ func (b *Baselines) Take(ordinal int, t *v1alpha1.Transition, pod *corev1.Pod, d
 	b.g.begun[ordinal] = t.DeepCopy()
 }
 
-// takeFromCensus is Take for a transition that was decided on the gate's latest census.
+// takeFromCensus calls Take with the data of the gate's latest census (its snapshot of the pods and the chain).
 func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, t *v1alpha1.Transition) {
 	c := b.g.Last
 	otherData := !transition.Of(t).KeepsData() || t.ToCluster != ""
-	if c == nil || t.Before != nil || otherData || !Untouched(c.Units.Each[ordinal], t) {
+	if c == nil || t.Before != nil ||
+		otherData || !Untouched(c.Units.Each[ordinal], t) {
 		b.Take(ordinal, t, nil, 0)
 		return
 	}
@@ -80,11 +83,12 @@ func (b *Baselines) takeFromCensus(ctx context.Context, ordinal int, t *v1alpha1
 func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal int) error {
 	s, t, pod := b.g.s, b.g.Pending(ordinal), c.Units.Each[ordinal].Pod
 	historian, ok := s.Adapter.(chain.Historian)
-	if !ok || t == nil || t.Before == nil || pod == nil || b.continued[pod.UID] {
+	if !ok || t == nil || t.Before == nil ||
+		pod == nil || b.sameHistory[pod.UID] {
 		return nil
 	}
 	unchecked := func(cause string) {
-		b.continued[pod.UID] = true
+		b.sameHistory[pod.UID] = true
 		s.Log.Warn("cannot check that " + c.Title(ordinal) + " continues the same history: " + cause)
 	}
 	if t.Before.BlockHash == "" {
@@ -108,7 +112,7 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 			return fault.New(fault.TimedOut, "%s %w: block %d had hash %.16s before the restart, and now has %.16s",
 				c.Title(ordinal), ErrOtherHistory, t.Before.BlockHeight, t.Before.BlockHash, hash)
 		default:
-			b.continued[pod.UID] = true
+			b.sameHistory[pod.UID] = true
 			return nil
 		}
 	}
@@ -120,7 +124,8 @@ func (b *Baselines) CompareChain(ctx context.Context, c *census.Census, ordinal 
 
 // MovedTag describes a new pod whose image has the previous name and another digest; otherwise it is empty.
 func MovedTag(t *v1alpha1.Transition, pod *corev1.Pod) string {
-	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image || !workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
+	if t.Before == nil || workload.NodeContainer(pod).Image != t.Before.Image ||
+		!workload.OtherDigest(t.Before.ImageID, workload.ImageID(pod)) {
 		return ""
 	}
 	return fmt.Sprintf("the tag of image %s has moved from %s to %s, unless the architecture or the runtime differs",
@@ -144,7 +149,7 @@ func (b *Baselines) Remedy(err error) remedy.Advice {
 	return remedy.None
 }
 
-// Outcome converts the error of a comparison with a baseline into the result of a poll: a difference ends the wait.
+// Outcome converts the error of a baseline comparison into the result of a poll. A mismatch ends the wait.
 func (b *Baselines) Outcome(err error) (step.Outcome, error) {
 	if b.Remedy(err).Empty() {
 		return step.Outcome{}, err

@@ -28,7 +28,7 @@ func TestWhatAStartShowsAboutTheData(t *testing.T) {
 		"more blocks than a node can sync":   {1e6, "", &chain.Node{Height: 1e6}, kept},
 		"possibly a state sync":              {1e6, "", &chain.Node{Height: 1e6, Earliest: 1e6 - 50}, caughtUp},
 	} {
-		got, _ := judgeSurvival(c.before, c.log, c.status, 10*time.Second)
+		got, _ := classifySurvival(c.before, c.log, c.status, 10*time.Second)
 		require.Equal(t, c.want, got, name)
 	}
 }

@@ -12,9 +12,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// JailBudget is MayMiss for the decision to silence a validator. If the validator signs or is about to, and the
-// nodes do not answer, it returns a fault.Transient. The result is negative for a chain that does
-// not jail or rejects the query, and for a validator that is silent already.
+// JailBudget returns how many more blocks a validator may miss before it is jailed. Use it before an action that
+// stops the validator from signing.
+//
+// Unlike MayMiss, it returns a fault.Transient if the nodes do not respond and the validator signs or is about to.
+// The result is negative if the number is unknown: the chain does not jail, it rejects the query, or the query fails
+// for a validator that has already stopped signing.
 func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *census.Validator) (int64, error) {
 	if v == nil || v.Member == nil {
 		return -1, nil
@@ -23,7 +26,7 @@ func JailBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 	return readBudget(ctx, s, c, v, atRisk && !control.Disabled("unknown-jail-budget"))
 }
 
-// ArrivalBudget is JailBudget for a validator that still signs in another network.
+// ArrivalBudget is like JailBudget, for a validator that is being moved here and still signs in another network.
 func ArrivalBudget(ctx context.Context, s *step.Session, c *census.Census, ordinal int, id chain.Identity) (int64, error) {
 	return readBudget(ctx, s, c, &census.Validator{Ordinal: ordinal, Identity: id}, true)
 }
@@ -34,7 +37,7 @@ func MayMiss(ctx context.Context, s *step.Session, c *census.Census, v *census.V
 	if v == nil || v.Member == nil {
 		return -1
 	}
-	blocks, _ := readBudget(ctx, s, c, v, false) // only a required answer has an error
+	blocks, _ := readBudget(ctx, s, c, v, false) // readBudget fails only if required is true
 	return blocks
 }
 
@@ -55,12 +58,15 @@ func readBudget(ctx context.Context, s *step.Session, c *census.Census, v *censu
 	return -1, nil
 }
 
-// longestOutage is chain.Jailer's answer, less the blocks that a validator misses anyway.
+// longestOutage returns how many consecutive blocks a validator may miss, allowing for the share of blocks that it
+// misses in normal operation.
 func longestOutage(ctx context.Context, a chain.Jailer, c *census.Census, id chain.Identity) (int64, error) {
 	blocks, err := a.MayMiss(ctx, id)
 	reporter, reports := a.(chain.DowntimeReporter)
-	if share := c.UsualMisses(id.Address); err == nil && blocks > 0 && reports && share > 0 {
-		if d, unanswered := reporter.Downtime(ctx, id); unanswered == nil {
+	share := c.UsualMisses(id.Address)
+	hasBudget := err == nil && blocks > 0
+	if hasBudget && reports && share > 0 {
+		if d, queryErr := reporter.Downtime(ctx, id); queryErr == nil {
 			blocks = min(blocks, d.LongestOutage(share))
 		}
 	}

@@ -13,21 +13,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// KeepsCrashing returns an error, in the node's own words, for a pod that has been crashing for longer than
-// patience. The kubelet's back-off grows to five minutes, and the remedy needs the lock.
-func (p *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, patience time.Duration) error {
+// KeepsCrashing returns an error with the node's exit message if a pod has been crashing for longer than timeout.
+// Failing early releases the network's lock, which the fix needs; the kubelet's back-off grows to five minutes.
+func (p *Proof) KeepsCrashing(ctx context.Context, pod *corev1.Pod, timeout time.Duration) error {
 	if pod == nil || pod.DeletionTimestamp != nil || Exits(pod) == 0 {
 		return nil
 	}
 	since := cmp.Or(p.crashed[pod.UID], time.Now())
-	if p.crashed[pod.UID] = since; time.Since(since) < patience || !inCrashLoop(pod) {
+	p.crashed[pod.UID] = since
+	if time.Since(since) < timeout || !inCrashLoop(pod) {
 		return nil
 	}
 	if exit := workload.LastExit(pod); exit != nil && (exit.ExitCode == ExitSettings || fault.Code(exit.ExitCode) == fault.Transient) {
 		return nil // rollcall-node starts with the previous settings, or once its peers respond
 	}
 	cause := workload.ExplainExit(ctx, p.session.Clients, pod)
-	if nodelog.DoubleSignPanic(cause) || nodelog.Last(cause, nodelog.SignerMissing).Kind != nodelog.None { // these pass with new blocks, or with the signer
+	if nodelog.DoubleSignPanic(cause) || nodelog.Last(cause, nodelog.SignerMissing).Kind != nodelog.None {
+		// These crashes stop once the chain has new blocks, or the remote signer connects.
 		p.crashed[pod.UID] = time.Now()
 		return nil
 	}
@@ -42,7 +44,7 @@ func inCrashLoop(p *corev1.Pod) bool {
 	return failedAgain(own) || own.State.Running == nil && slices.ContainsFunc(p.Status.InitContainerStatuses, failedAgain)
 }
 
-// Exits counts how often the containers of a pod have ended, apart from init containers that have completed.
+// Exits counts how often the containers of a pod have exited, excluding init containers that have completed.
 func Exits(p *corev1.Pod) int32 {
 	n := workload.RestartCount(p)
 	for _, c := range p.Status.ContainerStatuses {

@@ -20,31 +20,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Order is the deletion of one pod, and the revision that its successor must have.
+// Order requests the deletion of one pod, and specifies the StatefulSet revision of the replacement pod.
 type Order struct {
 	Ordinal  int
 	Pod      *corev1.Pod
 	Revision string
 }
 
-// Due reports whether a transition has yet to replace a pod. The successor of a Deployment's lost pod
-// counts too, because only the restart gives it the image of a recovery.
+// Due reports whether a transition (an unfinished restart in the ValidatorNetwork's status) still has to replace the
+// node's pod. In a recovery, that includes a pod that a Deployment has recreated in the meantime, because only the
+// restart gives it the new image.
 func Due(u workload.Unit, t *v1alpha1.Transition) bool {
 	staged := workload.DeploymentOf(u.Pod) != "" && u.Next != u.Template
 	return Untouched(u, t) || staged && t.Kind == v1alpha1.TransitionRecover && t.ToRevision == u.Template
 }
 
-// deletion stops nodes that the chain can spare.
+// deletion stops nodes after the caller has checked that the chain keeps its quorum without them.
 type deletion struct {
 	g       *Gate
 	units   *workload.Units
 	purpose admission.Purpose
-	// deadline is when the facts that permit the deletion are outdated; zero for never.
+	// deadline is when the checks that permit the deletion expire. The zero value means never.
 	deadline time.Time
 	recheck  func(context.Context) error // may be nil
 }
 
-// dueOrders returns the deletions that the nodes' transitions have yet to make.
+// dueOrders returns the pod deletions that the nodes' transitions still require.
 func (d deletion) dueOrders(nodes roster.Ordinals) (orders []Order) {
 	for _, o := range nodes {
 		t, unit := d.g.Pending(o), d.units.Each[o]
@@ -54,30 +55,34 @@ func (d deletion) dueOrders(nodes roster.Ordinals) (orders []Order) {
 		revision := t.ToRevision
 		undoesUpgrade := d.units.Unpins(o, revision) && rollout.PodPredates(d.g.s.Network, unit) != nil
 		if !transition.Of(t).Trial && (!unit.CanCreate(revision) || undoesUpgrade) {
-			revision = unit.Next // the pod is of no use as it is
+			revision = unit.Next // the recorded revision cannot be used any more
 		}
 		orders = append(orders, Order{Ordinal: o, Pod: unit.Pod, Revision: revision})
 	}
 	return orders
 }
 
-// replacement adds what an order's transition demands of the deletion. An upgrade ignores a transition that outlives it.
+// replacement converts an order into a pod replacement, with the revision pinning and the grace period that the
+// node's transition requires. An upgrade ignores the transition, which stays pending.
 func (d deletion) replacement(order Order) workload.Replacement {
-	r := workload.Replacement{Pod: order.Pod, Revision: order.Revision, Deadline: d.deadline, Recheck: d.recheck, Surplus: d.purpose == admission.Surplus}
+	r := workload.Replacement{
+		Pod: order.Pod, Revision: order.Revision,
+		Deadline: d.deadline, Recheck: d.recheck, Surplus: d.purpose == admission.Surplus,
+	}
 	if t := d.g.Pending(order.Ordinal); t != nil && t.Pod == string(order.Pod.UID) && d.purpose != admission.Upgrade {
 		r.Pin, r.GraceSeconds = network.Migrates(t), d.g.graceSeconds(order.Pod, t)
 	}
 	return r
 }
 
-// replace deletes the pods that pass the checks. Of the nodes whose data may not survive, one goes first, and the
-// others are checked again after its return.
+// replace deletes the pods that pass the checks. If it is unknown whether the chain data of some nodes survives a
+// restart, only one of those is restarted first. The others are checked again after it has started.
 func (d deletion) replace(ctx context.Context, orders []Order, refused Refusals) error {
 	for {
 		ready, unknown := d.admit(ctx, orders, refused)
 		var first int
 		if len(unknown) > 0 {
-			first = d.g.Baselines.firstToGo(d.units, unknown)
+			first = d.g.Baselines.firstToRestart(d.units, unknown)
 		}
 		orders = nil
 		for _, order := range unknown {
@@ -97,13 +102,14 @@ func (d deletion) replace(ctx context.Context, orders []Order, refused Refusals)
 		case d.deadline.IsZero():
 		case resumed:
 			return fault.New(fault.Transient, "the chain has continued since the restart of %s", d.units.Order.Name(first)).Wrap(workload.ErrLate)
-		default: // facts about a halted chain do not age
+		default: // the checks stay valid while the chain is halted
 			d.deadline = d.deadline.Add(time.Since(began))
 		}
 	}
 }
 
-// admit runs the checks, and separates the pods whose data may not survive.
+// admit runs the checks before a stop. It returns the pods that can be deleted now, and separately those whose data
+// may not survive. It adds the nodes that fail a check to refused.
 func (d deletion) admit(ctx context.Context, orders []Order, refused Refusals) (ready []workload.Replacement, unknown []Order) {
 	for _, order := range orders {
 		o := order.Ordinal
@@ -113,7 +119,9 @@ func (d deletion) admit(ctx context.Context, orders []Order, refused Refusals) (
 			continue
 		}
 		gone := d.units.Each[o].Pod == nil || d.units.Each[o].Pod.UID != order.Pod.UID
-		if data, err := admission.CheckData(ctx, x); gone || err == nil && data.Verdict != restartcheck.Unknown || control.Disabled("one-node-first") {
+		data, err := admission.CheckData(ctx, x)
+		survivalKnown := err == nil && data.Verdict != restartcheck.Unknown
+		if gone || survivalKnown || control.Disabled("one-node-first") {
 			ready = append(ready, d.replacement(order))
 		} else {
 			unknown = append(unknown, order)
@@ -129,14 +137,16 @@ func (d deletion) scaleToZero(ctx context.Context, nodes roster.Ordinals, refuse
 		if !d.units.Each[o].Asked {
 			continue
 		}
-		// The controller grants a pod its whole grace period, which may be too long for the jail deadline.
-		hurried := slices.DeleteFunc(d.dueOrders(roster.Ordinals{o}), func(order Order) bool {
+		// A scale-down gives a pod its whole grace period, during which the validator could be jailed. Such a pod is first
+		// deleted with a shorter grace period.
+		shortGrace := slices.DeleteFunc(d.dueOrders(roster.Ordinals{o}), func(order Order) bool {
 			return d.replacement(order).GraceSeconds == 0 || order.Revision != d.units.Each[o].Next
 		})
-		if err := d.replace(ctx, hurried, refused); err != nil {
+		if err := d.replace(ctx, shortGrace, refused); err != nil {
 			return err
 		}
-		if refused.Add(roster.Ordinals{o}, admit(ctx, s, d.purpose, admission.Stop, o)); refused[o] != nil {
+		refused.Add(roster.Ordinals{o}, admit(ctx, s, d.purpose, admission.Stop, o))
+		if refused[o] != nil {
 			continue
 		}
 		if !d.deadline.IsZero() && time.Now().After(d.deadline) {

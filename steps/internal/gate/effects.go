@@ -10,28 +10,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Effects are the changes of pods on which a poll has decided. A poll only observes and decides, so that
-// none of its conclusions rests on facts from before its own effect.
+// Effects are the changes to pods that one poll of a wait requests. They are applied after the poll, so that the
+// poll never draws a conclusion from state that it has read before its own change.
 type Effects struct {
-	// HeldBack, if set, has the pods created that a StatefulSet with OrderedReady holds back.
+	// HeldBack, if set, requests the creation of the pods that an OrderedReady StatefulSet delays behind an unready pod.
 	HeldBack *workload.Units
 	// Restart, if set, replaces pods.
 	Restart func(context.Context) error
-	// Enlarge, if set, adds restarts to the batch. Its error ends the wait.
+	// Enlarge, if set, adds more nodes to the batch that is being restarted. Its error ends the wait.
 	Enlarge func(context.Context) error
 }
 
-// EffectPoll is a poll that may decide on effects.
+// EffectPoll is one poll of a wait. It requests changes to pods by setting fields of its Effects argument.
 type EffectPoll func(context.Context, *step.Pulse, *Effects) (step.Outcome, error)
 
-// Await is step.Session.WaitBlocks for a poll that may decide on effects.
+// Await is like step.Session.WaitBlocks, and applies the requested Effects after each poll.
 func (g *Gate) Await(ctx context.Context, what string, limit step.Limit, every time.Duration, poll EffectPoll) error {
 	return g.s.WaitBlocks(ctx, what, limit, every, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
 		return WithEffects(g.s, func(ctx context.Context, then *Effects) (step.Outcome, error) { return poll(ctx, pulse, then) })(ctx)
 	})
 }
 
-// WithEffects returns a poll that carries out the effects of the given poll after it.
+// WithEffects returns a poll that calls the given poll, and then applies the Effects that it has requested.
 func WithEffects(s *step.Session, poll func(context.Context, *Effects) (step.Outcome, error)) step.Poll {
 	return func(ctx context.Context) (step.Outcome, error) {
 		var then Effects

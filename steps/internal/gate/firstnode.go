@@ -18,38 +18,44 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file restarts one node alone while it is unknown whether the chain data survives.
+// This file restarts a single node first if it is unknown whether chain data survives a restart. A missing volume
+// then costs the data of only one node.
 
-// firstToGo returns the node whose return answers whether the data survives. An upgrade or a recovery
-// that is repeated risks no second node. Otherwise it is the weakest of the most advanced validators.
-func (b *Baselines) firstToGo(u *workload.Units, unknown []Order) int {
+// firstToRestart chooses the node whose restart tests whether the data survives. A repeated upgrade or recovery
+// chooses the same node as before, so that no second node is put at risk. Otherwise the choice is the validator with
+// the highest block, and among those the one with the least voting power.
+func (b *Baselines) firstToRestart(u *workload.Units, unknown []Order) int {
 	n := b.g.s.Network
-	together := func(o int) bool {
+	restartsAtHalt := func(o int) bool {
 		t := b.g.Pending(o)
 		return transition.Of(t).AtHalt
 	}
-	if slices.ContainsFunc(unknown, func(d Order) bool { return together(d.Ordinal) }) {
+	if slices.ContainsFunc(unknown, func(d Order) bool { return restartsAtHalt(d.Ordinal) }) {
 		for _, o := range network.InTransition(n) {
 			before := b.g.Pending(o).Before
-			again := before != nil && slices.ContainsFunc(unknown, func(d Order) bool {
+			alreadyReplaced := before != nil && slices.ContainsFunc(unknown, func(d Order) bool {
 				return d.Ordinal == o && !d.Pod.CreationTimestamp.Equal(before.PodCreated)
 			})
-			if together(o) && (again || b.awaited(o, u.Each[o])) && !restartcheck.Consents(n, u.Order.Name(o)) {
+			if restartsAtHalt(o) &&
+				(alreadyReplaced || b.awaitsDataCheck(o, u.Each[o])) &&
+				!restartcheck.Consents(n, u.Order.Name(o)) {
 				return o
 			}
 		}
 	}
 	rank := func(d Order) []int64 {
 		t, e := b.g.Pending(d.Ordinal), network.Entry(n, d.Ordinal)
-		if t == nil || t.Before == nil || e == nil || e.Power == 0 || workload.NodeLost(d.Pod) { // a retired node may have no keys to start with
-			return []int64{1}
+		hasBaseline := t != nil && t.Before != nil
+		hasPower := e != nil && e.Power != 0 // a retired node may have no keys to start with
+		if !hasBaseline || !hasPower || workload.NodeLost(d.Pod) {
+			return []int64{1} // sorts last
 		}
 		return []int64{-t.Before.DataHeight, e.Power}
 	}
 	return slices.MinFunc(unknown, func(a, b Order) int { return slices.Compare(rank(a), rank(b)) }).Ordinal
 }
 
-// returnPoll is short, because the chain is halted meanwhile.
+// returnPoll is the poll interval of awaitReturn. It is short, because the chain may be halted during the wait.
 const returnPoll = 250 * time.Millisecond
 
 // awaitReturn waits until a node's new pod has started with its data. resumed is true if the chain has
@@ -69,7 +75,7 @@ func (b *Baselines) awaitReturn(ctx context.Context, ordinal int) (resumed bool,
 				return b.Outcome(err)
 			}
 			resumed = pulse.Blocks() > 1
-			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.returned[pod.UID] || nodes[ordinal].Height > 0) {
+			if pod := unit.Pod; pod != nil && pod.DeletionTimestamp == nil && (b.keptData[pod.UID] || nodes[ordinal].Height > 0) {
 				return step.Done(), nil
 			}
 			failure := cmp.Or(pods.Watch(ctx, u, one),

@@ -1,10 +1,15 @@
-// Package gate stops and starts the pods of nodes, in a way that any later run can finish.
+// Package gate stops and starts the pods of chain nodes, after checking that this is safe. No other package stops or
+// starts a node.
 //
-// PlanRestart and CheckJailRisk prepare a transition with the intended revision, key and deadline, and Begin
-// records it. Apply writes the StatefulSet as package rollout has decided. Stop deletes the pod once it has passed
-// the checks of package admission. No other package stops or starts a node.
+// Each restart is first recorded in the ValidatorNetwork's status as a transition, so that a later run can finish it
+// if this run is interrupted. PlanRestart and CheckJailRisk prepare the transition with the intended revision,
+// consensus key and jail deadline. Begin records it. Apply updates the StatefulSet as package rollout has decided.
+// Stop runs the checks of package admission, and deletes the pod.
 //
-// Package restart has what follows: the proof, the rollback and the repair of connections.
+// Package restart does what follows: it verifies that the new pod signs (the proof), rolls back a failed pod
+// template, and repairs peer connections.
+//
+// Nodes are identified by their ordinal, which is their index in the network.
 package gate
 
 import (
@@ -30,40 +35,41 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Gate records, checks and makes the deletions of a run that holds the lock.
+// Gate records, checks and performs the pod deletions of a run that holds the network's lock.
 type Gate struct {
 	s        *step.Session
 	Patience readiness.Patience
-	// Inherited is true for transitions of an earlier run. No user follows them, so the gate
-	// does not wait for a user's action or for a halted chain.
+	// Inherited is true if the transitions were left by an earlier run. No user is watching them, so the gate does not
+	// wait for a user's action or for a halted chain.
 	Inherited bool
 	// Gap is the longest time between two blocks that the gate has seen.
 	Gap time.Duration
-	// Last is the latest census; nil before the first.
+	// Last is the latest census (a snapshot of the pods and the chain); nil before the first.
 	Last *census.Census
-	// Baselines compares restarted nodes with what they were.
+	// Baselines compares restarted nodes with their state before the restart.
 	Baselines *Baselines
-	// Signing are the nodes that signed or followed the chain at the latest decision.
+	// Signing are the nodes that were signing or following the chain at the last call of Decide.
 	Signing roster.Ordinals
 
-	slowest time.Duration // the longest outage of a proven restart, if it exceeded the expected one
-	late    time.Duration // how much longer than DecisionLife the API server has needed
-	// begun has the transitions that this run has recorded, with the fields that an older CRD prunes.
+	slowest time.Duration // the longest downtime of a completed restart, if it was longer than expected
+	late    time.Duration // added to DecisionLife after a slow API server has missed that deadline
+	// begun holds the transitions that this run has recorded, including fields that an older CRD prunes.
 	begun map[int]*v1alpha1.Transition
-	// pulled has the time at which the images for each replacement were last checked.
+	// pulled holds the time at which the images for each replacement were last checked.
 	pulled map[replacement]time.Time
 }
 
 // New returns the gate for a run's own transitions.
 func New(s *step.Session, p readiness.Patience) *Gate {
 	g := &Gate{s: s, Patience: p, begun: map[int]*v1alpha1.Transition{}, pulled: map[replacement]time.Time{}}
-	g.Baselines = &Baselines{g: g, returned: map[types.UID]bool{}, continued: map[types.UID]bool{}}
+	g.Baselines = &Baselines{g: g, keptData: map[types.UID]bool{}, sameHistory: map[types.UID]bool{}}
 	return g
 }
 
 var updateCRDs = remedy.New("update the CRDs: %s", remedy.UpdateCRDs())
 
-// Census takes a census in which the subjects' own nodes are no witnesses.
+// Census takes a snapshot of the pods and the chain. It does not read the chain's state from the nodes of subjects,
+// because those are being verified.
 func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, error) {
 	c, err := g.s.Take(ctx, census.Options{Wanted: g.s.Wanted, Subjects: subjects})
 	if err != nil {
@@ -76,7 +82,7 @@ func (g *Gate) Census(ctx context.Context, subjects ...int) (*census.Census, err
 	return c, nil
 }
 
-// Record changes the status under the run's token.
+// Record updates the ValidatorNetwork's status with the run's fencing token.
 func (g *Gate) Record(ctx context.Context, change func(*v1alpha1.ValidatorNetwork)) error {
 	n, err := g.s.Store.UpdateStatus(ctx, g.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 		change(n)
@@ -134,7 +140,7 @@ func (g *Gate) Edit(ctx context.Context, ordinals roster.Ordinals, change func(*
 	})
 }
 
-// Stall records that transitions need a user, and returns the cause.
+// Stall marks transitions as needing manual intervention, stores the advice of cause with them, and returns cause.
 func (g *Gate) Stall(ctx context.Context, ordinals roster.Ordinals, cause error) error {
 	if len(ordinals) == 0 {
 		return cause
@@ -155,7 +161,7 @@ func (g *Gate) Drop(ctx context.Context, ordinal int) error {
 	return g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) { network.SetTransition(n, ordinal, nil) })
 }
 
-// Units lists the workloads once the controller has observed every StatefulSet's spec.
+// Units lists each node's workload and pod, after the StatefulSet controller has observed every current spec.
 func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
 	err = g.s.Wait(ctx, "the StatefulSet controller", time.Minute, 100*time.Millisecond, func(ctx context.Context) (_ step.Outcome, err error) {
 		u, err = g.s.Workload.List(ctx)
@@ -164,7 +170,7 @@ func (g *Gate) Units(ctx context.Context) (u *workload.Units, err error) {
 	return u, err
 }
 
-// Facts returns the input of the decision about revisions.
+// Facts returns the state from which package rollout decides the revision of each node.
 func (g *Gate) Facts(u *workload.Units) *rollout.Facts { return rollout.Of(g.s.Network, u) }
 
 // Apply changes pod templates and update strategies.
@@ -199,7 +205,7 @@ func (g *Gate) Pause(ctx context.Context) (*workload.Units, error) {
 	return g.releaseHolds(ctx, u)
 }
 
-// Settle leaves each StatefulSet with the strategy under which a lost pod keeps its revision.
+// Settle gives each StatefulSet the update strategy under which an evicted pod is recreated with the same revision.
 func (g *Gate) Settle(ctx context.Context) error {
 	u, err := g.Pause(ctx)
 	if err != nil {
@@ -208,7 +214,7 @@ func (g *Gate) Settle(ctx context.Context) error {
 	return g.Apply(ctx, g.Facts(u).Pins())
 }
 
-// Untouched reports whether the pod that a transition replaces has not been deleted.
+// Untouched reports whether the pod that a transition is to replace still exists and is not terminating.
 func Untouched(u workload.Unit, t *v1alpha1.Transition) bool {
 	return u.Pod != nil && string(u.Pod.UID) == t.Pod && u.Pod.DeletionTimestamp == nil
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// releaseHolds ends the holds that no transition needs, and returns the workloads as they are then.
+// releaseHolds removes the holds that no transition needs any more, and returns the current workloads. A hold is an
+// annotation that keeps Flux or Argo CD from overwriting a StatefulSet during a restart.
 func (g *Gate) releaseHolds(ctx context.Context, u *workload.Units) (*workload.Units, error) {
 	facts, stale := g.Facts(u), false
 	for _, o := range facts.FromGit() {
@@ -15,8 +16,9 @@ func (g *Gate) releaseHolds(ctx context.Context, u *workload.Units) (*workload.U
 		if u.Each[o].GitOps.Has(m) {
 			continue
 		}
-		if stale = true; m.Hold == "" {
-			// Kubernetes may have pruned the revision. The tool then applies it again.
+		stale = true
+		if m.Hold == "" {
+			// Kubernetes may have pruned the revision that is to be restored. The GitOps tool then applies it again.
 			if err := g.Apply(ctx, facts.Restage(o)); err != nil && !fault.Is(err, fault.Config) {
 				return nil, err
 			}

@@ -17,18 +17,19 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/imagepull"
 )
 
-// This file keeps the pod of a working node whose successor could not get its images.
+// This file refuses to stop a working node if its replacement pod could not pull its images.
 
 // pullLimit bounds the pull of an image with the policy Always, which is usually cached.
 const pullLimit = 2 * time.Minute
 
-// replacement identifies a pod and the revision of its successor.
+// replacement identifies a pod and the revision of the pod that replaces it.
 type replacement struct {
 	pod      types.UID
 	revision string
 }
 
-// Works reports whether a node has something to lose by a restart. Without a census, its pod's readiness decides.
+// Works reports whether a node is ready and signs blocks or, as a non-validator, serves the chain. c is a snapshot
+// of the chain. If it is nil or lacks the node, only the pod's readiness counts.
 func Works(c *census.Census, u *workload.Units, ordinal int) bool {
 	if !workload.Ready(u.Each[ordinal].Pod) {
 		return false
@@ -40,8 +41,8 @@ func Works(c *census.Census, u *workload.Units, ordinal int) bool {
 	return c.Signs(v) || v.Follower() && c.Serves(v)
 }
 
-// PlanImages refuses planned restarts if a working node cannot pull an image that the kubelet pulls at each start.
-// It returns the warnings about pulls without a result, which are also in the log.
+// PlanImages refuses planned restarts if a working node cannot pull an image with the pull policy Always. It
+// returns, and logs, warnings about pulls whose result is unknown.
 func PlanImages(ctx context.Context, s *step.Session, c *census.Census, restarts ...restartcheck.Restart) ([]remedy.Advice, error) {
 	working := slices.DeleteFunc(slices.Clone(restarts), func(r restartcheck.Restart) bool { return !Works(c, c.Units, r.Ordinal) })
 	result, err := imagepull.Pull(ctx, s, c.Units, working, imagepull.AlwaysPulled, pullLimit)
@@ -51,7 +52,7 @@ func PlanImages(ctx context.Context, s *step.Session, c *census.Census, restarts
 	return result.Unchecked, err
 }
 
-// PullImages is imagepull.Pull for the nodes that work. Stop relies on its success for DecisionLife.
+// PullImages calls imagepull.Pull for the working nodes. After a success, Stop skips its own pull for DecisionLife.
 func (g *Gate) PullImages(
 	ctx context.Context, u *workload.Units, restarts []restartcheck.Restart, scope imagepull.Scope, limit time.Duration,
 ) (imagepull.Result, error) {
@@ -65,9 +66,9 @@ func (g *Gate) PullImages(
 	return result, err
 }
 
-// withImages returns the nodes of a request that may stop as far as their images are concerned, and adds the others
-// to refused. A registry can fail in the middle of a run, so this check precedes each stop.
-func (g *Gate) withImages(ctx context.Context, r Request, u *workload.Units, nodes roster.Ordinals, refused Refusals) (roster.Ordinals, error) {
+// filterByImages returns the nodes that pass the image check, and adds the others to refused. A registry can fail in
+// the middle of a run, so this check precedes each stop.
+func (g *Gate) filterByImages(ctx context.Context, r Request, u *workload.Units, nodes roster.Ordinals, refused Refusals) (roster.Ordinals, error) {
 	if !admission.Images.Requires(r.Purpose) {
 		return nodes, nil
 	}
@@ -75,13 +76,13 @@ func (g *Gate) withImages(ctx context.Context, r Request, u *workload.Units, nod
 	if err != nil || result.Failure == nil {
 		return nodes, err
 	}
-	// The first failure has ended the other pulls.
+	// The first failure has canceled the other pulls, so only nodes that are already down may stop.
 	down := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool { return Works(g.Last, u, o) })
 	refused.Add(nodes.Without(down), result.Failure.Refusal(u))
 	return down, nil
 }
 
-// unchecked returns the replacements of a request whose images have no recent check.
+// unchecked returns the restarts of a request whose images were not checked recently.
 func (g *Gate) unchecked(r Request, u *workload.Units, nodes roster.Ordinals) (restarts []restartcheck.Restart) {
 	orders := r.Orders
 	if orders == nil {

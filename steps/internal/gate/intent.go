@@ -19,7 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// Start returns a transition of a kind that replaces a validator's pod and keeps its revision.
+// Start returns a transition that replaces a validator's pod and keeps its revision. A transition is the entry for
+// an unfinished restart in the ValidatorNetwork's status.
 func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha1.Transition {
 	t := &v1alpha1.Transition{Kind: kind, Height: height, FromRevision: u.Revision, ToRevision: u.Revision}
 	if u.Pod != nil {
@@ -28,8 +29,8 @@ func Start(kind v1alpha1.TransitionKind, height int64, u workload.Unit) *v1alpha
 	return t
 }
 
-// Supersede is Start for an upgrade or a recovery, which replaces the pending transition, if any. Its
-// FromRevision is the one that the node needs, so that a template on trial does not pass for that.
+// Supersede is like Start, for an upgrade or a recovery that replaces any pending transition. FromRevision is the
+// revision that the node needs, and not the pod's current one, which may be an unverified template.
 func Supersede(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, kind v1alpha1.TransitionKind, height int64) *v1alpha1.Transition {
 	t := Start(kind, height, u.Each[ordinal])
 	t.FromRevision, t.ToRevision, t.NoRollback = rollout.Of(n, u).Needs(ordinal), "", true
@@ -39,17 +40,17 @@ func Supersede(n *v1alpha1.ValidatorNetwork, u *workload.Units, ordinal int, kin
 	return t
 }
 
-// Intent is what an operation asks of a restart. The zero value keeps the pod's revision.
+// Intent holds an operation's options for a restart. The zero value keeps the pod's revision.
 type Intent struct {
-	// Fresh deploys the pod template, and NoRollback keeps it after a failure.
+	// Fresh deploys the current pod template. NoRollback keeps that template even if the node fails with it.
 	Fresh, NoRollback bool
 	// Planned is the chain's next upgrade.
 	Planned chain.Upgrade
-	// Purpose is admission.Restart if it is empty.
+	// Purpose selects the checks before the stop. It defaults to admission.Restart.
 	Purpose admission.Purpose
 }
 
-// RestartOf describes a transition for the restart checks.
+// RestartOf converts a transition into the input of package restartcheck.
 func RestartOf(ordinal int, t *v1alpha1.Transition, skip ...restartcheck.Name) restartcheck.Restart {
 	r := restartcheck.Restart{Ordinal: ordinal, Revision: t.ToRevision, Skip: skip}
 	if transition.Revertible(t) {
@@ -58,8 +59,8 @@ func RestartOf(ordinal int, t *v1alpha1.Transition, skip ...restartcheck.Name) r
 	return r
 }
 
-// PlanRestart returns the transition that restarts a validator.
-// It refuses a restart whose revision or key is not the intended one, or whose pod could not return.
+// PlanRestart returns the transition that restarts a validator. It refuses the restart if the new pod would get an
+// unintended revision or key, or could not start.
 func PlanRestart(ctx context.Context, s *step.Session, c *census.Census, v census.Validator, intent Intent) (*v1alpha1.Transition, error) {
 	unit := c.Units.Each[v.Ordinal]
 	t := Start(v1alpha1.TransitionRestart, c.Height, unit)
@@ -105,9 +106,11 @@ func RefuseKeyRestart(ctx context.Context, s *step.Session, c *census.Census, or
 	return err
 }
 
-// AdmitRestarts checks the restarts that an upgrade or a recovery plans. intended has their transitions, if they are known.
+// AdmitRestarts checks the restarts that an upgrade or a recovery plans. intended holds their transitions by
+// ordinal, and may be nil.
 func AdmitRestarts(
-	ctx context.Context, s *step.Session, u *workload.Units, purpose admission.Purpose, restarts []restartcheck.Restart, intended map[int]*v1alpha1.Transition,
+	ctx context.Context, s *step.Session, u *workload.Units,
+	purpose admission.Purpose, restarts []restartcheck.Restart, intended map[int]*v1alpha1.Transition,
 ) error {
 	for _, r := range restarts {
 		x := admission.Subject{
@@ -122,7 +125,9 @@ func AdmitRestarts(
 }
 
 // AdmitPlanned checks a planned stop or start that changes the replicas of a workload.
-func AdmitPlanned(ctx context.Context, s *step.Session, u *workload.Units, purpose admission.Purpose, action admission.Action, nodes roster.Ordinals) error {
+func AdmitPlanned(
+	ctx context.Context, s *step.Session, u *workload.Units, purpose admission.Purpose, action admission.Action, nodes roster.Ordinals,
+) error {
 	var checks []func() error
 	for _, o := range nodes {
 		x := admission.Subject{Session: s, Ordinal: o, Purpose: purpose, Action: action, Units: u, Plan: &admission.Plan{}}

@@ -18,11 +18,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// CheckJailRisk sets the height at which the chain would jail a restarted validator, and refuses
-// the restart of one that signs and cannot miss the blocks of a restart.
+// CheckJailRisk sets t.JailHeight, the height at which the chain would jail the restarted validator for downtime. It
+// refuses to restart a signing validator that cannot afford to miss the blocks of a restart.
 func (g *Gate) CheckJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	if t.Pause {
-		return nil // no block is produced that it could miss
+		return nil // the chain pauses during this restart, so the validator misses no block
 	}
 	if c.Redundant(v) {
 		return nil // the validator signs without this node
@@ -37,7 +37,7 @@ func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Va
 	signs, starting := c.SignedLately(v.Identity.Address), IsStarting(v.Pod, g.RestartTime())
 	recovering := mayHaveRecovered(c, v) && transition.Revertible(t) && !control.Disabled("late-deadline")
 	if !signs && !starting && !recovering {
-		return nil // the restart is its only chance, however long it takes
+		return nil // the validator is down already, so the restart needs no deadline
 	}
 	blocks, err := JailBudget(ctx, g.s, c, &v)
 	if err != nil {
@@ -46,7 +46,8 @@ func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Va
 	budget := c.Lasts(blocks)
 	grace := plan.Grace(g.s.Network, v.Pod, budget)
 	outage := max(g.RestartTime(), grace)
-	if blocks < 0 || !signs && !starting && budget < 2*outage {
+	tooLateForRollback := !signs && !starting && budget < 2*outage
+	if blocks < 0 || tooLateForRollback {
 		return nil
 	}
 	need, what := outage, "a restart takes"
@@ -54,7 +55,8 @@ func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Va
 		need, what = 2*outage, "a restart and its rollback take"
 	}
 	returning := Returning(c, v.Pod, g.RestartTime())
-	if (signs || returning) && budget < need && !control.Disabled("restart-jail-risk") {
+	wouldSign := signs || returning
+	if wouldSign && budget < need && !control.Disabled("restart-jail-risk") {
 		return fault.New(fault.Refused, "a restart could get %s jailed: it may miss only %s, and %s up to %s",
 			c.Title(v.Ordinal), census.Blocks(int(blocks), c.Lasts(1)), what, need.Round(time.Second)).
 			Hint("%s", g.jailRiskHint(budget, grace, outage))
@@ -63,17 +65,19 @@ func (g *Gate) checkValidator(ctx context.Context, c *census.Census, v census.Va
 		return err
 	}
 	t.JailHeight = c.Height + blocks
-	return refuseBlindTrial(c, v.Ordinal, t, blocks)
+	return refuseUnobservedTrial(c, v.Ordinal, t, blocks)
 }
 
-// PreviewJailRisk is CheckJailRisk for a dry run, whose plan has already refused a pause without consent.
+// PreviewJailRisk is CheckJailRisk for a dry run. If the restart pauses the chain, the plan has already checked that
+// the user allows it.
 func (g *Gate) PreviewJailRisk(ctx context.Context, c *census.Census, v census.Validator, t *v1alpha1.Transition) error {
 	t.Pause = len(plan.Indispensable(c, roster.Ordinals{v.Ordinal})) > 0
 	return g.CheckJailRisk(ctx, c, v, t)
 }
 
-// dependentsBudget returns how many blocks the validators behind a node may miss; negative if no limit is known. It
-// refuses an outage that one of them cannot afford.
+// dependentsBudget returns the fewest blocks that any validator may miss whose only connection to the chain is
+// through node v. The result is negative if no limit is known. It refuses an outage that would get such a validator
+// jailed.
 func (g *Gate) dependentsBudget(ctx context.Context, c *census.Census, v census.Validator, outage time.Duration) (least int64, _ error) {
 	least = -1
 	for _, o := range plan.Dependents(c, v) {
@@ -93,8 +97,8 @@ func (g *Gate) dependentsBudget(ctx context.Context, c *census.Census, v census.
 	return least, nil
 }
 
-// Returning reports whether a validator's pod has just been recreated or restarted, and shows no fault.
-// It would sign again in time if nothing came in between.
+// Returning reports whether a validator's pod has just been recreated or restarted, and shows no fault. If left
+// alone, the validator would soon sign again.
 func Returning(c *census.Census, p *corev1.Pod, restartTime time.Duration) bool {
 	return IsStarting(p, restartTime) && min(c.Taken.Sub(p.CreationTimestamp.Time), c.Taken.Sub(workload.Started(p))) < restartTime
 }
@@ -119,8 +123,8 @@ func IsStarting(p *corev1.Pod, restartTime time.Duration) bool {
 	return p != nil && workload.Trouble(p) == "" && (!workload.Ready(p) || time.Since(workload.Started(p)) < restartTime)
 }
 
-// mayHaveRecovered reports whether a silent validator's node is synced, or its pod is ready although
-// the node does not respond. A rollback could then save the validator.
+// mayHaveRecovered reports whether a validator that does not sign has a synced node, or a ready pod whose node does
+// not respond. A rollback could then still prevent its jailing.
 func mayHaveRecovered(c *census.Census, v census.Validator) bool {
 	synced, _ := c.Synced(&v)
 	return synced || v.NodeErr != nil && workload.Ready(v.Pod)

@@ -11,9 +11,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// RefuseKeyCopies returns a fault.Refused if a validator's private key is also in a member cluster that does
-// not run it: in the Secret of its name, or in one that the StatefulSet of its name mounts. addresses has the
-// consensus addresses by ordinal. What cannot be read is skipped, or the loss of any member would stop every run.
+// RefuseKeyCopies returns a fault.Refused if a validator's private key also exists in another of the network's
+// Kubernetes clusters. It searches the Secret with the validator's name, and the Secrets that the StatefulSet with
+// that name mounts. addresses holds the consensus addresses by ordinal.
+//
+// Unreadable clusters and Secrets are skipped, because otherwise the loss of one cluster would stop every run.
 func RefuseKeyCopies(ctx context.Context, s *step.Session, addresses map[int]string) error {
 	if !s.Order.Spread() || s.Network.Spec.Clusters == nil || control.Disabled("key-copies") {
 		return nil

@@ -14,20 +14,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
-// KeyState is what a pod reports about its private key.
+// KeyState is whether a pod has loaded a private consensus key, according to the log of its entrypoint
+// rollcall-node.
 type KeyState int
 
 // The states of a key.
 const (
-	KeyUnknown KeyState = iota // it has not started yet, or the request has failed
+	KeyUnknown KeyState = iota // the pod has not started yet, or the request has failed
 	HasKey
 	NoKey
-	KeyUnreported // it does not run rollcall-node, or its log may not be read
+	KeyUnreported // the pod does not run rollcall-node, or permission to read its log is missing
 	KeyReportLost // its log was rotated, and rollcall-node has not repeated the report
 )
 
-// Keyless reports whether a pod that has started with a public key counts as having no private one.
-// If it cannot report, only the key's silence is evidence.
+// Keyless reports whether a pod that was started with only a public key is assumed to have no private key. For a pod
+// that cannot report its key, the only evidence is that the key does not sign.
 func (k KeyState) Keyless() bool { return k == NoKey || k == KeyUnreported }
 
 // ReportsKey reports whether a pod's node starts through rollcall-node.

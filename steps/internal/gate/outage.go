@@ -18,10 +18,15 @@ import (
 // RestartTime is how long the restart of a node that stops promptly takes in this cluster.
 func (g *Gate) RestartTime() time.Duration { return max(plan.RestartTime(g.s.Network), g.slowest) }
 
-// NoteOutage learns from the blocks that a validator has missed, once its restart is proven.
+// NoteOutage measures a completed restart by the blocks that the validator has missed. If the restart took longer
+// than RestartTime, later restarts of this run are expected to take as long.
 func (g *Gate) NoteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Transition) {
 	// Only the last commits are known, so the outage of an earlier run's restart cannot be measured.
-	if g.Inherited || v == nil || v.Member == nil || !transition.Of(t).Trial || t.JailHeight == 0 || t.Pod == "" || len(c.Commits) == 0 {
+	if g.Inherited || v == nil || v.Member == nil {
+		return
+	}
+	replacedWithDeadline := transition.Of(t).Trial && t.JailHeight != 0 && t.Pod != ""
+	if !replacedWithDeadline || len(c.Commits) == 0 {
 		return
 	}
 	missed := cmp.Or(c.StreakStart(v.Identity.Address), c.Commits[len(c.Commits)-1].Height+1) - 1 - t.Height
@@ -31,15 +36,16 @@ func (g *Gate) NoteOutage(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 	}
 }
 
-// untilJail is the outage after which the chain jails the validator of a transition.
+// untilJail returns the time from the start of a restart until the chain jails the validator.
 func untilJail(c *census.Census, t *v1alpha1.Transition) time.Duration {
 	return c.Lasts(t.JailHeight - t.Height)
 }
 
-// leastGrace is the shortest grace period of a deletion.
-const leastGrace = 2 * time.Second
+// minGrace is the shortest grace period of a deletion.
+const minGrace = 2 * time.Second
 
-// graceSeconds returns the grace period for the deletion of a transition's pod; 0 for the pod's own.
+// graceSeconds returns a shortened grace period for the pod's deletion, so that the validator signs again before it
+// is jailed. It returns 0 to keep the pod's own grace period.
 func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	if t.JailHeight == 0 || g.Last == nil || g.Last.Interval <= 0 {
 		return 0
@@ -48,12 +54,12 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 		return 0
 	}
 	grace := plan.Grace(g.s.Network, p, untilJail(g.Last, t))
-	leaveRestart := func(left time.Duration) { grace = min(grace, max(leastGrace, left-g.RestartTime())) }
+	leaveRestart := func(left time.Duration) { grace = min(grace, max(minGrace, left-g.RestartTime())) }
 	switch {
-	// The pod or its data has failed, and the way back needs the rest of the time.
+	// The pod or its data has failed, and the rollback needs the remaining time.
 	case transition.Of(t).Returns || t.Resync != nil && t.Resync.Conclusion == string(nodeapi.Revert):
 		leaveRestart(g.Last.Lasts(t.JailHeight - g.Last.Height))
-	case !plan.StopsSlowly(p) && !control.Disabled("grace-leaves-a-restart"): // its node may hang all the same
+	case !plan.StopsSlowly(p) && !control.Disabled("grace-leaves-a-restart"): // even a node that usually stops quickly may hang
 		leaveRestart(untilJail(g.Last, t))
 	}
 	if grace >= plan.OwnGrace(p) {
@@ -62,10 +68,13 @@ func (g *Gate) graceSeconds(p *corev1.Pod, t *v1alpha1.Transition) int64 {
 	return int64(grace / time.Second)
 }
 
-// JailIsNear reports whether a validator has missed so many blocks that only the time for a
-// rollback is left. It gets the time of one restart, unless its new template keeps the pod from starting.
+// JailIsNear reports whether a validator has missed so many blocks that only the time for a rollback is left. It is
+// false during the expected duration of one restart, unless the new template keeps the pod from starting.
 func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Transition) bool {
-	if t.JailHeight == 0 || transition.Of(t).Returns || v == nil || c.Interval <= 0 || !c.Absent(v.Identity.Address) {
+	if t.JailHeight == 0 || transition.Of(t).Returns {
+		return false
+	}
+	if v == nil || c.Interval <= 0 || !c.Absent(v.Identity.Address) {
 		return false
 	}
 	outage := g.RestartBlocks(c)
@@ -83,7 +92,7 @@ func (g *Gate) JailIsNear(c *census.Census, v *census.Validator, t *v1alpha1.Tra
 	return c.Height > max(earliest, t.JailHeight-reserve) && !control.Disabled("jail-deadline")
 }
 
-// FailsToStart reports whether a transition's new pod crashes, or has a fault that does not pass.
+// FailsToStart reports whether the replacement pod crashes, or has an error that will not resolve itself.
 func FailsToStart(v *census.Validator, t *v1alpha1.Transition) bool {
 	if v == nil || v.Pod == nil || string(v.Pod.UID) == t.Pod {
 		return false
@@ -95,8 +104,8 @@ func FailsToStart(v *census.Validator, t *v1alpha1.Transition) bool {
 	return workload.CrashLooping(v.Pod) || d.Text != "" && d.Outlook == workload.Lasting
 }
 
-// minOutageBlocks is what a restart costs on a slow chain: a census lags the head, and a node
-// joins consensus only at a block boundary.
+// minOutageBlocks is the least number of blocks that a restart costs, even on a slow chain. The observed height lags
+// behind the head, and a node joins consensus only at a block boundary.
 const minOutageBlocks = 4
 
 // RestartBlocks is how many blocks a restart is expected to cost.

@@ -25,12 +25,13 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Proof follows restarted validators until their new pods sign.
+// Proof verifies that restarted nodes work: each new pod must be ready and synced, and must sign new blocks.
 type Proof struct {
-	// Blocks is the number of new signatures that prove a validator.
+	// Blocks is the number of new blocks that a validator must sign.
 	Blocks  int
 	session *step.Session
-	// The followers have a watcher of their own, so that their failure does not end the proof of validators.
+	// Followers (sentries, RPC nodes and seeds) have their own watcher, so that their failure does not end the
+	// verification of validators.
 	trouble, followers *readiness.Watcher
 
 	ready   map[string]int64        // by pod UID: the height at which it was first seen ready
@@ -38,7 +39,7 @@ type Proof struct {
 	trials  map[int]podTrial        // by ordinal
 }
 
-// NewProof returns a proof that has seen nothing yet.
+// NewProof returns a Proof without any observations.
 func NewProof(s *step.Session, p readiness.Patience) *Proof {
 	return &Proof{
 		Blocks: census.ProofBlocks(s.Network), session: s, trouble: readiness.NewWatcher(s, p), followers: readiness.NewWatcher(s, p),
@@ -46,7 +47,7 @@ func NewProof(s *step.Session, p readiness.Patience) *Proof {
 	}
 }
 
-// Watch checks the validators' pods, and returns an error for one that cannot start by itself.
+// Watch checks the validators' pods, and returns an error for a pod that cannot start without intervention.
 func (p *Proof) Watch(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
 	validators := roster.WithoutFollowers(ordinals)
 	if followers := ordinals.Without(validators); len(followers) > 0 {
@@ -64,7 +65,7 @@ func (p *Proof) watcherOf(ordinal int) *readiness.Watcher {
 	return p.trouble
 }
 
-// Trouble is why a watched validator's pod does not run; empty if nothing is known.
+// Trouble returns why a watched validator's pod does not run; empty if no cause is known.
 func (p *Proof) Trouble(ordinal int) string { return p.watcherOf(ordinal).Text(ordinal) }
 
 // Advances reports whether the slow start of a watched pod is making progress.
@@ -75,15 +76,15 @@ func (p *Proof) Advances(ordinals roster.Ordinals) bool {
 // Phase is what the slow start of a watched pod is doing; empty if that is unknown.
 func (p *Proof) Phase(ordinal int) string { return p.watcherOf(ordinal).Phase(ordinal) }
 
-// Missing returns what the proof of a validator still lacks; empty when it is complete. replaced
-// is the UID of the previous pod, and only signatures above height count. A jailed validator is
-// proven once its node is synced: only another run can unjail it.
+// Missing describes what a restarted node still has to do, such as "to be ready". It is empty once the node is
+// verified. replaced is the UID of the previous pod, and only signatures above height count. A jailed validator only
+// has to sync, because unjailing is a separate operation.
 func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height int64) string {
 	v, pod := c.Get(ordinal), c.Units.Each[ordinal].Pod
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == replaced:
 		return "to get a new pod"
-	case v == nil || v.Elsewhere() && !Arriving(p.session, ordinal): // it may have no key, and never become ready
+	case v == nil || v.Elsewhere() && !Arriving(p.session, ordinal): // the key is in another network, so the pod may never be ready
 		return ""
 	case !workload.Ready(pod):
 		delete(p.ready, string(pod.UID))
@@ -91,7 +92,7 @@ func (p *Proof) Missing(c *census.Census, ordinal int, replaced string, height i
 	case p.ready[string(pod.UID)] == 0:
 		p.ready[string(pod.UID)] = c.Height
 	}
-	// In a large network a census does not query every member's node.
+	// In a large network, the snapshot c does not query the node of every validator in the consensus set.
 	if ok, why := c.Synced(v); !ok && (v.Member == nil || v.Node != nil || v.NodeErr != nil) {
 		return p.withCause(ordinal, "to be synced: its node "+why)
 	}
@@ -130,8 +131,8 @@ func (p *Proof) missingOutsideSet(v *census.Validator, height int64) string {
 	return ""
 }
 
-// Arriving reports whether a validator of another network has a node with a temporary key here. That node
-// must work when the key arrives.
+// Arriving reports whether a validator is being moved here from another network. Its node runs with a temporary key,
+// and must work by the time the real key is installed.
 func Arriving(s *step.Session, ordinal int) bool {
 	return plan.Arriving(s.Network, ordinal) && s.Wanted.Has(ordinal)
 }
@@ -151,7 +152,7 @@ func Remaining(t *v1alpha1.Transition, height int64) string {
 // ExitSettings is the exit code of rollcall-node after the node failed with changed settings.
 const ExitSettings = 78
 
-// ErrPreviousSettings is in the error of a restart whose node has returned to its previous settings.
+// ErrPreviousSettings reports that a node failed with changed settings, and runs with its previous settings again.
 var ErrPreviousSettings = errors.New("runs with the previous ones")
 
 // RejectedSettings returns an error if a validator's node has failed with changed settings, and

@@ -18,15 +18,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file decides when a pod may be stopped: only on facts that are at most DecisionLife old.
+// This file checks that the chain keeps its quorum without the nodes that are about to stop.
 
 // DecisionLife is how long after its checks a pod may be deleted.
 const DecisionLife = 15 * time.Second
 
-// spareLimit bounds the wait until the chain can spare a validator.
-var spareLimit = step.Limit{Blocks: 10, Floor: time.Minute}
+// quorumTimeout bounds the wait until the chain would keep its quorum without a validator.
+var quorumTimeout = step.Limit{Blocks: 10, Floor: time.Minute}
 
-// Decide takes the census for a decision to stop a pod, which includes the nodes' connections.
+// Decide takes the census (a snapshot of the pods and the chain) for a decision to stop a pod. It also reads the
+// nodes' peer connections.
 func (g *Gate) Decide(ctx context.Context, subjects ...int) (*census.Census, error) {
 	c, err := g.Census(ctx, subjects...)
 	if err == nil {
@@ -35,7 +36,7 @@ func (g *Gate) Decide(ctx context.Context, subjects ...int) (*census.Census, err
 	return c, err
 }
 
-// DecideAfterProof is Decide right after a proof, whose last census it may use.
+// DecideAfterProof is like Decide, but may reuse the census with which the previous restart was just verified.
 func (g *Gate) DecideAfterProof(ctx context.Context) (*census.Census, error) {
 	if !g.mayReuseLast() {
 		return g.Decide(ctx)
@@ -48,14 +49,16 @@ func (g *Gate) readConnections(ctx context.Context, c *census.Census) {
 	g.s.ReadMesh(ctx, c)
 	g.Signing = nil
 	for _, v := range c.Nodes() {
-		if v.Member != nil && v.Pod != nil && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0 || v.Follower() && c.Serves(v) {
+		runsInSet := v.Member != nil && v.Pod != nil
+		signs := runsInSet && !c.Redundant(v) && c.Streak(v.Identity.Address) > 0
+		if signs || v.Follower() && c.Serves(v) {
 			g.Signing = append(g.Signing, v.Ordinal)
 		}
 	}
 }
 
-// mayReuseLast reports whether the latest census replaces new requests between clusters. Within one
-// cluster, a request is too quick for that to matter.
+// mayReuseLast reports whether the latest census can be reused to save requests between clusters. Within one
+// cluster, requests are fast enough to take a new census.
 func (g *Gate) mayReuseLast() bool {
 	if !g.s.Order.Spread() || !g.Last.Fresh() {
 		return false
@@ -64,26 +67,28 @@ func (g *Gate) mayReuseLast() bool {
 	return len(u.Unknown()) == 0 && !u.Unobserved() && len(g.Facts(u).Pauses(g.s.WantedNodes())) == 0
 }
 
-// spareNodes is the answer of the quorum check for a batch.
-type spareNodes struct {
-	decided time.Time // the time of its facts
+// quorumDecision is the result of the quorum check for a batch of nodes.
+type quorumDecision struct {
+	decided time.Time // when the check began
 	refused Refusals
-	// signing are the nodes that sign, and so lose nothing by waiting.
+	// signing are the nodes that sign, and so miss no blocks while they wait.
 	signing roster.Ordinals
 }
 
-// AwaitSpare waits until the chain would continue without a validator, before a change that silences it without
-// stopping its pod. moot reports whether the validator is silent already.
-func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, moot func(context.Context) bool) error {
-	_, err := g.awaitQuorum(ctx, roster.Ordinals{ordinal}, func(ctx context.Context, _ int) bool { return moot(ctx) })
+// AwaitSpare waits until the chain would keep its quorum without a validator. It precedes a change that stops the
+// validator from signing without stopping its pod. alreadySilent reports whether the validator has stopped signing.
+func (g *Gate) AwaitSpare(ctx context.Context, ordinal int, alreadySilent func(context.Context) bool) error {
+	_, err := g.awaitQuorum(ctx, roster.Ordinals{ordinal}, func(ctx context.Context, _ int) bool { return alreadySilent(ctx) })
 	return err
 }
 
-// awaitQuorum waits until the chain can spare at least one of the nodes. idle reports whether the chain loses
-// nothing with a node's pod. Such a node is spared at the first poll, even if no census is possible.
-func (g *Gate) awaitQuorum(ctx context.Context, nodes roster.Ordinals, idle func(context.Context, int) bool) (answer spareNodes, _ error) {
+// awaitQuorum waits until at least one of the nodes may stop. idle reports whether a node contributes nothing to
+// consensus. Such a node may stop at the first poll, even if no census can be taken.
+func (g *Gate) awaitQuorum(
+	ctx context.Context, nodes roster.Ordinals, idle func(context.Context, int) bool,
+) (answer quorumDecision, _ error) {
 	poll := func(ctx context.Context, _ *step.Pulse) (step.Outcome, error) {
-		answer = spareNodes{decided: time.Now(), refused: Refusals{}}
+		answer = quorumDecision{decided: time.Now(), refused: Refusals{}}
 		serving := slices.DeleteFunc(slices.Clone(nodes), func(o int) bool {
 			return g.MayPause(o) || idle(ctx, o) || control.Disabled("restart-quorum")
 		})
@@ -92,7 +97,7 @@ func (g *Gate) awaitQuorum(ctx context.Context, nodes roster.Ordinals, idle func
 		}
 		c, err := g.Decide(ctx, serving...)
 		if err == nil {
-			answer.refused, answer.signing = g.judgeBatch(ctx, c, serving, len(serving) < len(nodes))
+			answer.refused, answer.signing = g.checkBatch(ctx, c, serving, len(serving) < len(nodes))
 			return step.Outcome{Done: len(answer.refused) < len(nodes), Refusal: answer.refused[serving[0]]}, nil
 		}
 		if len(serving) == len(nodes) {
@@ -101,13 +106,14 @@ func (g *Gate) awaitQuorum(ctx context.Context, nodes roster.Ordinals, idle func
 		answer.refused.Add(serving, err)
 		return step.Done(), nil
 	}
-	err := g.s.WaitBlocks(ctx, "a quorum without "+g.Names(nodes), spareLimit, g.Patience.ReadyPoll, poll)
+	err := g.s.WaitBlocks(ctx, "a quorum without "+g.Names(nodes), quorumTimeout, g.Patience.ReadyPoll, poll)
 	return answer, err
 }
 
-// judgeBatch returns the nodes that must keep running. Nodes that do not sign go first, and together. A node that
-// signs goes alone, because each answer holds only while the other nodes run. others is true if further nodes stop now.
-func (g *Gate) judgeBatch(ctx context.Context, c *census.Census, nodes roster.Ordinals, others bool) (refused Refusals, signing roster.Ordinals) {
+// checkBatch returns the nodes that must keep running, and the nodes that sign. Nodes that do not sign stop first,
+// and together. A signing node stops alone, because its quorum check assumes that the other nodes run. others is
+// true if nodes outside this list stop now.
+func (g *Gate) checkBatch(ctx context.Context, c *census.Census, nodes roster.Ordinals, others bool) (refused Refusals, signing roster.Ordinals) {
 	refused = Refusals{}
 	for _, o := range nodes {
 		if v := c.Get(o); v != nil && c.Signs(*v) && !NeverSigned(c, o) {
@@ -125,13 +131,14 @@ func (g *Gate) judgeBatch(ctx context.Context, c *census.Census, nodes roster.Or
 	return refused, signing
 }
 
-// refuseDeletion returns why the chain cannot spare the pod of a validator in transition.
+// refuseDeletion returns why a node's pod must not be deleted now; nil if the chain can do without it.
 func (g *Gate) refuseDeletion(ctx context.Context, c *census.Census, ordinal int) error {
-	// The last commits of a halted chain still show the signatures of pods that are gone or of no use.
+	// The last commits of a halted chain still show the signatures of pods that are gone or broken.
 	if c.Halted() {
 		g.s.CompareAppHashes(ctx, c)
 		v := c.Get(ordinal)
-		if v != nil && v.Divergence != "" || transition.Of(g.Pending(ordinal)).Returns && NeverSigned(c, ordinal) {
+		diverged := v != nil && v.Divergence != ""
+		if diverged || transition.Of(g.Pending(ordinal)).Returns && NeverSigned(c, ordinal) {
 			return nil
 		}
 	}
@@ -163,8 +170,8 @@ func (g *Gate) idle(ctx context.Context, r Request, ordinal int) bool {
 	}
 }
 
-// MayPause reports whether a user has accepted that blocks pause during a validator's transition. That
-// includes its rollback, whichever run carries it out.
+// MayPause reports whether a user has accepted that block production pauses while a validator restarts. The consent
+// also covers the rollback, even in a later run.
 func (g *Gate) MayPause(ordinal int) bool {
 	t := g.Pending(ordinal)
 	return t != nil && t.Pause

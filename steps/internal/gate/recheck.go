@@ -12,13 +12,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file repeats the check of a halt immediately before a deletion. A halt waives the quorum check,
-// and an outage can end while the run records transitions and waits for the StatefulSet controller.
+// This file confirms that the chain is still halted immediately before a pod is deleted. The quorum check is skipped
+// on a halted chain, but the halt can end while the run updates the status and waits for the StatefulSet controller.
 
 const (
-	// recheckTimeout bounds the repetition. The halt is proven, so a node that does not respond changes nothing.
+	// recheckTimeout bounds the confirmation. The halt was verified before, so a timeout counts as still halted.
 	recheckTimeout = 2 * time.Second
-	// recheckLife is how long one repetition serves the deletions of a batch.
+	// recheckLife is how long the deletions of a batch reuse one confirmation.
 	recheckLife = time.Second
 	// recheckSources is the number of nodes that are asked for a new block.
 	recheckSources = 3
@@ -26,8 +26,9 @@ const (
 
 var errResumed = errors.New("the chain is resuming")
 
-// Resumed returns a Request.Resumed for nodes that were chosen from the census of a halted chain. It reports
-// a new block, and a pod of those nodes that has become ready and so may be about to vote.
+// Resumed returns the function for Request.Resumed. c is the snapshot of the halted chain from which nodes were
+// chosen. The function reports true if there is a new block, or if one of those nodes has become ready and may be
+// about to vote.
 func (g *Gate) Resumed(c *census.Census, nodes roster.Ordinals) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		now, err := g.s.Workload.List(ctx)
@@ -47,7 +48,7 @@ func (g *Gate) Resumed(c *census.Census, nodes roster.Ordinals) func(context.Con
 // haltCheck shares the result of Request.Resumed among the concurrent deletions of a batch.
 type haltCheck struct {
 	resumed func(context.Context) bool
-	turn    chan struct{} // unlike a mutex, the wait for it ends with a context
+	turn    chan struct{} // a mutex whose wait can be canceled
 	checked time.Time
 	err     error
 }

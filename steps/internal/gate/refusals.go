@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// Refusals has the cause for each node that was not stopped.
+// Refusals maps the ordinal of each node that was not stopped to the reason.
 type Refusals map[int]error
 
 // Add records a cause for some nodes, unless it is nil.
@@ -24,7 +24,8 @@ func (r Refusals) Add(nodes roster.Ordinals, cause error) {
 // Nodes returns the refused nodes.
 func (r Refusals) Nodes() roster.Ordinals { return slices.Sorted(maps.Keys(r)) }
 
-// Err returns the cause for the first node, unless a retry may help another node; nil if no node was refused.
+// Err returns the first transient reason, because a retry may then help, and otherwise the first reason. It returns
+// nil if no node was refused.
 func (r Refusals) Err() error {
 	if len(r) == 0 {
 		return nil
@@ -34,7 +35,8 @@ func (r Refusals) Err() error {
 	return &refusalsError{r[nodes[max(0, transient)]], r}
 }
 
-// RefusalsIn returns the refusals of an error of Stop. With any, all other nodes of the request were stopped.
+// RefusalsIn extracts the refusals from an error of Stop. If the result is not nil, all other nodes of the request
+// were stopped.
 func RefusalsIn(err error) Refusals {
 	if e := new(refusalsError); errors.As(err, &e) {
 		return e.all

@@ -23,8 +23,9 @@ func admit(ctx context.Context, s *step.Session, purpose admission.Purpose, acti
 	return admission.Refuse(ctx, admission.Subject{Session: s, Ordinal: ordinal, Purpose: purpose, Action: action})
 }
 
-// Scale makes pods the running validator pods. The pods that do not depend on a refused start still start, because
-// their validators may be missing blocks. A refused stop changes nothing.
+// Scale starts and stops validator pods so that exactly the given ordinals run. If a stop is refused, nothing
+// changes. If a start is refused, the pods that do not depend on it still start, because their validators may be
+// missing blocks.
 func Scale(ctx context.Context, s *step.Session, u *workload.Units, pods roster.Ordinals) (changed bool, err error) {
 	for _, o := range u.Asked().Without(pods) {
 		if err := admit(ctx, s, admission.Scaling, admission.Stop, o); err != nil {
@@ -56,7 +57,8 @@ func StartNode(ctx context.Context, s *step.Session, purpose admission.Purpose, 
 	return s.Workload.SetRunning(ctx, ordinal, true, s.Change())
 }
 
-// Fence stops the node in a cluster that its key has left, and keeps its StatefulSet from starting another pod.
+// Fence stops a node in the cluster that its key was moved out of, and keeps its StatefulSet from starting another
+// pod.
 func Fence(ctx context.Context, s *step.Session, ordinal int, cluster string) error {
 	if err := admit(ctx, s, admission.Move, admission.Stop, ordinal); err != nil {
 		return err
@@ -64,26 +66,28 @@ func Fence(ctx context.Context, s *step.Session, ordinal int, cluster string) er
 	return workload.Fence(ctx, s.Clients.In(cluster), s.Order.StatefulSet(ordinal), s.Change())
 }
 
-// DeleteSurplus precedes a scale-down, and deletes the pods that it removes if the chain could not afford as many
-// evictions. Kubernetes subtracts a surplus pod from those that a PodDisruptionBudget expects, but counts it as
-// healthy until it terminates, so each one would allow the eviction of another validator.
+// DeleteSurplus deletes the pods that a scale-down is about to remove, if the chain could not tolerate the same
+// number of evictions. After a scale-down, a PodDisruptionBudget expects fewer pods, but counts a removed pod as
+// healthy until it terminates. Each such pod would therefore allow the eviction of another validator.
 func DeleteSurplus(ctx context.Context, s *step.Session, c *census.Census, surplus roster.Ordinals) error {
 	if len(surplus) == 0 || plan.AffordsSurplus(s.Network, c, surplus) || control.Disabled("surplus-pods") {
 		return nil
 	}
 	var orders []Order
 	for _, o := range surplus {
-		// The pod is recreated if the run ends before the scale-down. A Deployment would start the successor beside it.
+		// The pod is recreated if the run ends before the scale-down. Pods of a Deployment are skipped, because the
+		// replacement would start while the old pod still runs.
 		pod, e := c.Units.Each[o].Pod, network.Entry(s.Network, o)
-		if workload.Ready(pod) && workload.OwnerOf(pod).Kind == roster.StatefulSet && e != nil && e.Transition == nil {
+		if workload.Ready(pod) && workload.OwnerOf(pod).Kind == roster.StatefulSet &&
+			e != nil && e.Transition == nil {
 			orders = append(orders, Order{Ordinal: o, Pod: pod})
 		}
 	}
 	err := New(s, readiness.Patience{}).Stop(ctx, Request{Purpose: admission.Surplus, Orders: orders, Units: c.Units})
-	if RefusalsIn(err) != nil { // the scale-down stops those pods without a successor
+	if RefusalsIn(err) != nil { // the scale-down stops those pods anyway
 		return nil
 	}
-	if fault.Is(err, fault.Config) { // a Role that only scales
+	if fault.Is(err, fault.Config) { // the Role may allow scaling, but not the deletion of pods
 		s.Log.Warn("a node drain can evict a validator until the removed pods terminate", "error", err)
 		return nil
 	}

@@ -21,8 +21,9 @@ func (g *Gate) StartLimit() time.Duration {
 	return max(g.Patience.StartLimit(g.s.Network), 2*g.slowest)
 }
 
-// startExtensions is for how many StartLimits a node whose work cannot be measured counts as starting. A node opens its
-// RPC port only at the end of its start, so until then a slow process looks like one that hangs.
+// startExtensions is the multiple of StartLimit for which a node without measurable progress counts as starting. A
+// node opens its RPC port only at the end of its start, so until then a slow process is indistinguishable from a
+// hung one.
 const startExtensions = 5
 
 // Starts distinguishes new pods that are slow from those that fail.
@@ -34,7 +35,7 @@ type Starts struct {
 }
 
 type start struct {
-	seen      time.Time // first, or at its last measured progress
+	seen      time.Time // when the pod was first seen, or last made progress
 	responded bool
 	height    int64
 }
@@ -44,9 +45,11 @@ func (g *Gate) NewStarts(watched *Proof) *Starts {
 	return &Starts{watched: watched, limit: startExtensions * g.StartLimit(), now: g.s.Now, pods: map[types.UID]*start{}}
 }
 
-// Progress reports whether one of the validators' pods advances, or stops within its grace period. For a limited
-// time it also counts a node that syncs without gaining on the chain, and an unmeasured process that runs without a
-// crash and has not opened its RPC port yet. nodes has the responses of their nodes.
+// Progress reports whether any of the validators' pods makes progress with its start, or is terminating within its
+// grace period. nodes holds the status of the nodes that have responded.
+//
+// Two more cases count as progress for a limited time: a node that syncs without getting closer to the head, and a
+// process that runs without a crash, reports no progress, and has not opened its RPC port yet.
 func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) (progress bool) {
 	for _, o := range ordinals {
 		pod := u.Each[o].Pod
@@ -62,7 +65,8 @@ func (s *Starts) Progress(u *workload.Units, nodes map[int]chain.Node, ordinals 
 			progress, known.seen = true, time.Now()
 		}
 		node, responds := nodes[o]
-		starting := !responds && !known.responded && RunsWithoutCrash(pod) && !s.watched.watcherOf(o).ReportsWork(o)
+		starting := !responds && !known.responded &&
+			RunsWithoutCrash(pod) && !s.watched.watcherOf(o).ReportsWork(o)
 		syncing := responds && node.CatchingUp && node.Height > known.height
 		known.responded, known.height = known.responded || responds, max(known.height, node.Height)
 		progress = progress || (starting || syncing) && time.Since(known.seen) < s.limit
@@ -87,10 +91,11 @@ func RunsWithoutCrash(p *corev1.Pod) bool {
 		!slices.ContainsFunc(own, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) && workload.Trouble(p) == ""
 }
 
-// NodesOf returns the responses of validators' nodes. It queries those that the census, which may be nil, has not.
+// NodesOf returns the status of the validators' nodes that respond. It queries the nodes that the snapshot c does
+// not cover. c may be nil.
 func (g *Gate) NodesOf(ctx context.Context, c *census.Census, ordinals roster.Ordinals) map[int]chain.Node {
 	known := map[int]chain.Node{}
-	var unasked []int
+	var unqueried []int
 	for _, o := range ordinals {
 		var v *census.Validator
 		if c != nil {
@@ -100,10 +105,10 @@ func (g *Gate) NodesOf(ctx context.Context, c *census.Census, ordinals roster.Or
 		case v != nil && v.Node != nil:
 			known[o] = *v.Node
 		case v == nil || v.NodeErr == nil && v.Pod != nil:
-			unasked = append(unasked, o)
+			unqueried = append(unqueried, o)
 		}
 	}
-	nodes, _ := g.s.Nodes(ctx, unasked) // a node that does not respond has not started
+	nodes, _ := g.s.Nodes(ctx, unqueried) // a node that does not respond has not started
 	for o, n := range nodes {
 		known[o] = n
 	}

@@ -13,20 +13,21 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
-// Request asks for the stop of some nodes.
+// Request specifies which nodes Stop stops, and how.
 type Request struct {
+	// Purpose is the reason for the stop, and selects the checks that apply.
 	Purpose admission.Purpose
-	// Nodes lose the pods that their transitions replace, if those still exist.
+	// Nodes are the nodes whose recorded restarts (transitions) name the pods to delete.
 	Nodes roster.Ordinals
-	// Orders, in place of Nodes, name the pods and the revisions of their successors.
+	// Orders is an alternative to Nodes. It names the pods and the revisions of their replacements explicitly.
 	Orders []Order
 	// ScaleToZero stops the workloads of the Nodes, so that no new pod follows.
 	ScaleToZero bool
-	// Units are the paused workloads; nil to list them.
+	// Units are the workloads, with their rollouts paused. If it is nil, Stop lists them.
 	Units *workload.Units
-	// Decided is the time of the facts by which the chain can spare the nodes; zero if there are none, or they do not age.
+	// Decided is when the caller checked the quorum. It is zero if there was no check, or if the check does not expire.
 	Decided time.Time
-	// Resumed is set if only a halt permits the stop. It reports whether that halt is ending.
+	// Resumed is set if the stop is permitted only because the chain is halted. It reports whether that halt is ending.
 	Resumed func(context.Context) bool
 }
 
@@ -38,27 +39,29 @@ func (r Request) nodes() roster.Ordinals {
 	return all
 }
 
-// Stop stops the nodes that pass the admission, and reports the others in its error: see RefusalsIn.
+// Stop stops the nodes that pass the checks of package admission. Its error lists the others: see RefusalsIn.
 //
-// If the purpose requires the quorum check, Stop waits until the chain can spare the nodes. Once it has stopped a
-// node, it does not wait for those that sign, so that the caller can prove the first ones. For any other purpose it
-// returns workload.ErrLate once the facts are too old, or the halt that permits the stop is ending.
+// If the purpose requires the quorum check, Stop waits until the chain keeps its quorum without the nodes. Once it
+// has stopped a node, it does not wait for nodes that still sign, so that the caller can verify the first restarts.
+// For any other purpose it returns workload.ErrLate if the caller's checks have expired, or the halt is ending.
 func (g *Gate) Stop(ctx context.Context, r Request) error {
 	refused, left := Refusals{}, r.nodes()
 	if !admission.Quorum.Requires(r.Purpose) {
 		return cmp.Or(g.stopAdmitted(ctx, r, left, refused), refused.Err())
 	}
 	for len(left) > 0 {
-		spare, err := spareNodes{decided: r.Decided}, error(nil)
+		spare, err := quorumDecision{decided: r.Decided}, error(nil)
 		if time.Since(r.Decided) > DecisionLife/3 {
 			spare, err = g.awaitQuorum(ctx, left, func(ctx context.Context, o int) bool { return g.idle(ctx, r, o) })
 		}
-		if refused.Add(left, err); err != nil {
+		refused.Add(left, err)
+		if err != nil {
 			break
 		}
 		r.Decided = spare.decided
 		err = g.stopAdmitted(ctx, r, left.Without(spare.refused.Nodes()), refused)
-		if r.Decided = (time.Time{}); errors.Is(err, workload.ErrLate) {
+		r.Decided = time.Time{}
+		if errors.Is(err, workload.ErrLate) {
 			g.s.Log.Info("checking again before the restart of " + g.Names(left) + ", which was delayed")
 			continue
 		}
@@ -79,7 +82,7 @@ func (g *Gate) stopAdmitted(ctx context.Context, r Request, nodes roster.Ordinal
 	if err != nil {
 		return err
 	}
-	nodes, err = g.withImages(ctx, r, u, nodes, refused)
+	nodes, err = g.filterByImages(ctx, r, u, nodes, refused)
 	if err != nil {
 		return err
 	}
@@ -107,7 +110,7 @@ func (g *Gate) unitsFor(ctx context.Context, r Request) (*workload.Units, error)
 		return r.Units, nil
 	case r.Purpose == admission.Restart && g.mayReuseLast(): // the deletion reads the StatefulSet again, and applies only to the pod's UID
 		return g.Last.Units, nil
-	case r.Purpose == admission.Move: // the session may be a view of the source cluster, whose strategy no longer matters
+	case r.Purpose == admission.Move: // the session may address the source cluster, whose rollout needs no pause
 		return g.s.Workload.List(ctx)
 	}
 	return g.Pause(ctx)

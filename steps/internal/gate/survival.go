@@ -21,8 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file finds out whether the chain data has survived a restart, and lets only one node restart
-// while that is unknown.
+// This file checks whether a node's chain data has survived its restart, and records the result in status.storage.
 
 // dataError is a loss of chain data, or a failure to rule one out.
 type dataError struct {
@@ -32,7 +31,7 @@ type dataError struct {
 
 func (e *dataError) Unwrap() error { return e.error }
 
-// survival is what a new pod has shown about its data.
+// survival classifies the chain data with which a new pod has started.
 type survival int
 
 const (
@@ -45,9 +44,9 @@ const (
 // maxSyncRate is more blocks than any node downloads and executes in a second.
 const maxSyncRate = 2000
 
-// judgeSurvival compares the start of a new pod with the height that its data had. log is the beginning
-// of its log, and status is nil while the node does not respond.
-func judgeSurvival(before int64, log string, status *chain.Node, age time.Duration) (_ survival, start int64) {
+// classifySurvival compares the height at which a new pod started with before, the height of its data before the
+// restart. log is the beginning of the pod's log. status is nil while the node does not respond.
+func classifySurvival(before int64, log string, status *chain.Node, age time.Duration) (_ survival, start int64) {
 	start, logged := nodelog.StartHeight(log)
 	if !logged && status != nil {
 		start = status.Height
@@ -63,18 +62,22 @@ func judgeSurvival(before int64, log string, status *chain.Node, age time.Durati
 	return caughtUp, start
 }
 
-// awaited reports whether a node's pod was deleted, and its successor has yet to show the data.
-func (b *Baselines) awaited(ordinal int, unit workload.Unit) bool {
+// awaitsDataCheck reports whether a node's pod was deleted, and the data of its replacement is not checked yet.
+func (b *Baselines) awaitsDataCheck(ordinal int, unit workload.Unit) bool {
 	t := b.g.Pending(ordinal)
-	return t != nil && t.Before != nil && t.Before.DataHeight > 0 && !transition.Of(t).Returns &&
-		unit.Asked && !Untouched(unit, t) && (unit.Pod == nil || !b.returned[unit.Pod.UID])
+	hadData := t != nil && t.Before != nil && t.Before.DataHeight > 0
+	if !hadData || transition.Of(t).Returns {
+		return false
+	}
+	deleted := unit.Asked && !Untouched(unit, t)
+	return deleted && (unit.Pod == nil || !b.keptData[unit.Pod.UID])
 }
 
 // CompareData is one poll of a wait for new pods. It returns a fault.TimedOut if one of them has started
 // without its data. nodes must have been queried after u was listed.
 func (b *Baselines) CompareData(ctx context.Context, u *workload.Units, nodes map[int]chain.Node, ordinals roster.Ordinals) error {
 	for _, o := range ordinals {
-		if pod := u.Each[o].Pod; !b.awaited(o, u.Each[o]) || pod == nil || pod.DeletionTimestamp != nil {
+		if pod := u.Each[o].Pod; !b.awaitsDataCheck(o, u.Each[o]) || pod == nil || pod.DeletionTimestamp != nil {
 			continue
 		}
 		var status *chain.Node
@@ -98,7 +101,7 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 	if record.Layout != "" && !workload.Creating(unit.Pod) {
 		head, _ = workload.LogHead(ctx, s.Clients, unit.Pod) // without the log, the node's height is the evidence
 	}
-	result, start := judgeSurvival(t.Before.DataHeight, head, status, s.Now().Sub(unit.Pod.CreationTimestamp.Time))
+	result, start := classifySurvival(t.Before.DataHeight, head, status, s.Now().Sub(unit.Pod.CreationTimestamp.Time))
 	if result == lost && b.replacesOutdatedData(ctx, unit.Pod, t.Before.DataHeight) {
 		result = kept
 	}
@@ -114,7 +117,7 @@ func (b *Baselines) compareData(ctx context.Context, u *workload.Units, ordinal 
 		}
 		s.Log.Info("the chain data of " + u.Order.Name(ordinal) + " has survived the restart")
 	}
-	b.returned[unit.Pod.UID] = result != notStarted
+	b.keptData[unit.Pod.UID] = result != notStarted
 	return nil
 }
 
@@ -124,12 +127,13 @@ func (b *Baselines) replacesOutdatedData(ctx context.Context, pod *corev1.Pod, b
 	if !nodepod.Runs(workload.NodeContainer(pod)) {
 		return false
 	}
-	log, _ := workload.LogHead(ctx, b.g.s.Clients, pod) // without the log, nothing excuses the missing blocks
+	log, _ := workload.LogHead(ctx, b.g.s.Clients, pod) // without the log, the data counts as lost
 	prepared := nodeapi.ReadLog(log).Prepared
 	return prepared != nil && prepared.SetAsideHeight >= max(1, before-census.Window)
 }
 
-// reportLoss records a loss once, so that a later run can prove the node after it has synced again.
+// reportLoss records a data loss and clears the expected height, so that a later run can verify the node after it
+// has synced again.
 func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1.StorageStatus, start int64) error {
 	s, t, name := b.g.s, b.g.Pending(ordinal), b.g.s.Order.Name(ordinal)
 	loss := fault.New(fault.TimedOut, "%s has lost its chain data in the restart: its node started again at height %d", name, start)
@@ -150,17 +154,19 @@ func (b *Baselines) reportLoss(ctx context.Context, ordinal int, record v1alpha1
 		return err
 	}
 	b.g.begun[ordinal] = t
-	if s.Event(ctx, network.Warning, v1alpha1.EventDataLost, loss.Error()); accepted {
+	s.Event(ctx, network.Warning, v1alpha1.EventDataLost, loss.Error())
+	if accepted {
 		s.Warn(fault.Message(loss))
 		return nil
 	}
 	return &dataError{loss, advice}
 }
 
-// store writes a record together with another change.
+// store writes an entry of status.storage and another change in one status update.
 func (b *Baselines) store(ctx context.Context, record v1alpha1.StorageStatus, change func(*v1alpha1.ValidatorNetwork)) error {
 	err := b.g.Record(ctx, func(n *v1alpha1.ValidatorNetwork) {
-		if change(n); record.Layout != "" {
+		change(n)
+		if record.Layout != "" {
 			network.SetStorage(n, record)
 		}
 	})

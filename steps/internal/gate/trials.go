@@ -16,24 +16,26 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file compares the share of blocks that a new pod signs with that of its predecessor and of the other members.
+// This file checks that a new pod signs about the same share of blocks as the previous pod and the other validators.
+// The measurement for one pod is called a trial.
 
-// ErrSignsTooFew is in the error of a proof whose pod signs clearly fewer blocks than expected.
+// ErrSignsTooFew reports that a new pod signs clearly fewer blocks than expected.
 var ErrSignsTooFew = errors.New("misses too many blocks")
 
-// podTrial is the trial of one pod.
+// podTrial is the measurement of one pod's signatures.
 type podTrial struct {
 	*census.Trial
 	pod types.UID
 }
 
-// Observe counts the signatures of the validators' new pods, and keeps the census from learning their tolerance
-// from those. It precedes Missing. pending returns a validator's transition, which may be nil.
+// Observe counts the signatures of the validators' new pods. It also excludes those pods from the estimate of how
+// many missed votes are normal. Call it before Missing. pending returns a validator's unfinished restart, or nil.
 func (p *Proof) Observe(ctx context.Context, c *census.Census, ordinals roster.Ordinals, pending func(int) *v1alpha1.Transition) {
 	var trials []*census.Trial
 	for _, o := range ordinals {
 		v, pod, t := c.Get(o), c.Units.Each[o].Pod, pending(o)
-		signsFromNewPod := v != nil && v.Member != nil && pod != nil && (t == nil || string(pod.UID) != t.Pod)
+		inSet := v != nil && v.Member != nil
+		signsFromNewPod := inSet && pod != nil && (t == nil || string(pod.UID) != t.Pod)
 		if !signsFromNewPod || control.Disabled("restart-proof") {
 			delete(p.trials, o)
 			continue
@@ -48,7 +50,8 @@ func (p *Proof) Observe(ctx context.Context, c *census.Census, ordinals roster.O
 	p.session.ObserveTrials(ctx, c, trials)
 }
 
-// predecessor describes the pod that a transition replaces. Without a transition, the pod is its own predecessor.
+// predecessor describes the pod that the restart t replaces. If t is nil, the current pod is compared with its own
+// past.
 func predecessor(c *census.Census, address string, t *v1alpha1.Transition) census.Predecessor {
 	if t == nil {
 		return census.Predecessor{Address: address, Height: c.Height}
@@ -73,7 +76,7 @@ func (p *Proof) SignsTooFew(c *census.Census, ordinal int) error {
 	return fault.New(fault.TimedOut, "%s %w: %s", c.Title(ordinal), ErrSignsTooFew, trial.Shortfall())
 }
 
-// Samples reports whether an observed pod signs, and its share of the blocks is not known yet.
+// Samples reports whether an observed pod signs, but more blocks are needed to measure its share.
 func (p *Proof) Samples(ordinals roster.Ordinals) bool {
 	return slices.ContainsFunc(ordinals, func(o int) bool {
 		trial, observed := p.trials[o]
