@@ -16,17 +16,18 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// CometBFT exits if no remote signer connects within seconds. The kubelet restarts the container
-// immediately, then after 10 seconds, and then doubles the delay up to 5 minutes. Only a new pod resets it.
+// This file resets the restart back-off of a node that waits for its remote signer. CometBFT exits if no remote
+// signer connects within seconds. The kubelet restarts the container immediately, then after 10 seconds, and then
+// doubles the delay up to 5 minutes. Only a new pod resets the delay.
 
 // quickRestarts is the number of restarts that the kubelet makes about as fast as a new pod would start.
 const quickRestarts = 2
 
-// ResetBackOff is one poll of the wait for a transition's remote signer. It decides to replace a pod whose node has
-// exited for lack of that signer, and faces a long back-off. Such a node does not vote, so the deletion
-// needs no quorum. The transition stays as it is, and the new pod has to prove it.
+// ResetBackOff is called on each poll of the wait for a remote signer. It requests the replacement of a pod whose
+// node has exited for lack of that signer, and faces a long back-off. Such a node does not vote, so the deletion
+// needs no quorum check. The operation stays pending until the new pod signs.
 //
-// If the pod must stay, warn gets the reason. The kubelet then still restarts the node, only later.
+// If the pod cannot be replaced, warn receives the reason. The kubelet then still restarts the node, only later.
 func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int, then *gate.Effects, warn func(remedy.Advice)) {
 	unit := c.Units.Each[ordinal]
 	if unit.Pod == nil {
@@ -50,14 +51,16 @@ func (g *Runner) ResetBackOff(ctx context.Context, c *census.Census, ordinal int
 	}
 }
 
-// inLongBackOff does not require the reason CrashLoopBackOff, which the kubelet may report late.
+// inLongBackOff reports whether the node's container waits for a delayed restart. It does not require the reason
+// CrashLoopBackOff, which the kubelet may report late.
 func inLongBackOff(p *corev1.Pod) bool {
 	return p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.Name == workload.NodeContainer(p).Name && c.State.Running == nil && c.RestartCount >= quickRestarts
 	})
 }
 
-// exitedWithoutSigner is false for any other or an unknown cause, whose log a user needs.
+// exitedWithoutSigner reports whether the node exited because no remote signer connected. After any other exit the
+// pod must stay, because a user needs its log.
 func (g *Runner) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
 	missing := func(text string) bool { return nodelog.Last(text, nodelog.SignerMissing).Kind != nodelog.None }
 	if exit := workload.LastExit(p); exit != nil && missing(exit.Message) {
@@ -67,7 +70,7 @@ func (g *Runner) exitedWithoutSigner(ctx context.Context, p *corev1.Pod) bool {
 	return err == nil && missing(log)
 }
 
-// refuseReset returns why a validator's pod would not return as it is, and without a private key.
+// refuseReset returns an error if the pod could not be replaced by an identical pod without a private key.
 func (g *Runner) refuseReset(ctx context.Context, u *workload.Units, ordinal int) error {
 	if err := g.refuseRedial(ctx, u, ordinal); err != nil {
 		return err

@@ -16,11 +16,12 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// A pod that is lost while a shared StatefulSet has OnDelete comes back with the template that
-// another validator is trying. Its validator is a bystander of that trial.
+// This file handles bystanders. A trial is the restart of a validator with a new, unverified pod template. During a
+// trial, a shared StatefulSet has the strategy OnDelete, so any other pod that is evicted also gets the new
+// template. The validator of that pod is a bystander.
 
-// ExtendTrial gives a transition to the validators in the consensus set that have become bystanders
-// of a batch, so that they are proven or rolled back before their own deadline. It returns them.
+// ExtendTrial records a restart (a transition) for each bystander in the consensus set, so that it is verified or
+// rolled back before it is jailed. It returns those bystanders.
 func (g *Runner) ExtendTrial(ctx context.Context, c *census.Census, batch roster.Ordinals) (roster.Ordinals, error) {
 	trial := g.trial(batch)
 	if trial == nil || control.Disabled("extend-trial") {
@@ -30,12 +31,17 @@ func (g *Runner) ExtendTrial(ctx context.Context, c *census.Census, batch roster
 	found := map[int]*v1alpha1.Transition{}
 	for _, o := range g.s.WantedNodes() {
 		unit := c.Units.Each[o]
-		// The last commits still show the signatures of a pod's predecessor.
-		unproven := gate.NeverSigned(c, o) || c.Get(o) != nil && c.Get(o).Member != nil && unit.Pod != nil && workload.Started(unit.Pod).IsZero()
-		if unit.Revision != trial.ToRevision || g.Pending(o) != nil || !unproven || unit.Pod.CreationTimestamp.Time.Before(began) {
+		// The last commits still show the signatures of the previous pod, so a pod that has not started needs its own test.
+		inSet := c.Get(o) != nil && c.Get(o).Member != nil
+		notStarted := unit.Pod != nil && workload.Started(unit.Pod).IsZero()
+		unproven := gate.NeverSigned(c, o) || inSet && notStarted
+		if unit.Revision != trial.ToRevision || g.Pending(o) != nil {
 			continue
 		}
-		found[o] = joining(trial)
+		if !unproven || unit.Pod.CreationTimestamp.Time.Before(began) {
+			continue
+		}
+		found[o] = bystanderTransition(trial)
 		if blocks := gate.MayMiss(ctx, g.s, c, c.Get(o)); blocks >= 0 {
 			found[o].JailHeight = c.Height + blocks
 		}
@@ -56,9 +62,9 @@ func (g *Runner) trial(batch roster.Ordinals) *v1alpha1.Transition {
 	return nil
 }
 
-// mayHaveHalted reports whether a trial may itself be why the chain is halted: it has reached
-// bystanders, or the pods that are down do not explain the halt. A single node is suspected only if it has not
-// signed, and no other cause is known.
+// mayHaveHalted reports whether the new template may have halted the chain. That is the case if it has reached
+// bystanders, or if the pods that are down do not explain the halt. A batch of one node is suspected only if the
+// node has not signed, and no other cause is known.
 func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool, error) {
 	if g.trial(batch) == nil {
 		return false, nil
@@ -69,7 +75,9 @@ func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool
 	}
 	u, err := g.Units(ctx)
 	single := len(batch) == 1
-	if err != nil || single && (g.Last == nil || !g.Last.Halted() || !gate.NeverSigned(g.Last, batch[0])) {
+	silentAtHalt := single && g.Last != nil &&
+		g.Last.Halted() && gate.NeverSigned(g.Last, batch[0])
+	if err != nil || single && !silentAtHalt {
 		return false, err
 	}
 	d, err := g.s.Diagnose(ctx)
@@ -82,15 +90,18 @@ func (g *Runner) mayHaveHalted(ctx context.Context, batch roster.Ordinals) (bool
 	return !slices.ContainsFunc(down, batch.Has) && !plan.HoldAThird(g.s.Network, down, g.s.Wanted), nil
 }
 
-// joined reports whether a validator is on trial as a bystander, for which no pod was deleted.
+// joined reports whether a validator's transition is that of a bystander, for which Rollcall deleted no pod.
 func (g *Runner) joined(ordinal int) bool {
 	t := g.Pending(ordinal)
 	return transition.RevertibleTrial(t) && t.Pod == ""
 }
 
-// joining returns the transition of a trial's bystander.
-func joining(trial *v1alpha1.Transition) *v1alpha1.Transition {
-	return &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, Height: trial.Height, FromRevision: trial.FromRevision, ToRevision: trial.ToRevision}
+// bystanderTransition returns the transition of a trial's bystander.
+func bystanderTransition(trial *v1alpha1.Transition) *v1alpha1.Transition {
+	return &v1alpha1.Transition{
+		Kind: v1alpha1.TransitionRestart, Height: trial.Height,
+		FromRevision: trial.FromRevision, ToRevision: trial.ToRevision,
+	}
 }
 
 // bystanders returns the validators that got a failed trial's revision without a transition, and do
@@ -110,8 +121,10 @@ func (g *Runner) bystanders(ctx context.Context, failed roster.Ordinals) (found 
 	})
 	for _, o := range g.s.WantedNodes().And(g.s.Order.Followers()) {
 		unit := u.Each[o]
-		// A node outside the set has only synced with the revision, and would be staked or unjailed with it.
-		outside := untested && !roster.IsFollower(o) && c.Get(o) != nil && c.Get(o).Member == nil && (!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
+		// A node outside the consensus set has only synced with the revision, and would later be staked or unjailed with it.
+		outside := untested && !roster.IsFollower(o) &&
+			c.Get(o) != nil && c.Get(o).Member == nil &&
+			(!c.Get(o).Elsewhere() || gate.Arriving(g.s, o))
 		if unit.Revision == trial.ToRevision && g.Pending(o) == nil &&
 			(!workload.Ready(unit.Pod) || gate.NeverSigned(c, o) && !slices.Contains(g.signed, unit.Pod.UID) || outside) {
 			found = append(found, o)
@@ -128,15 +141,16 @@ func (g *Runner) adoptBystanders(ctx context.Context, failed roster.Ordinals) (r
 	}
 	all := map[int]*v1alpha1.Transition{}
 	for _, o := range found {
-		all[o] = joining(g.trial(failed))
+		all[o] = bystanderTransition(g.trial(failed))
 	}
 	return found, g.Begin(ctx, all)
 }
 
-// noteSigned remembers a pod that signatures have proven. The last commits lose that evidence while
-// the restart of its peer keeps it from voting.
+// noteSigned remembers a pod that was seen to sign. The last commits no longer show that while the restart of a peer
+// keeps the pod from voting.
 func (g *Runner) noteSigned(v *census.Validator) {
-	if v != nil && v.Member != nil && v.Pod != nil && !v.SharesSigner {
+	if v != nil && v.Member != nil &&
+		v.Pod != nil && !v.SharesSigner {
 		g.signed = append(g.signed, v.Pod.UID)
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// outOfBlocks returns the failure of an unproven node whose jail deadline is near; nil if no validator misses blocks for it.
-func (g *Runner) outOfBlocks(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
+// jailDeadlineError returns the error for a restarted node that does not work yet, when jailing is near. The
+// validator at risk is the node itself, or one that reaches the chain only through it (t.Dependents). It returns nil
+// if no validator misses blocks because of the node. missing describes what the node still has to do.
+func (g *Runner) jailDeadlineError(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
 	silent := slices.DeleteFunc(slices.Clone(t.Dependents), func(name string) bool {
 		o, known := c.Units.Order.Ordinal(name)
 		return !known || c.Get(o) == nil || !c.Absent(c.Get(o).Identity.Address)

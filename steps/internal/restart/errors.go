@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// ErrInconclusive is in the error of a proof that failed without evidence against the new pod.
+// ErrInconclusive reports that a restart could not be verified, although nothing shows that the new pod is at fault.
 var ErrInconclusive = errors.New("the restart is not proven yet")
 
-// ErrLostNode is the ErrInconclusive of a proof that waits for a lost Kubernetes node.
+// ErrLostNode is an ErrInconclusive whose cause is a pod on an unreachable Kubernetes node.
 var ErrLostNode = fmt.Errorf("%w", ErrInconclusive)
 
-// errSyncing is in the error of a proof whose validators were jailed before their restart, and whose
-// new pods run. They lose nothing by waiting, and their previous revision did not keep them signing.
+// errSyncing reports that the restarted validators were already jailed, and that their new pods run but have not
+// synced. A rollback is pointless: they lose nothing by waiting, and were jailed with their previous revision.
 var errSyncing = errors.New("its node has not synced yet")
 
 // errWrongRevision is the error of a rollback whose pod has another revision than the intended one.
 var errWrongRevision = errors.New("the pod has another revision")
 
-// errKeyless is in the error of a proof whose new pod cannot sign, because a user removed the
-// private key from its Secret during the restart.
+// errKeyless reports that the new pod cannot sign, because a user removed the private key from its Secret during the
+// restart.
 var errKeyless = errors.New("the Secret no longer holds the private key")
 
-// outOfTimeError ends the proof of a pod that was still starting when jailing came near.
+// outOfTimeError reports that a pod was still starting when its validator was about to be jailed.
 type outOfTimeError struct{ error }
 
 func (e outOfTimeError) Unwrap() error { return e.error }

@@ -15,23 +15,23 @@ import (
 const (
 	// diagnoseEvery is how often a wait on a halted chain repeats the diagnosis.
 	diagnoseEvery = 20 * time.Second
-	// haltPatience is how long a run keeps the lock on a halted chain while it has nothing to wait for
-	// but blocks. A node that was lost may return in that time, and the remedy needs the lock.
-	haltPatience = 2 * time.Minute
+	// haltTimeout is how long a run keeps the network's lock while it only waits for a halted chain. A lost node may
+	// return in that time. After it, the run ends, because the operation that fixes the halt needs the lock.
+	haltTimeout = 2 * time.Minute
 )
 
-// haltWatch follows the halts of a chain during one wait.
+// haltWatch diagnoses a halted chain periodically during one wait.
 type haltWatch struct {
 	diagnosis *census.Diagnosis // nil unless the chain is halted for a known cause
 	diagnosed time.Time
-	idle      time.Time // since when the run has only waited for the halted chain
-	// stuck are the pods whose nodes were stuck in the round at the previous diagnosis, and in one that
-	// the current poll has made.
+	idle      time.Time // since when the run has had no work in progress
+	// stuck are the pods whose nodes were stuck in a consensus round in two consecutive diagnoses. It is set only during
+	// the poll that made the second diagnosis.
 	stuck []types.UID
 }
 
-// follow returns the cause of a halt for the progress log, and for how long the run has only waited. busy
-// is true while the run's own work may still end the halt.
+// follow updates the diagnosis. It returns the cause of the halt for the progress log, and how long the run has had
+// no work in progress. busy is true while the run's own work may still end the halt.
 func (w *haltWatch) follow(ctx context.Context, g *Runner, halted, busy bool) (cause string, idle time.Duration) {
 	if !halted {
 		*w = haltWatch{}
@@ -40,7 +40,8 @@ func (w *haltWatch) follow(ctx context.Context, g *Runner, halted, busy bool) (c
 	if busy || w.idle.IsZero() {
 		w.idle = time.Now()
 	}
-	if w.stuck = nil; time.Since(w.diagnosed) > diagnoseEvery {
+	w.stuck = nil
+	if time.Since(w.diagnosed) > diagnoseEvery {
 		before := w.suspects()
 		w.diagnosis, w.diagnosed = nil, time.Now()
 		if d, err := g.s.Diagnose(ctx); err == nil && d.Cause != census.CauseUnknown {
@@ -55,7 +56,7 @@ func (w *haltWatch) follow(ctx context.Context, g *Runner, halted, busy bool) (c
 	return cause, time.Since(w.idle)
 }
 
-// suspects returns the pods whose nodes were stuck in the round at the last diagnosis.
+// suspects returns the pods whose nodes were stuck in a consensus round at the last diagnosis.
 func (w *haltWatch) suspects() []types.UID {
 	if w.diagnosis == nil {
 		return nil
@@ -63,7 +64,7 @@ func (w *haltWatch) suspects() []types.UID {
 	return w.diagnosis.Stuck
 }
 
-// explain adds the cause of the halt and its remedy to the error of a wait.
+// explain adds the cause of the halt and the next command to the error of a wait.
 func (w *haltWatch) explain(err *fault.Error) error {
 	if w.diagnosis == nil {
 		return err.Hint("find the cause with: %s", remedy.Doctor())

@@ -10,12 +10,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// This file has the rules for a restart that pauses the chain with a user's consent. A halted chain
-// is otherwise no evidence against a new pod. Here it is the only evidence, and no height is a deadline.
+// This file has the rules for a restart that pauses the chain with a user's consent, because the validator is needed
+// for the quorum. Normally a halt does not show that a new pod is broken. Here a lasting halt is the only sign of
+// that, and the deadline must be a time, because the height does not advance.
 
-// ownsPause reports whether only the restarted validators explain a chain without blocks. The other
-// members' readiness shows nothing, because a probe may need blocks or peers.
-func (g *Runner) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
+// causesPause reports whether the restarted validators are the only reason why the chain produces no blocks. It
+// ignores the readiness of the other validators, because a readiness probe may depend on blocks or peers.
+func (g *Runner) causesPause(u *workload.Units, restarted roster.Ordinals) bool {
 	if !slices.ContainsFunc(restarted, g.MayPause) || control.Disabled("pause-rollback") {
 		return false
 	}
@@ -23,12 +24,17 @@ func (g *Runner) ownsPause(u *workload.Units, restarted roster.Ordinals) bool {
 	for _, e := range g.s.Network.Status.Roster {
 		o := int(e.Ordinal)
 		pod := u.Each[o].Pod
-		if total += e.Power; !u.Order.ValidatorsOf(restarted).Has(o) && (pod == nil || pod.DeletionTimestamp != nil || workload.NodeLost(pod) || workload.Trouble(pod) != "") {
+		total += e.Power
+		if u.Order.ValidatorsOf(restarted).Has(o) {
+			continue
+		}
+		gone := pod == nil || pod.DeletionTimestamp != nil
+		if gone || workload.NodeLost(pod) || workload.Trouble(pod) != "" {
 			down += e.Power
 		}
 	}
 	return down == 0 || quorum.Power{Total: total, Live: total - down}.OK()
 }
 
-// pausePatience is how long blocks may fail to resume once the restarted node responds and has peers.
-func (g *Runner) pausePatience() time.Duration { return max(g.Patience.TroubleAfter, g.RestartTime()) }
+// pauseTimeout is how long to wait for blocks once the restarted node responds and has peers.
+func (g *Runner) pauseTimeout() time.Duration { return max(g.Patience.TroubleAfter, g.RestartTime()) }

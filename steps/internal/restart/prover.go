@@ -23,7 +23,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file has the wait for the proof of a batch.
+// This file waits for the proof of a batch of restarts. A validator is proven when its new pod is ready and synced,
+// and has signed new blocks.
 
 // ProofOptions adapt a proof to a batch that began on a halted chain.
 type ProofOptions struct {
@@ -34,37 +35,37 @@ type ProofOptions struct {
 	Abort func(context.Context, Poll) error
 }
 
-// Poll is what one poll of a proof has found about the validators that are not proven yet.
+// Poll is the state of the validators that are not proven yet, at one poll.
 type Poll struct {
 	Pulse    *step.Pulse
 	Trouble  string // why their pods do not run; empty if no cause is known
 	Starting bool   // at least one pod shows no trouble
 	Busy     bool   // a node makes progress, or is being reconnected
-	Blind    bool   // no running chain was seen
+	Blind    bool   // the chain is halted, or no node reports its state
 }
 
-// prover is one wait for the proof of a batch.
+// prover holds the state of one call of Prove.
 type prover struct {
 	*Runner
 	*gate.Proof
-	all      roster.Ordinals // the batch, and its bystanders
+	all      roster.Ordinals // the batch, and other validators that got its template by accident
 	left     roster.Ordinals // not proven yet
 	rejected error           // a node refused its changed settings
-	stuck    time.Time       // since when a pod fails while no block is produced
+	stuck    time.Time       // since when a pod has been failing while no block is produced
 	jailed   bool            // every validator that is left was jailed before its restart
-	blind    bool            // the last poll saw no running chain
+	blind    bool            // at the last poll, the chain was halted or no node reported its state
 	busy     bool            // at the last poll, a node made progress or was being reconnected
-	paused   bool            // at the last poll, only the batch explained a chain without blocks
-	tried    roster.Ordinals // they have signed, and are still on trial
+	paused   bool            // at the last poll, the batch was the only reason for missing blocks
+	tried    roster.Ordinals // have signed, but must still stay ready for their trial period
 	trialEnd time.Time
 	options  ProofOptions
 	starts   *gate.Starts
 	halt     haltWatch
 }
 
-// Prove waits until the validators' new pods sign. It returns the validators that are proven, those
-// that are not, and why. Both may include bystanders. The error may also be that of a node which is
-// proven, but runs with its previous settings.
+// Prove waits until the validators' new pods sign. It returns the validators that are proven, those that are not,
+// and the cause. Both lists may include validators that got the new template by accident (see ExtendTrial). An error
+// is also returned if a node is proven, but has fallen back to its previous settings.
 func (g *Runner) Prove(ctx context.Context, ordinals roster.Ordinals, options ProofOptions) (proven, left roster.Ordinals, err error) {
 	p := &prover{Runner: g, Proof: gate.NewProof(g.s, g.Patience), all: ordinals, left: ordinals, options: options}
 	p.starts = g.NewStarts(p.Proof)
@@ -107,7 +108,7 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects
 		}
 	}
 	then.HeldBack = u
-	p.blind, p.paused = censusErr != nil || pulse.HaltSuspected(), p.ownsPause(u, p.left)
+	p.blind, p.paused = censusErr != nil || pulse.HaltSuspected(), p.causesPause(u, p.left)
 	if pods, err := p.checkPods(ctx, u); err != nil || pods.Ends() {
 		return pods, err
 	}
@@ -131,8 +132,8 @@ func (p *prover) poll(ctx context.Context, pulse *step.Pulse, then *gate.Effects
 	return signatures.WithProgress(starts.Progress), err
 }
 
-// followStarts reports the progress of nodes that are starting, finds nodes that are cut off or stuck, and
-// diagnoses a halt. It returns what users should know about these. c is nil without a census.
+// followStarts reports the progress of nodes that are starting, finds nodes that have no peers or are stuck in a
+// consensus round, and diagnoses a halt. c is the snapshot of the chain, or nil if no node responded.
 func (p *prover) followStarts(
 	ctx context.Context, pulse *step.Pulse, c *census.Census, u *workload.Units, then *gate.Effects,
 ) (outcome step.Outcome, _ error) {
@@ -142,30 +143,31 @@ func (p *prover) followStarts(
 		return p.Baselines.Outcome(err)
 	}
 	onTrial := time.Now().Before(p.trialEnd) || p.Samples(p.left)
-	progress := p.starts.Progress(u, nodes, started) && !p.jailed || onTrial && !p.blind
+	starting := p.starts.Progress(u, nodes, started) && !p.jailed
+	progress := starting || onTrial && !p.blind
 	responding := len(nodes) == len(p.left)
 	p.links.active = false
 	if halted := pulse.HaltSuspected() || c == nil; halted || responding {
 		outcome.Waiting = p.Reconnect(ctx, u, p.left, halted, then)
 	}
 	p.busy = progress || p.links.active
-	// A failed query must not begin the wait again, or a paused chain would never get its rollback.
+	// A failed query must not reset the timeout, or the restart that pauses the chain would never be rolled back.
 	responding = responding || p.paused && p.starts.Responded(u, p.left)
 	diagnosis, idle := p.halt.follow(ctx, p.Runner, pulse.HaltSuspected(), !responding || p.busy)
 	switch {
 	case p.findStuck(ctx, u, then):
 		p.busy, p.halt.idle = true, time.Now()
 	case p.options.Abort != nil:
-	case p.paused && idle > p.pausePatience():
-		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pausePatience())
-	case !p.paused && idle > haltPatience:
+	case p.paused && idle > p.pauseTimeout():
+		outcome.Failure = fault.New(fault.TimedOut, "the node of %s responds, but blocks did not resume within %s", p.Names(p.left), p.pauseTimeout())
+	case !p.paused && idle > haltTimeout:
 		outcome.Failure = p.halt.explain(fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive))
 	}
 	outcome.Waiting = cmp.Or(outcome.Waiting, diagnosis)
 	return outcome.WithProgress(p.busy), nil
 }
 
-// checkSignatures removes the proven validators from those that are left, and returns what the others lack.
+// checkSignatures removes the proven validators from p.left, and returns what the others still have to do.
 func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (step.Outcome, error) {
 	u := c.Units
 	joined, err := p.ExtendTrial(ctx, c, p.left)
@@ -179,7 +181,8 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (step.Ou
 	for _, o := range p.left {
 		t, v := p.Pending(o), c.Get(o)
 		missing := p.Missing(c, o, t.Pod, 0)
-		if unit := u.Each[o]; !unit.Asked && unit.Pod == nil && (v == nil || v.Member == nil || c.Redundant(*v)) {
+		scaledDown := !u.Each[o].Asked && u.Each[o].Pod == nil
+		if scaledDown && (v == nil || v.Member == nil || c.Redundant(*v)) {
 			missing = "" // removed meanwhile
 		}
 		node, err := p.judge(ctx, c, o, missing)
@@ -199,18 +202,20 @@ func (p *prover) checkSignatures(ctx context.Context, c *census.Census) (step.Ou
 			return step.Outcome{}, err
 		}
 		all = append(all, c.Title(o)+" "+node.Waiting)
-		p.jailed = p.jailed && t.JailHeight == 0 && v != nil && v.Record.Status == chain.Jailed
+		p.jailed = p.jailed && t.JailHeight == 0 &&
+			v != nil && v.Record.Status == chain.Jailed
 	}
 	return step.DoneIf(len(p.left) == 0, fault.Several(all)), nil
 }
 
-// judge returns what the proof of a node still lacks, given the signatures that are missing.
+// judge decides whether a node is proven, has failed, or needs more time. missing is the result of Proof.Missing.
 func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missing string) (_ step.Outcome, err error) {
 	t := p.Pending(ordinal)
 	if failure := cmp.Or(p.verdict(c, c.Get(ordinal), t, missing), p.checkProcess(ctx, c, ordinal, t), p.SignsTooFew(c, ordinal)); failure != nil {
 		return step.Failed(failure), nil
 	}
-	if missing, err = p.followTrial(ctx, c, ordinal, missing); err != nil || missing != "" {
+	missing, err = p.followTrial(ctx, c, ordinal, missing)
+	if err != nil || missing != "" {
 		return step.Waiting(missing), err
 	}
 	if moved := gate.MovedTag(t, c.Units.Each[ordinal].Pod); moved != "" {
@@ -224,7 +229,7 @@ func (p *prover) judge(ctx context.Context, c *census.Census, ordinal int, missi
 	return step.Done(), nil
 }
 
-// findMore adds the validators that the halted chain also needs restarted to the batch.
+// findMore extends the batch with further validators that must restart before the halted chain can resume.
 func (p *prover) findMore(ctx context.Context, then *gate.Effects) error {
 	batch, err := p.options.More(ctx)
 	if err == nil && len(batch) > 0 {
@@ -237,7 +242,7 @@ func (p *prover) findMore(ctx context.Context, then *gate.Effects) error {
 	return err
 }
 
-// verdict returns why waiting longer for a validator would do harm or cannot help.
+// verdict returns an error if waiting longer for a validator would do harm or cannot help.
 func (g *Runner) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Transition, missing string) error {
 	if v == nil {
 		return nil
@@ -249,7 +254,7 @@ func (g *Runner) verdict(c *census.Census, v *census.Validator, t *v1alpha1.Tran
 	case transition.TriesRevision(t) && t.JailHeight > 0 && v.Record.Status == chain.Jailed:
 		return fault.New(fault.TimedOut, "the chain has jailed %s", title)
 	case missing != "" && g.JailIsNear(c, v, t):
-		return g.outOfBlocks(c, v, t, missing)
+		return g.jailDeadlineError(c, v, t, missing)
 	}
 	return nil
 }
@@ -273,8 +278,8 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome
 		case transition.Of(t).Returns:
 			return step.Failed(errWrongRevision), nil
 		default:
-			// Another writer has changed the template or the strategy. What runs is what must be
-			// proven or rolled back; a roll checks afterwards whether the pod has its template.
+			// Another client has changed the template or the update strategy. The revision that actually runs must be proven or
+			// rolled back. A roll checks afterwards whether the pod has the intended template.
 			if err := p.Edit(ctx, roster.Ordinals{o}, func(t *v1alpha1.Transition) { t.ToRevision = unit.Revision }); err != nil {
 				return step.Outcome{}, err
 			}
@@ -293,14 +298,14 @@ func (p *prover) checkPods(ctx context.Context, u *workload.Units) (step.Outcome
 	return step.Failed(cmp.Or(p.Watch(ctx, u, p.left), p.checkCrashes(ctx, u))), nil
 }
 
-// needsUpgrade reports whether only an upgrade, which needs the lock, can bring a new pod further.
+// needsUpgrade reports whether a new pod cannot continue without a chain upgrade. The upgrade needs this run's lock.
 func (p *prover) needsUpgrade(t *v1alpha1.Transition, unit workload.Unit) bool {
 	kind := transition.Of(t)
-	return kind.RestartsOnly() && p.awaitsUpgrade(unit.Pod) || !kind.AtHalt && p.straggles(unit)
+	return kind.RestartsOnly() && p.awaitsUpgrade(unit.Pod) || !kind.AtHalt && p.lagsBehindUpgrade(unit)
 }
 
-// lostPods returns the error of a pod on a lost Kubernetes node. A recovery first resumes the chain with
-// the other validators if they have a quorum, because their nodes may need to be reconnected.
+// lostPods returns the error for a pod on an unreachable Kubernetes node. During a recovery it returns nil while the
+// other validators have a quorum: they resume the chain first, and their nodes may need to be reconnected.
 func (p *prover) lostPods(u *workload.Units) (first error) {
 	var lost roster.Ordinals
 	for _, o := range p.left {
@@ -317,10 +322,13 @@ func (p *prover) lostPods(u *workload.Units) (first error) {
 // keyless reports whether the new pod of a restart or a rotation lacks the intended private key.
 func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool {
 	t := p.Pending(ordinal)
-	if !transition.Of(t).RestartsOnly() && t.Kind != v1alpha1.TransitionRotate || t.ToKey == "" || t.RemoteSigner || workload.Ready(pod) {
+	restartOrRotation := transition.Of(t).RestartsOnly() || t.Kind == v1alpha1.TransitionRotate
+	needsPrivateKey := t.ToKey != "" && !t.RemoteSigner
+	if !restartOrRotation || !needsPrivateKey || workload.Ready(pod) {
 		return false
 	}
-	// Without a key report the pod may have started before the edit, and a rollback would take its key.
+	// A pod that does not log its key may have loaded it before the Secret was edited. A rollback would then lose the
+	// key.
 	if transition.Revertible(t) && !gate.ReportsKey(pod) {
 		return false
 	}
@@ -328,7 +336,7 @@ func (p *prover) keyless(ctx context.Context, ordinal int, pod *corev1.Pod) bool
 	return err == nil && lacks
 }
 
-// whileHalted ends the wait on a chain that produces no blocks, where no height is a deadline.
+// whileHalted returns an error if the wait must end on a halted chain, where a deadline in blocks would never pass.
 func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	trouble := p.troubles()
 	if p.options.Abort != nil {
@@ -338,13 +346,18 @@ func (p *prover) whileHalted(ctx context.Context, pulse *step.Pulse) error {
 	switch {
 	case !p.blind || trouble == "":
 		p.stuck = time.Time{}
-		if trouble == "" && !p.paused && (p.Inherited && pulse.HaltSuspected() && !p.mayEndHalt() || p.UpgradeWaits(ctx, pulse)) {
+		if trouble != "" || p.paused {
+			return nil
+		}
+		inheritedAtHalt := p.Inherited && pulse.HaltSuspected() && !p.mayEndHalt()
+		if inheritedAtHalt || p.UpgradeWaits(ctx, pulse) {
 			return fault.New(fault.TimedOut, "%w: the chain is halted", ErrInconclusive).Hint("find the cause with: %s", remedy.Doctor())
 		}
 	case p.stuck.IsZero():
 		p.stuck = time.Now()
 	// A roll that began on a halted chain, or that pauses it, may have left no node that could report the halt.
-	case time.Since(p.stuck) > p.Patience.TroubleAfter && (pulse.HaltSuspected() || p.options.More != nil || p.paused || p.UpgradeWaits(ctx, pulse)):
+	case time.Since(p.stuck) > p.Patience.TroubleAfter &&
+		(pulse.HaltSuspected() || p.options.More != nil || p.paused || p.UpgradeWaits(ctx, pulse)):
 		return fault.New(fault.TimedOut, "%s", trouble)
 	}
 	return nil
@@ -366,18 +379,18 @@ func (p *prover) troubles() string {
 	return fault.Several(all)
 }
 
-// checkCrashes ends the proof of a restart whose pod keeps crashing. A rollback gets no further
-// patience, because its trial has used that up.
+// checkCrashes returns an error if a restarted pod keeps crashing. A pod that was rolled back gets no extra time,
+// because the failed template has already used it.
 func (p *prover) checkCrashes(ctx context.Context, u *workload.Units) error {
 	for _, o := range p.left {
-		t, patience := p.Pending(o), p.Patience.TroubleAfter
+		t, timeout := p.Pending(o), p.Patience.TroubleAfter
 		if !transition.Of(t).RestartsOnly() || gate.Untouched(u.Each[o], t) || p.blind {
 			continue
 		}
 		if transition.Of(t).Returns {
-			patience = 0
+			timeout = 0
 		}
-		if err := p.KeepsCrashing(ctx, u.Each[o].Pod, patience); err != nil {
+		if err := p.KeepsCrashing(ctx, u.Each[o].Pod, timeout); err != nil {
 			return err
 		}
 	}

@@ -100,9 +100,9 @@ func TestHowAProofEnds(t *testing.T) {
 				}
 			}, is: ErrInconclusive, text: "not proven yet", after: 10 * time.Minute,
 		},
-		"the chain is halted":                   {change: halt, is: ErrInconclusive, text: "the chain is halted", after: haltPatience, before: 4 * time.Minute},
-		"the chain is halted for a later run":   {change: halt, inherited: true, is: ErrInconclusive, text: "the chain is halted", before: haltPatience},
-		"an upgrade may need the lock":          {change: func(f *steptest.Fake) { halt(f); f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2"}} }, is: ErrInconclusive, text: "the chain is halted", before: haltPatience},
+		"the chain is halted":                   {change: halt, is: ErrInconclusive, text: "the chain is halted", after: haltTimeout, before: 4 * time.Minute},
+		"the chain is halted for a later run":   {change: halt, inherited: true, is: ErrInconclusive, text: "the chain is halted", before: haltTimeout},
+		"an upgrade may need the lock":          {change: func(f *steptest.Fake) { halt(f); f.Network.Spec.Upgrades = []v1alpha1.UpgradeSpec{{Name: "v2"}} }, is: ErrInconclusive, text: "the chain is halted", before: haltTimeout},
 		"the pod crashes on a halted chain":     {change: func(f *steptest.Fake) { halt(f); f.Validators[0].Crash() }, text: "CrashLoopBackOff", before: 4 * time.Minute},
 		"the caller ends the wait":              {change: halt, options: ProofOptions{Abort: func(context.Context, Poll) error { return errAborted }}, is: errAborted, text: "aborted", before: time.Minute},
 		"the caller's rules replace the gate's": {change: halt, options: ProofOptions{Abort: func(context.Context, Poll) error { return nil }}, is: ErrInconclusive, text: "timed out", after: 10 * time.Minute},

@@ -33,6 +33,9 @@ import (
 // This file repairs the connections that restarts have cut. CometBFT resolves its peers' names once,
 // at its start. If a DNS cache answers with the address of a peer's previous pod, the node dials that
 // address forever, and no other node knows its own new address. Only another restart helps.
+//
+// A node without a connection to the other validators is "cut off". A restart that only makes a node resolve and
+// dial its peers again is a "redial".
 
 const (
 	// MaxRedials is how often a run restarts a validator only because its node is cut off or stuck.
@@ -45,7 +48,7 @@ const (
 	DNSCacheTime = 35 * time.Second
 )
 
-// reconnector is what a runner remembers about connections.
+// reconnector holds the state of a run's redials.
 type reconnector struct {
 	since   map[types.UID]time.Time // when a pod's node was first seen cut off
 	redials map[int]int
@@ -64,16 +67,18 @@ func FreshAddresses(u *workload.Units, now time.Time, except ...int) bool {
 	return false
 }
 
-// Reconnecting reports whether the last call of Reconnect found a cut-off that it can still repair.
+// Reconnecting reports whether the last call of Reconnect found a cut-off node that it can still repair.
 func (g *Runner) Reconnecting() bool { return g.links.active }
 
 // Redialed returns the nodes that this run has restarted only because they were cut off or stuck.
 func (g *Runner) Redialed() roster.Ordinals { return slices.Sorted(maps.Keys(g.links.redials)) }
 
-// Reconnect is one poll of a wait for restarted validators. It decides to restart a node that cannot be
-// contributing to blocks because it is cut off: one of restarted, one that signed before, or any on a
-// halted chain. It chooses one node at a time, because nodes that start together do not find each
-// other. It needs no census, and returns a note for the progress log. Call ReconnectOthers afterwards.
+// Reconnect is called on each poll of a wait for restarted validators. It requests the restart of a node that cannot
+// vote because it is cut off. The candidates are the nodes in restarted, the nodes that signed before, and on a
+// halted chain all nodes. It chooses one node at a time, because nodes that start together do not find each other.
+//
+// Reconnect works without the chain's state, and returns a note for the progress log. Call ReconnectOthers
+// afterwards.
 func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted roster.Ordinals, halted bool, then *gate.Effects) (note string) {
 	r := &g.links
 	r.active = false
@@ -92,29 +97,30 @@ func (g *Runner) Reconnect(ctx context.Context, u *workload.Units, restarted ros
 	if len(groups) == 0 || control.Disabled("reconnect") {
 		return ""
 	}
-	// A failing node may be the only link between the groups. A restart on one side of a link renews it, so the
-	// largest group is spared until that node is fixed.
+	// A failing node may be the only link between the groups. A restart on one side of a link restores it, so the
+	// largest group is not restarted until that node is fixed.
 	if halted && len(groups) > 1 && hasFailingNode(pods, m) {
 		groups = groups[:len(groups)-1]
 	}
-	victim, group, note := g.chooseRedial(ctx, u, m, groups, g.mayRedial(u, restarted, halted))
-	if r.active = group != nil; !r.active {
+	chosen, group, note := g.chooseRedial(ctx, u, m, groups, g.mayRedial(u, restarted, halted))
+	r.active = group != nil
+	if !r.active {
 		return note
 	}
-	note = g.s.Order.Name(victim) + " has no connection to the other validators"
-	// The first attempt only needs one peer whose address is certainly known.
+	note = g.s.Order.Name(chosen) + " has no connection to the other validators"
+	// The first redial only needs one peer whose address is too old to be stale in a DNS cache.
 	known := slices.ContainsFunc(slices.Collect(maps.Keys(m)), func(o int) bool {
 		return !group.Has(o) && g.s.Now().Sub(u.Each[o].Pod.CreationTimestamp.Time) >= DNSCacheTime
 	})
 	switch {
-	case time.Since(r.since[u.Each[victim].Pod.UID]) < dialTime || slices.ContainsFunc(slices.Collect(maps.Keys(r.redials)), r.dialing(u, m)):
+	case time.Since(r.since[u.Each[chosen].Pod.UID]) < dialTime || slices.ContainsFunc(slices.Collect(maps.Keys(r.redials)), r.dialing(u, m)):
 		return note + " yet"
-	case (r.redials[victim] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), victim):
+	case (r.redials[chosen] > 0 || halted || !known) && FreshAddresses(u, g.s.Now(), chosen):
 		return note + ", and is restarted once DNS caches have expired"
 	}
-	then.Restart = g.redialFor(u, victim, func() {
+	then.Restart = g.redialFor(u, chosen, func() {
 		g.s.Event(ctx, network.Warning, "Reconnecting",
-			g.s.Order.Name(victim)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
+			g.s.Order.Name(chosen)+" has no connection to the other validators, and is restarted so that it resolves its peers' names again")
 	})
 	return note
 }
@@ -138,26 +144,29 @@ func (g *Runner) awaitsLastSentry(m mesh.Mesh, restarted roster.Ordinals) bool {
 	})
 }
 
-// mayRedial returns the test for the validators that Reconnect may restart. While a template on trial
+// mayRedial returns a predicate for the validators that Reconnect may restart. While an unverified pod template
 // pauses the chain, its rollback comes before the restart of any other validator.
 func (g *Runner) mayRedial(u *workload.Units, restarted roster.Ordinals, halted bool) func(ordinal int) bool {
-	if g.ownsPause(u, restarted) && g.trial(restarted) != nil {
+	if g.causesPause(u, restarted) && g.trial(restarted) != nil {
 		return restarted.Has
 	}
 	return func(o int) bool { return halted || restarted.Has(o) || g.Signing.Has(o) }
 }
 
-// signsNow reports whether a current census shows a validator's vote, which proves a connection
-// whatever the nodes report.
+// signsNow reports whether a recent commit has a validator's vote. That proves a connection, regardless of the peers
+// that the nodes report.
 func (g *Runner) signsNow(ordinal int) bool {
 	if g.Last == nil || time.Since(g.Last.Taken) > gate.DecisionLife {
 		return false
 	}
 	v := g.Last.Get(ordinal)
-	return v != nil && !g.Last.Redundant(*v) && g.Last.Streak(v.Identity.Address) > 0 && g.Last.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	if v == nil || g.Last.Redundant(*v) {
+		return false
+	}
+	return g.Last.Streak(v.Identity.Address) > 0 && g.Last.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
 }
 
-// dialing returns a test for a validator whose restart may still connect the others.
+// dialing returns a predicate for a restarted validator that is still starting or dialing its peers.
 func (r *reconnector) dialing(u *workload.Units, m mesh.Mesh) func(ordinal int) bool {
 	return func(o int) bool {
 		pod := u.Each[o].Pod
@@ -193,7 +202,8 @@ func (g *Runner) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 	}
 	if c := g.Last; c != nil {
 		for _, v := range c.Validators {
-			if power[v.Ordinal] = v.Power(); v.Elsewhere() { // it is among the external validators
+			power[v.Ordinal] = v.Power()
+			if v.Elsewhere() { // it is among the external validators
 				power[v.Ordinal] = 0
 			}
 		}
@@ -213,13 +223,15 @@ func (g *Runner) cutOff(m mesh.Mesh, halted bool) []roster.Ordinals {
 	return plan.CutOff(g.s.Order, m, power, reachable.Total)
 }
 
-// chooseRedial returns the node to restart next, and its group. Without one, the group is nil, and the
-// note states why a cut-off remains.
-func (g *Runner) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, concerned func(int) bool) (victim int, group roster.Ordinals, note string) {
+// chooseRedial returns the node to restart next, and its group. If no node can be restarted, the group is nil, and
+// the note explains why.
+func (g *Runner) chooseRedial(
+	ctx context.Context, u *workload.Units, m mesh.Mesh, groups []roster.Ordinals, mayRestart func(int) bool,
+) (chosen int, group roster.Ordinals, note string) {
 	for attempt := range MaxRedials {
 		for _, group := range groups {
 			for _, o := range group {
-				if !concerned(o) || g.links.redials[o] != attempt {
+				if !mayRestart(o) || g.links.redials[o] != attempt {
 					continue
 				}
 				if cause := census.DuplicateID(u, m, o); cause != "" && len(m.Stale(o)) >= len(m)-len(group) {
@@ -235,7 +247,7 @@ func (g *Runner) chooseRedial(ctx context.Context, u *workload.Units, m mesh.Mes
 	return 0, nil, note
 }
 
-// refuseRedial returns why a validator's pod would not return as it is.
+// refuseRedial returns an error if a node's pod cannot be replaced by an identical pod.
 func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal int) error {
 	unit, e, t := u.Each[ordinal], network.Entry(g.s.Network, ordinal), g.Pending(ordinal)
 	switch {
@@ -254,7 +266,7 @@ func (g *Runner) refuseRedial(ctx context.Context, u *workload.Units, ordinal in
 	})
 }
 
-// plainRestart returns the transition of a node that restarts only to reconnect.
+// plainRestart returns the status entry (transition) for a node that restarts only to reconnect.
 func (g *Runner) plainRestart(unit workload.Unit) *v1alpha1.Transition {
 	var height int64
 	if g.Last != nil {
@@ -269,8 +281,8 @@ func redialRequest(u *workload.Units, ordinal int, decided time.Time) gate.Reque
 	return gate.Request{Purpose: admission.Redial, Orders: []gate.Order{order}, Units: u, Decided: decided}
 }
 
-// editedDuringUpgrade reports whether a validator with a pending upgrade has a template that no pod runs.
-// Its StatefulSet creates pods only from the template, so the edit keeps the node from returning as it is.
+// editedDuringUpgrade reports whether a validator with a pending upgrade has a template that no working pod runs.
+// Its StatefulSet creates pods only from the template, so that edit must be reverted before a redial.
 func (g *Runner) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	for _, other := range u.Each {
 		if other.Pod != nil && other.Revision == u.Each[ordinal].Template && !workload.CrashLooping(other.Pod) {
@@ -281,7 +293,7 @@ func (g *Runner) editedDuringUpgrade(u *workload.Units, ordinal int) bool {
 	return t != nil && t.Kind == v1alpha1.TransitionUpgrade
 }
 
-// redialFor returns the effect that restarts a node on the current facts, and then calls report.
+// redialFor returns a function that redials a node, based on the current state, and then calls report.
 func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(context.Context) error {
 	decided := time.Now()
 	return func(ctx context.Context) error {
@@ -293,8 +305,8 @@ func (g *Runner) redialFor(u *workload.Units, ordinal int, report func()) func(c
 	}
 }
 
-// redial restarts a node that cannot vote, and keeps its revision. A pending transition stays as it is,
-// and the new pod has to prove it.
+// redial restarts a node that cannot vote, and keeps its revision. A pending transition stays pending until the new
+// pod signs.
 func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, decided time.Time) (deleted bool, _ error) {
 	unit, one := u.Each[ordinal], roster.Ordinals{ordinal}
 	if !unit.CanCreate(unit.Revision) {
@@ -326,8 +338,8 @@ func (g *Runner) redial(ctx context.Context, u *workload.Units, ordinal int, dec
 	return true, nil
 }
 
-// ReconnectOthers proves the validators that Reconnect has restarted without a transition of their
-// own, and repairs those that have been cut off while the chain continued.
+// ReconnectOthers verifies the validators that were restarted only for a redial. It also redials validators that
+// were cut off while the chain continued.
 func (g *Runner) ReconnectOthers(ctx context.Context) error {
 	for {
 		if len(g.links.pending) == 0 && g.othersFellSilent() {
@@ -336,7 +348,8 @@ func (g *Runner) ReconnectOthers(ctx context.Context) error {
 			}
 		}
 		restarted := slices.DeleteFunc(g.links.pending, func(o int) bool { return g.Pending(o) == nil })
-		if g.links.pending = nil; len(restarted) == 0 {
+		g.links.pending = nil
+		if len(restarted) == 0 {
 			return nil
 		}
 		if err := g.proveOrRevert(ctx, restarted, nil); err != nil {
@@ -345,8 +358,9 @@ func (g *Runner) ReconnectOthers(ctx context.Context) error {
 	}
 }
 
-// stallCutOff stalls the inherited restarts and rollbacks of nodes that stay cut off after all redials, and returns the cause.
-// Each further run would restart them again, and keep the lock from the remedy.
+// stallCutOff marks an earlier run's restarts and rollbacks as stalled if their nodes stay cut off after all
+// redials, and returns the cause. Otherwise each further run would restart them again, and hold the lock that the
+// fix needs.
 func (g *Runner) stallCutOff(ctx context.Context, left roster.Ordinals, cause error) error {
 	exhausted := len(g.links.since) > 0 && !g.links.active && slices.Contains(slices.Collect(maps.Values(g.links.redials)), MaxRedials)
 	if !g.Inherited || !exhausted {

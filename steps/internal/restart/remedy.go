@@ -21,13 +21,13 @@ import (
 
 // This file explains a restart that has failed.
 
-// remedy is the hint for restarts that stall with an error.
+// remedy returns the advice for the user when restarts have failed and need manual intervention.
 func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error) remedy.Advice {
 	first, names := ordinals[0], g.s.Order.Names(ordinals)
 	t := g.Pending(first)
 	var unit workload.Unit
-	u, unlisted := g.s.Workload.List(ctx)
-	if unlisted == nil {
+	u, listErr := g.s.Workload.List(ctx)
+	if listErr == nil {
 		unit = u.Each[first]
 	}
 	switch {
@@ -60,7 +60,7 @@ func (g *Runner) remedy(ctx context.Context, ordinals roster.Ordinals, err error
 		remedy.Resync(g.s.Order.Name(first)), g.likelyFix(ctx, u, first, unit), remedy.Roll(names...), g.unjailHint(ordinals))
 }
 
-// likelyFix is the repair for a node whose failure has no known cause.
+// likelyFix returns the advice for a node whose failure has no known cause.
 func (g *Runner) likelyFix(ctx context.Context, u *workload.Units, ordinal int, unit workload.Unit) remedy.Advice {
 	t, fix := g.Pending(ordinal), remedy.FixNode.As("fix the cause").Advice()
 	ranBefore := transition.Of(t).Returns || t.FromRevision == t.ToRevision
@@ -82,7 +82,8 @@ func restoreImage(s *step.Session, ordinal int, t *v1alpha1.Transition, pod *cor
 		remedy.Kubectl("set image %s %s=%s", s.Order.Workload(ordinal).Path(), workload.NodeContainer(pod).Name, t.Before.ImageID).In(s.Network.Namespace))
 }
 
-// settingsOf names what a pod reads besides its revision, for a node that fails although it ran that revision before.
+// settingsOf lists the ConfigMaps and Secrets that a pod references. They are the likely cause if a node fails with
+// a revision that worked before.
 func settingsOf(ctx context.Context, s *step.Session, u *workload.Units, ordinal int) string {
 	const most = 5
 	pod, err := s.Checks(u).Template(ctx, ordinal, u.Each[ordinal].Revision)
@@ -105,13 +106,13 @@ func settingsOf(ctx context.Context, s *step.Session, u *workload.Units, ordinal
 	return " (the revision ran before, so check " + strings.Join(all, " and ") + ")"
 }
 
-// jailed reports whether the latest census shows a validator as jailed.
+// jailed reports whether a validator was jailed when the chain was last read.
 func (g *Runner) jailed(ordinal int) bool {
 	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Record.Status == chain.Jailed
 }
 
-// standing states how close a validator in transition is to being jailed; empty if that is unknown.
-func (g *Runner) standing(ordinal int) string {
+// jailStatus describes how close a restarted validator is to being jailed; empty if that is unknown.
+func (g *Runner) jailStatus(ordinal int) string {
 	switch t := g.Pending(ordinal); {
 	case g.jailed(ordinal):
 		return " (the chain has jailed it)"
@@ -122,7 +123,7 @@ func (g *Runner) standing(ordinal int) string {
 	}
 }
 
-// unjailHint is the last step of a remedy if the chain has jailed one of the validators.
+// unjailHint returns the advice to unjail, if the chain has jailed any of the validators.
 func (g *Runner) unjailHint(ordinals roster.Ordinals) remedy.Advice {
 	if i := slices.IndexFunc(ordinals, g.jailed); i >= 0 {
 		return remedy.New("; after the jail period, run: %s", remedy.Unjail(g.s.Order.Name(g.s.Order.ValidatorOf(ordinals[i]))))
@@ -130,7 +131,7 @@ func (g *Runner) unjailHint(ordinals roster.Ordinals) remedy.Advice {
 	return remedy.None
 }
 
-// Symptom summarizes the failure of a proof.
+// Symptom returns a verb phrase for how restarted nodes failed, such as "did not sign".
 func (g *Runner) Symptom(nodes roster.Ordinals, cause error) string {
 	if roster.IsFollower(nodes[0]) || errors.Is(cause, errTrialFailed) || !g.Baselines.Remedy(cause).Empty() {
 		return "failed"

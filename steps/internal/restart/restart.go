@@ -23,10 +23,12 @@ import (
 // ErrRolledBack is in the error of a restart whose new pod template was rolled back.
 var ErrRolledBack = errors.New("was rolled back")
 
-// Restart records the transitions of a batch that the chain can spare, replaces its pods, and
-// waits for the proof. A new revision that does not sign is rolled back. It skips the validators whose
-// deletion was delayed, for example by a network outage: the chain may have come to need them.
-// more is nil unless the batch was chosen on a halted chain.
+// Restart restarts a batch of validators that has passed the quorum check. It records each restart in the
+// ValidatorNetwork's status (as a transition), replaces the pods, and waits until the new pods sign (the proof). A
+// new revision that does not sign is rolled back.
+//
+// It skips validators whose deletion was delayed, for example by a network outage, because the quorum check may be
+// outdated. more is nil unless the batch was chosen on a halted chain.
 func (g *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition, more MoreRestarts) (skipped roster.Ordinals, err error) {
 	deleted, skipped, err := g.replacePods(ctx, batch, more != nil)
 	if err != nil && gate.RefusalsIn(err) == nil || len(deleted) == 0 {
@@ -35,13 +37,13 @@ func (g *Runner) Restart(ctx context.Context, batch map[int]*v1alpha1.Transition
 	return skipped, cmp.Or(g.Conclude(ctx, deleted, more), err)
 }
 
-// MoreRestarts returns further transitions for a batch that began on a halted chain. Other nodes may
-// fail only at the first block that the batch makes possible, and no block can then prove the batch
-// without them. So while the chain is halted, these restarts join the batch.
+// MoreRestarts returns further restarts for a batch that began on a halted chain. Other nodes may fail only when the
+// batch lets consensus advance, and the chain then produces no block without them. These restarts therefore join the
+// batch while the chain is halted.
 type MoreRestarts func(context.Context) (map[int]*v1alpha1.Transition, error)
 
-// replacePods records the transitions of a batch that was chosen from the latest census, and deletes
-// its pods. It skips those for which that census has become too old. halted is true if the batch relies on a halt.
+// replacePods records the transitions of a batch, and deletes its pods. It skips the nodes whose checks have
+// expired. halted is true if the batch is permitted only because the chain is halted.
 func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transition, halted bool) (deleted, skipped roster.Ordinals, err error) {
 	ordinals := roster.Ordinals(slices.Sorted(maps.Keys(batch)))
 	if err := g.Begin(ctx, batch); err != nil {
@@ -66,9 +68,9 @@ func (g *Runner) replacePods(ctx context.Context, batch map[int]*v1alpha1.Transi
 	return ordinals.Without(skipped), skipped, err
 }
 
-// Conclude proves validators whose pods were deleted, and rolls back or stalls the others. Then it
-// repairs the validators that the restart has cut off. more may be nil; it extends the proof of the
-// batch, and not that of a rollback.
+// Conclude waits for the proof of validators whose pods were deleted. It rolls back those that fail, or marks them
+// as stalled, which means that they need manual intervention. Then it reconnects validators that have lost their
+// peers through the restart. more may be nil. It applies to the batch, and not to a rollback.
 func (g *Runner) Conclude(ctx context.Context, ordinals roster.Ordinals, more MoreRestarts) error {
 	var err error
 	validators := roster.WithoutFollowers(ordinals)
@@ -89,12 +91,12 @@ func (g *Runner) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, mo
 	if ctx.Err() != nil || cause != nil && !fault.Is(cause, fault.TimedOut) {
 		return cause // the next run continues
 	}
-	blameless := g.onlyUnscheduled(ctx, left)
-	if blameless {
+	notTemplateFault := g.onlyUnscheduled(ctx, left)
+	if notTemplateFault {
 		cause = fault.New(fault.TimedOut, "%w: %w", errUnscheduled, cause)
 	}
 	if len(proven) > 0 {
-		if err := g.Complete(ctx, proven, cause == nil || blameless || g.mustSpread(cause)); err != nil {
+		if err := g.Complete(ctx, proven, cause == nil || notTemplateFault || g.mustContinueRollout(cause)); err != nil {
 			return err
 		}
 	}
@@ -119,17 +121,17 @@ func (g *Runner) proveOrRevert(ctx context.Context, ordinals roster.Ordinals, mo
 	case restored:
 		return g.proveOrRevert(ctx, left, nil)
 	}
-	return g.revertOrStall(ctx, left, cause, blameless, more != nil)
+	return g.revertOrStall(ctx, left, cause, notTemplateFault, more != nil)
 }
 
-// mustSpread reports whether a revision has to reach the other validators although a node has
-// returned to its previous settings. It removes a halt height, at which they would stop.
-func (g *Runner) mustSpread(cause error) bool {
+// mustContinueRollout reports whether a revision must reach the other validators although a node has fallen back to
+// its previous settings. That is the case if the revision removes a halt height, at which they would stop.
+func (g *Runner) mustContinueRollout(cause error) bool {
 	return errors.Is(cause, gate.ErrPreviousSettings) && g.Last != nil && plan.PendingHaltHeight(g.s.Network, g.Last, g.s.Wanted).Removes()
 }
 
-// restoreStrayed gives the pod of a key transition its previous revision, if an edit of the template
-// has reached it. Such a transition is alone in its batch.
+// restoreStrayed gives a pod its previous revision again if it got an edited template by accident during a key
+// rotation or handover. Such a batch has only one validator.
 func (g *Runner) restoreStrayed(ctx context.Context, failed roster.Ordinals) (restored bool, err error) {
 	ordinal := failed[0]
 	if t := g.Pending(ordinal); !transition.Of(t).ChangesKey || !transition.Revertible(t) {
@@ -145,9 +147,9 @@ func (g *Runner) restoreStrayed(ctx context.Context, failed roster.Ordinals) (re
 	return true, g.RestoreRevision(ctx, ordinal)
 }
 
-// revertOrStall rolls back the failed restarts that allow it, and stalls the others. blameless is true
-// if their pods only found no Kubernetes node, and halted if the batch began on a halted chain.
-func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause error, blameless, halted bool) error {
+// revertOrStall rolls back the failed restarts that allow it, and stalls the others. notTemplateFault is true if the
+// pods only failed to be scheduled. halted is true if the batch began on a halted chain.
+func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause error, notTemplateFault, halted bool) error {
 	u, err := g.Units(ctx)
 	if err != nil {
 		return err
@@ -157,7 +159,7 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 		t := g.Pending(o)
 		if transition.TriesRevision(t) && !g.addsProvenHaltHeight(ctx, u, o) {
 			changed = append(changed, o)
-			if why := g.lostFallback(ctx, u, o, t); why != "" {
+			if why := g.rollbackObstacle(ctx, u, o, t); why != "" {
 				cause = fault.New(fault.TimedOut, "%w; %s", cause, why)
 			} else if transition.Revertible(t) && g.Facts(u).MayReturn(o, t.FromRevision) && !control.Disabled("rollback") {
 				reverting = append(reverting, o)
@@ -169,7 +171,7 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 		return err
 	}
 	reverting = reverting.And(bystanders)
-	if blameless && len(bystanders) == 0 {
+	if notTemplateFault && len(bystanders) == 0 {
 		changed = nil // the rollback only ensures that the pod has a proven revision once it is scheduled
 	}
 	if err := g.NoteFailure(ctx, u, changed, reverting); err != nil {
@@ -184,7 +186,7 @@ func (g *Runner) revertOrStall(ctx context.Context, left roster.Ordinals, cause 
 			advice = remedy.New("%s; if the chain is still halted, find the cause with %s, then run: %s", advice, remedy.Doctor(), remedy.Recover())
 		}
 		return g.Stall(ctx, stuck, fault.New(fault.TimedOut, "%s %s after the restart, which cannot be undone%s",
-			g.Names(stuck), g.Symptom(stuck, cause), g.standing(stuck[0])).Wrap(cause).Hint("%s", advice))
+			g.Names(stuck), g.Symptom(stuck, cause), g.jailStatus(stuck[0])).Wrap(cause).Hint("%s", advice))
 	}
 	return cause
 }
@@ -205,7 +207,7 @@ func (g *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, clean b
 				network.FailRollout(n, t.ToRevision)
 			case roster.IsFollower(o):
 				network.ProveOnFollower(n, t.ToRevision)
-			case network.Entry(n, o).Power > 0 && !g.outsideSet(o): // the roster may predate a jailing
+			case network.Entry(n, o).Power > 0 && !g.outsideSet(o): // the recorded power may predate a jailing
 				network.ProveRollout(n, t.ToRevision)
 			}
 			network.CompleteTransition(n, g.Last.Units, o)
@@ -221,7 +223,7 @@ func (g *Runner) Complete(ctx context.Context, ordinals roster.Ordinals, clean b
 	return err
 }
 
-// outsideSet reports whether the latest census shows that a validator cannot sign, so that its proof is only a sync.
+// outsideSet reports whether a validator is outside the consensus set. It cannot sign, so its node only has to sync.
 func (g *Runner) outsideSet(ordinal int) bool {
 	return g.Last != nil && g.Last.Get(ordinal) != nil && g.Last.Get(ordinal).Member == nil
 }

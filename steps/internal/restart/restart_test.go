@@ -158,7 +158,7 @@ func TestAPauseIsTheRestartsOwnWhileTheOthersCouldResumeTheChain(t *testing.T) {
 					down(v)
 				}
 				g := runnerOn(t, f)
-				require.Equal(t, others < 2, g.ownsPause(g.Last.Units, roster.Ordinals{0}))
+				require.Equal(t, others < 2, g.causesPause(g.Last.Units, roster.Ordinals{0}))
 			})
 		}
 	}

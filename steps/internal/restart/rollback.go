@@ -26,15 +26,15 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// lostFallback returns why the revision of a rollback cannot run again; empty if nothing is known against it.
-func (g *Runner) lostFallback(ctx context.Context, u *workload.Units, ordinal int, t *v1alpha1.Transition) string {
+// rollbackObstacle returns why the previous revision cannot run again; empty if no obstacle is known.
+func (g *Runner) rollbackObstacle(ctx context.Context, u *workload.Units, ordinal int, t *v1alpha1.Transition) string {
 	if !transition.Revertible(t) {
 		return ""
 	}
 	if unit := u.Each[ordinal]; unit.Controller != "" && len(g.Facts(u).Return(ordinal, t.FromRevision)) > 0 {
 		return "only " + unit.Controller + " can restore the pod template"
 	}
-	// After a failed request, the rollback is still the validator's best chance.
+	// An error of the check is ignored, because the rollback is still the validator's best chance.
 	r, _ := g.s.Checks(u).Check(ctx, restartcheck.References, restartcheck.Restart{Ordinal: ordinal, Revision: t.FromRevision})
 	if r.Verdict != restartcheck.Refused {
 		return ""
@@ -49,7 +49,10 @@ func (g *Runner) addsProvenHaltHeight(ctx context.Context, u *workload.Units, or
 	signsWithIt := func(v census.Validator) bool {
 		return g.Pending(v.Ordinal) == nil && plan.Available(g.Last, v) && workload.HaltHeight(workload.NodeContainer(v.Pod)) == unit.HaltHeight
 	}
-	if unit.HaltHeight == 0 || unit.Revision != t.ToRevision || g.Last == nil || !slices.ContainsFunc(g.Last.Validators, signsWithIt) {
+	if unit.HaltHeight == 0 || unit.Revision != t.ToRevision {
+		return false
+	}
+	if g.Last == nil || !slices.ContainsFunc(g.Last.Validators, signsWithIt) {
 		return false
 	}
 	more, err := workload.DifferBesidesHaltHeight(ctx, g.s.ClientsOf(ordinal), t.FromRevision, t.ToRevision)
@@ -59,8 +62,8 @@ func (g *Runner) addsProvenHaltHeight(ctx context.Context, u *workload.Units, or
 // rollbackAttempts bounds how often a pod may come back with the wrong revision.
 const rollbackAttempts = 3
 
-// RollBack gives validators with a Rollback transition their previous revision, and returns the
-// error of the restart: cause, and whether the rollback worked.
+// RollBack restores the previous revision of validators whose rollback is recorded in the status. It always returns
+// an error, which reports cause (why the restart failed) and whether the rollback worked.
 func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals roster.Ordinals, cause error) error {
 	all := g.Names(ordinals)
 	for _, o := range ordinals {
@@ -78,11 +81,12 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 	proven, err := g.revertInTurn(ctx, units, ordinals)
 	switch {
 	case err == nil:
-	case ctx.Err() != nil || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) || fault.Is(err, fault.Refused):
+	case ctx.Err() != nil || fault.Is(err, fault.Transient) || fault.Is(err, fault.LockLost) ||
+		fault.Is(err, fault.Refused):
 		return err // the next run continues
 	case errors.Is(err, ErrInconclusive):
 		return g.stallCutOff(ctx, ordinals.Without(proven), err)
-	case errors.Is(err, errWrongRevision) && g.mayStillSave(ordinals):
+	case errors.Is(err, errWrongRevision) && g.mayStillAvoidJail(ordinals):
 		return fault.New(fault.TimedOut, "%s keeps reverting the rollback of %s%s",
 			units.Each[ordinals[0]].OtherWriter(), all, gate.Remaining(g.Pending(ordinals[0]), g.Last.Height)).
 			Hint("suspend the tool that manages %s, or %s in its manifest; %s, which you can follow with: %s",
@@ -113,7 +117,7 @@ func (g *Runner) RollBack(ctx context.Context, units *workload.Units, ordinals r
 		and = ", and the batch of " + all
 	}
 	return fault.New(fault.TimedOut, "%s %s with the new pod template%s %w%s: %w",
-		g.Names(failed), g.Symptom(failed, cause), and, ErrRolledBack, g.standing(failed[0]), cause).
+		g.Names(failed), g.Symptom(failed, cause), and, ErrRolledBack, g.jailStatus(failed[0]), cause).
 		Hint("%s%s", hint, g.unjailHint(ordinals))
 }
 
@@ -123,10 +127,11 @@ func (g *Runner) works(ordinal int) bool {
 		return false
 	}
 	v := g.Last.Get(ordinal)
-	return g.Last.Signs(*v) && workload.Ready(v.Pod) && !gate.NeverSigned(g.Last, ordinal) && gate.Exits(v.Pod) <= g.working[ordinal].exits
+	return g.Last.Signs(*v) && workload.Ready(v.Pod) &&
+		!gate.NeverSigned(g.Last, ordinal) && gate.Exits(v.Pod) <= g.syncedPods[ordinal].exits
 }
 
-// revertInTurn rolls nodes back and proves them: first those that the chain can spare now, and then the others.
+// revertInTurn rolls nodes back and waits until they sign. It begins with those that the quorum does not need now.
 func (g *Runner) revertInTurn(ctx context.Context, u *workload.Units, nodes roster.Ordinals) (proven roster.Ordinals, _ error) {
 	for attempt := 1; len(nodes.Without(proven)) > 0; {
 		left := nodes.Without(proven)
@@ -136,7 +141,8 @@ func (g *Runner) revertInTurn(ctx context.Context, u *workload.Units, nodes rost
 			return proven, err
 		}
 		signing, _, err := g.Prove(ctx, left.Without(refused), ProofOptions{})
-		if proven = proven.And(signing); errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
+		proven = proven.And(signing)
+		if errors.Is(err, errWrongRevision) && attempt < rollbackAttempts {
 			attempt++
 			g.s.Warn(remedy.New("%s has reverted the rollback of %s; %s", u.Each[left[0]].OtherWriter(), g.Names(left), hazard.SelfHealAdvice))
 		} else if err != nil {
@@ -146,17 +152,19 @@ func (g *Runner) revertInTurn(ctx context.Context, u *workload.Units, nodes rost
 	return proven, nil
 }
 
-// mayStillSave reports whether a validator has the failed revision again, and is not jailed yet.
-func (g *Runner) mayStillSave(ordinals roster.Ordinals) bool {
+// mayStillAvoidJail reports whether a validator runs the failed revision again, and is not jailed yet.
+func (g *Runner) mayStillAvoidJail(ordinals roster.Ordinals) bool {
 	return g.Last != nil && !g.Last.Halted() && slices.ContainsFunc(ordinals, func(o int) bool {
 		t := g.Pending(o)
 		return g.Last.Units.Each[o].Revision == t.FromRevision && g.Last.Height < t.JailHeight
 	})
 }
 
-// stallRollback completes the proven rollbacks of a batch, and stalls the others. cause has made them necessary.
+// stallRollback completes the successful rollbacks of a batch, and marks the others as needing manual intervention.
+// failure is the error of the rollback, and cause is the error that made it necessary.
 func (g *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinals, failure, cause error) error {
-	// The chain cannot spare a node that still signs with the failed revision, and its transition would block the remedy.
+	// A node that still signs with the failed revision is needed for the quorum. Its pending rollback is dropped,
+	// because it would block the operation that fixes the other nodes.
 	spared := slices.DeleteFunc(batch.Without(proven), func(o int) bool { return !g.works(o) })
 	if len(spared) > 0 && len(batch.Without(proven.And(spared))) > 0 {
 		dropped, err := g.DropUntouched(ctx, spared)
@@ -172,11 +180,11 @@ func (g *Runner) stallRollback(ctx context.Context, batch, proven roster.Ordinal
 		batch = left
 	}
 	return g.Stall(ctx, batch, fault.New(fault.TimedOut, "the rollback of %s failed%s: %w; it was needed because: %w",
-		g.Names(batch), g.standing(batch[0]), failure, cause).
+		g.Names(batch), g.jailStatus(batch[0]), failure, cause).
 		Hint("%s", g.remedy(ctx, batch, failure)))
 }
 
-// overtakenRemedy is the hint for a rollback that the upgrade at a height has overtaken.
+// overtakenRemedy returns the advice for a node whose previous revision predates the chain upgrade at height.
 func (g *Runner) overtakenRemedy(ordinal int, height int64) remedy.Advice {
 	if slices.Contains(census.Elsewhere(g.s.Network), ordinal) {
 		return plan.UpgradeRemedy(g.s.Network, g.s.Order, ordinal)
@@ -198,7 +206,7 @@ func (g *Runner) revertPromptly(ctx context.Context, ordinals roster.Ordinals) e
 	})
 }
 
-// Revert deletes the pods that lack the revision of their Rollback transition. Its error is that of gate.Stop.
+// Revert deletes the pods that do not run the revision of their recorded rollback. Its error is that of gate.Stop.
 func (g *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 	refused := gate.Refusals{}
 	for _, o := range ordinals {
@@ -207,7 +215,8 @@ func (g *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 			return err
 		}
 		t, unit := g.Pending(o), u.Each[o]
-		if t.ToRevision, err = g.reach(ctx, u, o, t.ToRevision); fault.Is(err, fault.Config) || fault.Is(err, fault.Refused) {
+		t.ToRevision, err = g.restoreTemplate(ctx, u, o, t.ToRevision)
+		if fault.Is(err, fault.Config) || fault.Is(err, fault.Refused) {
 			refused[o] = err
 			continue
 		} else if err != nil {
@@ -230,8 +239,9 @@ func (g *Runner) Revert(ctx context.Context, ordinals roster.Ordinals) error {
 	return refused.Err()
 }
 
-// reach lets a node's StatefulSet create pods of an earlier revision, and returns the name that the revision has then.
-func (g *Runner) reach(ctx context.Context, u *workload.Units, ordinal int, revision string) (string, error) {
+// restoreTemplate makes a node's StatefulSet create pods of an earlier revision. It returns the name of that
+// revision, which may have changed.
+func (g *Runner) restoreTemplate(ctx context.Context, u *workload.Units, ordinal int, revision string) (string, error) {
 	templates, err := g.s.Workload.Apply(ctx, g.Facts(u).Return(ordinal, revision), g.s.Change())
 	return cmp.Or(templates[ordinal], revision), err
 }

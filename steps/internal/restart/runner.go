@@ -1,8 +1,11 @@
-// Package restart carries a transition from the deletion of its pod to its end. Only a proof or a rollback
-// removes the transition. One that needs a user is marked as stalled, with the command to run.
+// Package restart restarts nodes, verifies that they sign again, and rolls back a pod template that fails.
 //
-// The package has the rules that all operations share, and changes pods only through the gate. Each
-// operation's own rules are in its package under steps/internal/operations.
+// An unfinished restart is recorded in the ValidatorNetwork's status as a transition. The transition is removed only
+// after the new pod has signed blocks (the proof), or after a rollback. A transition that needs manual intervention
+// is marked as stalled, with the command to run.
+//
+// The package has the rules that all operations share, and changes pods only through package gate. Each operation's
+// own rules are in its package under steps/internal/operations.
 package restart
 
 import (
@@ -24,12 +27,12 @@ type Runner struct {
 
 	s           *step.Session
 	links       reconnector
-	signed      []types.UID     // the pods that this run has proven by signatures
-	unscheduled roster.Ordinals // whose pods had no Kubernetes node at the last poll of a proof
-	working     map[int]working // by ordinal
+	signed      []types.UID       // the pods that this run has proven by signatures
+	unscheduled roster.Ordinals   // the nodes whose pods were unscheduled at the last poll
+	syncedPods  map[int]syncedPod // by ordinal
 }
 
 // New returns the runner for a run's own transitions.
 func New(s *step.Session, p readiness.Patience) *Runner {
-	return &Runner{Gate: gate.New(s, p), s: s, working: map[int]working{}}
+	return &Runner{Gate: gate.New(s, p), s: s, syncedPods: map[int]syncedPod{}}
 }

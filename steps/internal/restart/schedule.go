@@ -16,8 +16,9 @@ import (
 // than its template.
 var errUnscheduled = errors.New("the new pod could not be scheduled")
 
-// onlyUnscheduled reports whether the last proof failed only for pods that the scheduler would not have
-// placed with their previous revision either, or that were created too late.
+// onlyUnscheduled reports whether the new pod template is not to blame for any of the failed restarts. Each pod
+// either could not have been scheduled with its previous revision either, or was created too late to prevent a
+// jailing.
 func (g *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o int) bool {
 		if !g.unscheduled.Has(o) {
@@ -30,8 +31,8 @@ func (g *Runner) onlyUnscheduled(ctx context.Context, failed roster.Ordinals) bo
 	})
 }
 
-// jailedBeforeStart reports whether a validator's new pod was created only after its jailing, as when its
-// predecessor was on a lost Kubernetes node.
+// jailedBeforeStart reports whether a validator was jailed before its new pod was created. That happens if the
+// previous pod was on an unreachable Kubernetes node.
 func (g *Runner) jailedBeforeStart(ordinal int) bool {
 	t := g.Pending(ordinal)
 	if !g.jailed(ordinal) || t.JailHeight == 0 || !transition.Revertible(t) {
@@ -39,5 +40,8 @@ func (g *Runner) jailedBeforeStart(ordinal int) bool {
 	}
 	c := g.Last
 	pod, jailedAt := c.Units.Each[ordinal].Pod, c.BlockTime.Add(-time.Duration(c.Height-t.JailHeight)*c.Interval)
-	return pod == nil || string(pod.UID) == t.Pod || pod.CreationTimestamp.After(jailedAt) && workload.LastExit(pod) == nil
+	if pod == nil || string(pod.UID) == t.Pod {
+		return true
+	}
+	return pod.CreationTimestamp.After(jailedAt) && workload.LastExit(pod) == nil
 }

@@ -19,18 +19,20 @@ import (
 func (p *prover) stuckNode(ctx context.Context, u *workload.Units) (ordinal int, found bool) {
 	for _, o := range p.left {
 		pod := u.Each[o].Pod
-		if pod != nil && slices.Contains(p.halt.suspects(), pod.UID) && p.links.redials[o] < MaxRedials && p.refuseRedial(ctx, u, o) == nil {
+		stuck := pod != nil && slices.Contains(p.halt.suspects(), pod.UID)
+		if stuck && p.links.redials[o] < MaxRedials && p.refuseRedial(ctx, u, o) == nil {
 			return o, !control.Disabled("stuck-round")
 		}
 	}
 	return 0, false
 }
 
-// findStuck chooses one stuck node for a restart, because its vote may free the others. It reports whether such a
-// restart is due.
+// findStuck requests the restart of one stuck node, because its vote may let the other nodes continue. It reports
+// whether such a restart is due.
 func (p *prover) findStuck(ctx context.Context, u *workload.Units, then *gate.Effects) bool {
 	o, due := p.stuckNode(ctx, u)
-	if due && slices.Contains(p.halt.stuck, u.Each[o].Pod.UID) && !p.links.active && !FreshAddresses(u, p.s.Now(), o) {
+	confirmed := due && slices.Contains(p.halt.stuck, u.Each[o].Pod.UID)
+	if confirmed && !p.links.active && !FreshAddresses(u, p.s.Now(), o) {
 		then.Restart = p.redialFor(u, o, func() {
 			p.s.Event(ctx, network.Warning, v1alpha1.EventStuckRound, p.s.Order.Name(o)+" does not leave the prevote step of the halted chain, and is restarted again")
 		})

@@ -26,18 +26,21 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// This file keeps a restarted node on trial after its first signatures.
+// This file implements the trial period of a restarted node: after its first signatures, the new pod must stay ready
+// and must not exit. That catches faults that appear late, such as a wrong liveness probe.
 
 // statusDelay is how long the kubelet may take to report a container that has ended.
 const statusDelay = 5 * time.Second
 
-// SetTrial sets how long the new pod of a restart must stay ready. first is true until a validator has
-// passed the roll's trial.
+// SetTrial sets how long the new pod must stay ready. first is true until a validator of this rolling restart has
+// passed its trial.
 func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal int, t *v1alpha1.Transition, first bool) error {
-	if t.TrialSeconds = u.Each[ordinal].MinReadySeconds; !first || control.Disabled("trial") {
+	t.TrialSeconds = u.Each[ordinal].MinReadySeconds
+	if !first || control.Disabled("trial") {
 		return nil
 	}
-	if t.TrialSeconds = max(t.TrialSeconds, s.Network.Spec.Safety.TrialSeconds); t.FromRevision == t.ToRevision {
+	t.TrialSeconds = max(t.TrialSeconds, s.Network.Spec.Safety.TrialSeconds)
+	if t.FromRevision == t.ToRevision {
 		return nil
 	}
 	previous, previousErr := s.Checks(u).Template(ctx, ordinal, t.FromRevision)
@@ -55,11 +58,11 @@ func SetTrial(ctx context.Context, s *step.Session, u *workload.Units, ordinal i
 	return nil
 }
 
-// working is a new pod whose node has synced.
-type working struct {
+// syncedPod is a new pod whose node has synced.
+type syncedPod struct {
 	pod   types.UID
-	exits int32 // until then; a node may exit while its peers or its signer are not up yet
-	// trial is its transition, which outlasts the proof here.
+	exits int32 // container exits before it synced; a node may exit while its peers or its signer are not up yet
+	// trial is the pod's restart. It is kept here after its removal from the status, for RecheckTrials.
 	trial *v1alpha1.Transition
 }
 
@@ -67,14 +70,15 @@ type working struct {
 func (g *Runner) checkProcess(ctx context.Context, c *census.Census, ordinal int, t *v1alpha1.Transition) error {
 	pod := c.Units.Each[ordinal].Pod
 	onTrial := transition.Of(t).Trial && (t.FromRevision != t.ToRevision || t.TrialSeconds > 0)
-	if !onTrial || pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) == t.Pod || gate.RejectedSettings(c.Units, ordinal) != nil {
+	hasNewPod := pod != nil && pod.DeletionTimestamp == nil && string(pod.UID) != t.Pod
+	if !onTrial || !hasNewPod || gate.RejectedSettings(c.Units, ordinal) != nil {
 		return nil //nolint:nilerr // the proof reports rejected settings once the node signs with the previous ones
 	}
-	was := g.working[ordinal]
+	was := g.syncedPods[ordinal]
 	synced, _ := c.Synced(c.Get(ordinal))
 	hasSigned := !gate.NeverSigned(c, ordinal) && !g.outsideSet(ordinal)
 	if was.pod != pod.UID && workload.Ready(pod) && (synced || hasSigned) {
-		g.working[ordinal] = working{pod.UID, gate.Exits(pod), t}
+		g.syncedPods[ordinal] = syncedPod{pod.UID, gate.Exits(pod), t}
 	}
 	if was.pod != pod.UID || gate.Exits(pod) <= was.exits {
 		return nil
@@ -85,11 +89,11 @@ func (g *Runner) checkProcess(ctx context.Context, c *census.Census, ordinal int
 // errTrialFailed is in the error of a pod that worked at first.
 var errTrialFailed = errors.New("failed after it had started")
 
-// RecheckTrials returns an error if a node that this run has proven has failed since. Its revision then
-// counts as failed, so that reconcile does not continue the roll.
+// RecheckTrials returns an error if a node that this run has verified has failed since. Its revision then counts as
+// failed, so that reconcile does not continue the rollout.
 func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
-	for _, o := range slices.Sorted(maps.Keys(g.working)) {
-		t := g.working[o].trial
+	for _, o := range slices.Sorted(maps.Keys(g.syncedPods)) {
+		t := g.syncedPods[o].trial
 		failure := g.checkProcess(ctx, c, o, t)
 		if failure == nil || g.awaitsUpgrade(c.Units.Each[o].Pod) {
 			continue
@@ -106,8 +110,8 @@ func (g *Runner) RecheckTrials(ctx context.Context, c *census.Census) error {
 	return nil
 }
 
-// followTrial returns what a node lacks, given what the proof of its signatures lacks. While it signs on
-// trial, it has no jail deadline; it gets a new one when it falls silent.
+// followTrial extends missing, the description of what a node still has to do, with the rest of its trial period.
+// While the validator signs, its jail deadline is cleared. It gets a new deadline if it stops signing.
 func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int, missing string) (string, error) {
 	t, v, pod := p.Pending(ordinal), c.Get(ordinal), c.Units.Each[ordinal].Pod
 	if !transition.Of(t).Trial || t.TrialSeconds == 0 || v == nil {
@@ -131,21 +135,26 @@ func (p *prover) followTrial(ctx context.Context, c *census.Census, ordinal int,
 	if !p.tried.Has(ordinal) {
 		p.tried, p.trialEnd = p.tried.And(one), time.Now().Add(length)
 	}
-	if missing = "to stay ready for its trial of " + length.String(); t.JailHeight == 0 {
+	missing = "to stay ready for its trial of " + length.String()
+	if t.JailHeight == 0 {
 		return missing, nil
 	}
 	p.NoteOutage(c, v, t)
 	return missing, p.Edit(ctx, one, func(t *v1alpha1.Transition) { t.JailHeight = 0 })
 }
 
-// setLateDeadline gives a jail deadline to the trial of a validator that was silent before it, once its
-// node has synced or fails to start. The trial then needs no more time, and a rollback could still save the validator.
+// setLateDeadline sets a jail deadline for a validator that was not signing before its restart, once its node has
+// synced or fails to start. More waiting cannot help then, and a rollback could still prevent the jailing.
 func (g *Runner) setLateDeadline(ctx context.Context, c *census.Census, v *census.Validator, t *v1alpha1.Transition) error {
-	if t.JailHeight > 0 || t.Pause || !transition.RevertibleTrial(t) || control.Disabled("late-deadline") {
+	if t.JailHeight > 0 || t.Pause ||
+		!transition.RevertibleTrial(t) || control.Disabled("late-deadline") {
 		return nil
 	}
 	fails := gate.FailsToStart(v, t)
-	if synced, _ := c.Synced(v); !synced && !fails || c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
+	if synced, _ := c.Synced(v); !synced && !fails {
+		return nil
+	}
+	if c.Interval <= 0 || c.Halted() || c.Streak(v.Identity.Address) > 0 {
 		return nil
 	}
 	blocks := gate.MayMiss(ctx, g.s, c, v)

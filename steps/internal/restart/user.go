@@ -13,12 +13,15 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// ErrYields ends a wait whose lock an upgrade needs.
+// ErrYields ends a wait because a chain upgrade needs the network's lock.
 var ErrYields = errors.New("an upgrade needs the lock")
 
-// AwaitUser waits until a user's action has had an effect, and stalls the transition if it has
-// none in time, or an upgrade needs the lock. For an inherited transition it checks only once.
-func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acted func(context.Context, *gate.Effects) (step.Outcome, error)) error {
+// AwaitUser waits until a manual action, such as starting a remote signer, has taken effect. After a timeout, or if
+// a chain upgrade needs the lock, it marks the validator's operation as stalled in the status. For an operation that
+// an earlier run has left, it checks only once.
+func (g *Runner) AwaitUser(
+	ctx context.Context, ordinal int, action string, acted func(context.Context, *gate.Effects) (step.Outcome, error),
+) error {
 	limit := step.Limit{Blocks: 1, Floor: g.Patience.ReadyTimeout}
 	if g.Inherited {
 		limit = step.Limit{}
@@ -26,7 +29,8 @@ func (g *Runner) AwaitUser(ctx context.Context, ordinal int, action string, acte
 	const what = "the new signer"
 	err := g.Await(ctx, what, limit, g.Patience.ReadyPoll, func(ctx context.Context, pulse *step.Pulse, then *gate.Effects) (step.Outcome, error) {
 		outcome, err := acted(ctx, then)
-		if !outcome.Ends() && (err == nil || fault.Is(err, fault.Transient)) && g.UpgradeWaits(ctx, pulse) {
+		keepsWaiting := !outcome.Ends() && (err == nil || fault.Is(err, fault.Transient))
+		if keepsWaiting && g.UpgradeWaits(ctx, pulse) {
 			return step.Failed(ErrYields), nil
 		}
 		outcome.Waiting = action

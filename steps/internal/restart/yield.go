@@ -25,12 +25,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/transition"
 )
 
-// This file ends the waits that would keep the lock from an upgrade.
+// This file ends a restart's wait when a chain upgrade is due. The upgrade needs the network's lock, which the
+// restart holds.
 
-// unobservedFor is how long failed polls may leave the last census valid.
+// unobservedFor is how long the last snapshot of the chain stays valid while polls fail.
 const unobservedFor = 10 * time.Second
 
-// Observed reports whether the last census still describes the chain, apart from a pause in which no poll was due.
+// Observed reports whether the last snapshot of the chain is recent. pause is the time in which no poll was due, and
+// does not count toward its age.
 func (g *Runner) Observed(pause time.Duration) bool {
 	return g.Last != nil && time.Since(g.Last.Taken) < unobservedFor+pause
 }
@@ -47,20 +49,24 @@ func (g *Runner) UpgradeWaits(ctx context.Context, pulse *step.Pulse) bool {
 	}
 	upgrades := rollout.FutureUpgrades(n)
 	if observed && !g.Last.Halted() {
-		// The roll that sets a halt height stops proposers, and a chain's timeout for one may look like a halt.
+		// The rolling restart that sets a halt height stops proposers. The timeout for an absent proposer can resemble a
+		// halt.
 		upgrades = slices.DeleteFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool { return u.HaltHeight > g.Last.Height+1 })
 	}
-	return len(upgrades) > 0 && pulse.HaltSuspected() || !observed && g.anyExitedFor(ctx, upgrades)
+	haltedForUpgrade := len(upgrades) > 0 && pulse.HaltSuspected()
+	return haltedForUpgrade || !observed && g.anyExitedFor(ctx, upgrades)
 }
 
-// anyExitedFor reports whether a node has exited at the height of one of the upgrades, or of one that
-// has no entry yet. Such nodes cannot report that the chain is halted.
+// anyExitedFor reports whether a node has exited at the height of one of the upgrades, or of an upgrade that is not
+// in spec.upgrades yet. Such nodes cannot report that the chain is halted.
 func (g *Runner) anyExitedFor(ctx context.Context, upgrades []v1alpha1.UpgradeSpec) bool {
 	u, err := g.s.Workload.List(ctx)
 	if err != nil || control.Disabled("yield-to-exited-nodes") {
 		return false
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(u.Pods())), func(pod *corev1.Pod) bool { return ExitedFor(pod, upgrades) || g.awaitsUpgrade(pod) })
+	return slices.ContainsFunc(slices.Collect(maps.Values(u.Pods())), func(pod *corev1.Pod) bool {
+		return ExitedFor(pod, upgrades) || g.awaitsUpgrade(pod)
+	})
 }
 
 // ExitedFor reports whether a pod's node has exited at the height of one of the upgrades. That is no
@@ -72,7 +78,9 @@ func ExitedFor(pod *corev1.Pod, upgrades []v1alpha1.UpgradeSpec) bool {
 	}
 	m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded, nodelog.HaltReached)
 	return slices.ContainsFunc(upgrades, func(u v1alpha1.UpgradeSpec) bool {
-		return m.Kind == nodelog.UpgradeNeeded && m.Upgrade == u.Name || m.Kind == nodelog.HaltReached && u.HaltHeight > 0 && m.Height == u.HaltHeight
+		atPlan := m.Kind == nodelog.UpgradeNeeded && m.Upgrade == u.Name
+		atHaltHeight := m.Kind == nodelog.HaltReached && u.HaltHeight > 0 && m.Height == u.HaltHeight
+		return atPlan || atHaltHeight
 	})
 }
 
@@ -82,7 +90,8 @@ func (g *Runner) awaitsUpgrade(pod *corev1.Pod) bool {
 	n := g.s.Network
 	upgrades := rollout.FutureUpgrades(n)
 	if exit := workload.LastExit(pod); exit != nil {
-		if m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded); m.Height > 0 && m.Height >= n.Status.Height && network.UpgradeRecord(n, m.Upgrade) == nil {
+		m := nodelog.Last(exit.Message, nodelog.UpgradeNeeded)
+		if m.Height > 0 && m.Height >= n.Status.Height && network.UpgradeRecord(n, m.Upgrade) == nil {
 			upgrades = append(upgrades, v1alpha1.UpgradeSpec{Name: m.Upgrade})
 		}
 	}
@@ -105,19 +114,21 @@ func (g *Runner) unprepared() *metav1.Condition {
 	return c
 }
 
-// straggles reports whether a node has exited for an upgrade that has started without it.
-func (g *Runner) straggles(unit workload.Unit) bool {
+// lagsBehindUpgrade reports whether a node has exited for an upgrade that has already started on the other nodes.
+func (g *Runner) lagsBehindUpgrade(unit workload.Unit) bool {
 	return rollout.PodPredates(g.s.Network, unit) != nil && ExitedFor(unit.Pod, g.s.Network.Spec.Upgrades)
 }
 
-// Overtaken returns an error if the external validators have applied an entry of spec.upgrades
-// during a validator's transition, and its node has stopped since. Only the upgrade can restart
-// that node, and it needs the lock.
+// Overtaken returns an error if the external validators have applied an entry of spec.upgrades during a validator's
+// restart, and its node has stopped since. Only the upgrade operation can restart that node, and it needs the lock.
 func (g *Runner) Overtaken(ctx context.Context, c *census.Census, ordinal int) error {
 	history, ok := g.s.Adapter.(chain.UpgradeHistory)
 	sources, v := g.s.Sources(c), c.Get(ordinal)
-	// A template on trial may itself be why the node fails, and is rolled back first.
-	if !ok || v == nil || transition.Revertible(g.Pending(ordinal)) || len(sources) == 0 || len(roster.WithoutFollowers(c.Observers())) > 0 ||
+	// An unverified pod template may itself be why the node fails, and is rolled back first.
+	if !ok || v == nil || transition.Revertible(g.Pending(ordinal)) {
+		return nil
+	}
+	if len(sources) == 0 || len(roster.WithoutFollowers(c.Observers())) > 0 ||
 		control.Disabled("yield-to-upgrade") {
 		return nil
 	}
@@ -127,8 +138,10 @@ func (g *Runner) Overtaken(ctx context.Context, c *census.Census, ordinal int) e
 	}
 	for _, u := range rollout.FutureUpgrades(n) {
 		at, err := history.AppliedUpgrade(ctx, sources[0].Endpoint, u.Name)
-		stopped := v.Node != nil && v.Node.Height == at || v.Node == nil && v.Pod != nil && workload.CrashLooping(v.Pod)
-		if err == nil && at > 0 && at >= g.Pending(ordinal).Height && stopped {
+		crashing := v.Node == nil && v.Pod != nil && workload.CrashLooping(v.Pod)
+		stopped := crashing || v.Node != nil && v.Node.Height == at
+		appliedDuringRestart := err == nil && at > 0 && at >= g.Pending(ordinal).Height
+		if appliedDuringRestart && stopped {
 			return fault.New(fault.TimedOut, "%w: the chain has applied upgrade %q at height %d, and %s lacks its binary",
 				ErrInconclusive, u.Name, at, c.Title(ordinal)).
 				Hint("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())
@@ -142,7 +155,7 @@ func (g *Runner) upgradeHint(unit workload.Unit) remedy.Advice {
 	if c := g.unprepared(); c != nil {
 		return network.Advice(g.s.Network, c.Message)
 	}
-	if len(rollout.FutureUpgrades(g.s.Network)) == 0 && !g.straggles(unit) {
+	if len(rollout.FutureUpgrades(g.s.Network)) == 0 && !g.lagsBehindUpgrade(unit) {
 		return remedy.New("run: %s", remedy.UpgradeTo("IMAGE"))
 	}
 	return remedy.New("reconcile deploys the upgrade, or run: %s", remedy.Upgrade())

@@ -49,8 +49,8 @@ func TestOnlyAPodFromBeforeAnUpgradeStraggles(t *testing.T) {
 	s.Network = n
 	g, exit := &Runner{s: s}, &corev1.ContainerStateTerminated{Message: `UPGRADE "v2" NEEDED at height: 50: `}
 	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: exit}}}}}
-	require.True(t, g.straggles(workload.Unit{Pod: pod, Revision: "before"}))
-	require.False(t, g.straggles(workload.Unit{Pod: pod, Revision: "wrong image"}), "a rollback is its remedy")
+	require.True(t, g.lagsBehindUpgrade(workload.Unit{Pod: pod, Revision: "before"}))
+	require.False(t, g.lagsBehindUpgrade(workload.Unit{Pod: pod, Revision: "wrong image"}), "a rollback is its remedy")
 }
 
 func TestTheHintForANodeThatHasHaltedForAnUpgrade(t *testing.T) {
