@@ -1,5 +1,6 @@
-// Package imagepull makes a node's Kubernetes node pull the images of its next pod before the current pod stops.
-// No validator then misses blocks during a download, or stays down because of its registry.
+// Package imagepull pulls the images of a chain node's next pod on its Kubernetes node, before the current pod
+// stops. A validator then misses no blocks during a download, and does not stay down because of its registry. The
+// pull is done by a short-lived helper pod.
 package imagepull
 
 import (
@@ -17,25 +18,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Scope selects among the images that the kubelet would pull.
+// Scope selects which images of the next pod are pulled.
 type Scope int
 
 // The scopes.
 const (
-	// AlwaysPulled are the images with the pull policy Always, for which an earlier pull proves nothing.
+	// AlwaysPulled selects the images with the pull policy Always, which the kubelet pulls again at each start.
 	AlwaysPulled Scope = iota
-	// AllImages adds those that the Kubernetes node may lack. A dry run omits them, because a cached tag would
-	// hide a later push.
+	// AllImages also selects the images that the Kubernetes node may not have cached. A dry run omits them, because a
+	// cached tag would hide a later push.
 	AllImages
 )
 
 // Result is what Pull has found.
 type Result struct {
-	// Waited is true if a pod was needed, so that earlier facts about the chain may be outdated.
+	// Waited is true if Pull waited for a helper pod, so that earlier checks of the chain may be outdated.
 	Waited bool
 	// Failure is nil unless there is evidence that an image cannot be pulled.
 	Failure *Failure
-	// Unchecked has the warnings about pulls without a result. They are also in the log.
+	// Unchecked holds the warnings about pulls whose result is unknown. They are also logged.
 	Unchecked []remedy.Advice
 }
 
@@ -63,9 +64,11 @@ func (f *Failure) Refusal(u *workload.Units) error {
 		Because("%s", f.Cause).Hint("%s; then %s", workload.PullRemedy(f.Image), remedy.CommandAgain)
 }
 
-// Pull pulls what the kubelet would pull for the restarts, and then for their rollbacks. It creates no pod if there is
-// nothing to pull, waits for at most limit each time, and needs no lock.
-func Pull(ctx context.Context, s *step.Session, u *workload.Units, restarts []restartcheck.Restart, scope Scope, limit time.Duration) (Result, error) {
+// Pull pulls the images that the restarts need, and then those that their rollbacks need. It waits at most limit for
+// each of the two. It creates no pod if there is nothing to pull, and does not need the network's lock.
+func Pull(
+	ctx context.Context, s *step.Session, u *workload.Units, restarts []restartcheck.Restart, scope Scope, limit time.Duration,
+) (Result, error) {
 	if s.Common.DryRun {
 		scope = AlwaysPulled
 	}
@@ -86,8 +89,8 @@ func Pull(ctx context.Context, s *step.Session, u *workload.Units, restarts []re
 	return p.Result, err
 }
 
-// BeforeHalt is Pull for the pods of an upgrade or a recovery, which get an image or, without one, their
-// templates. It returns a Config error only on evidence that an image cannot be pulled.
+// BeforeHalt calls Pull for the pods of an upgrade or a recovery. The pods get image or, if that is empty, their
+// current templates. It returns a fault.Config only on evidence that an image cannot be pulled.
 func BeforeHalt(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals, image string, limit time.Duration) error {
 	facts := rollout.Of(s.Network, u)
 	var restarts []restartcheck.Restart

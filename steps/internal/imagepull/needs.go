@@ -11,30 +11,30 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// needs is what the kubelet would pull for the next pod of a node.
-type needs struct {
+// imageNeeds lists the images that the kubelet would pull for a node's next pod.
+type imageNeeds struct {
 	ordinal int
-	// next is the spec of that pod, with the containers that admission has added to the current pod.
+	// next is the spec of that pod, including the containers that admission webhooks have added to the current pod.
 	next *corev1.PodSpec
 	// always are the images that the kubelet pulls at each start, and once are those that it may find in its cache afterwards.
 	always, once []string
 }
 
-func (n needs) images() []string {
+func (n imageNeeds) images() []string {
 	images := slices.Concat(n.always, n.once)
 	slices.Sort(images)
 	return slices.Compact(images)
 }
 
-// key is equal for the nodes that one pod can check.
-func (n needs) key(unit workload.Unit) string {
+// key is equal for all nodes whose images one helper pod can pull.
+func (n imageNeeds) key(unit workload.Unit) string {
 	return fmt.Sprint(unit.Cluster, "/", unit.Pod.Spec.NodeName, n.images(), workload.AlwaysPulled(n.next), n.next.ServiceAccountName, n.next.ImagePullSecrets)
 }
 
-// needsOf compares a node's pod with its successor. It sends no request if the successor is the same pod, and
-// starts from the cache.
-func needsOf(ctx context.Context, checks restartcheck.Checker, r restartcheck.Restart, scope Scope) (needs, error) {
-	unit, n := checks.Units.Each[r.Ordinal], needs{ordinal: r.Ordinal}
+// needsOf compares a node's pod with its replacement. It sends no request if the replacement is identical and starts
+// from cached images.
+func needsOf(ctx context.Context, checks restartcheck.Checker, r restartcheck.Restart, scope Scope) (imageNeeds, error) {
+	unit, n := checks.Units.Each[r.Ordinal], imageNeeds{ordinal: r.Ordinal}
 	current := &unit.Pod.Spec
 	changes := r.Revision != unit.Revision || r.Image != ""
 	if !changes && len(workload.AlwaysPulled(current)) == 0 {
@@ -53,7 +53,7 @@ func needsOf(ctx context.Context, checks restartcheck.Checker, r restartcheck.Re
 		}
 	}
 	addInjected(n.next, current, own)
-	// A node that does not run has nothing to lose.
+	// A node that is not running cannot be harmed by a failed pull.
 	if workload.NodeStatus(unit.Pod).State.Running != nil {
 		n.always = alwaysPulled(n.next, current)
 	}
@@ -63,8 +63,9 @@ func needsOf(ctx context.Context, checks restartcheck.Checker, r restartcheck.Re
 	return n, nil
 }
 
-// addInjected gives the next pod the always pulled containers and the pull secrets that the current pod does
-// not have from its own revision, such as those of a service mesh.
+// addInjected copies what admission webhooks have injected into the current pod, such as a service mesh's sidecar,
+// to the next pod. It copies the containers with the pull policy Always, and their pull secrets. own is the template
+// of the current pod.
 func addInjected(next, current, own *corev1.PodSpec) {
 	injected := false
 	for _, c := range current.Containers {
@@ -84,8 +85,8 @@ func hasContainer(p *corev1.PodSpec, name string) bool {
 	return slices.ContainsFunc(slices.Concat(p.InitContainers, p.Containers), func(c corev1.Container) bool { return c.Name == name })
 }
 
-// alwaysPulled includes the containers that have the policy Always only in the current pod. If admission has set
-// it, as AlwaysPullImages does, then the pull pod gets it too.
+// alwaysPulled returns the images with the pull policy Always in the next pod or in the current one. An admission
+// plugin such as AlwaysPullImages may have set the policy, and then sets it for the helper pod too.
 func alwaysPulled(next, current *corev1.PodSpec) (images []string) {
 	for _, c := range slices.Concat(next.InitContainers, next.Containers) {
 		pullsNow := slices.ContainsFunc(current.Containers, func(running corev1.Container) bool {
@@ -110,6 +111,6 @@ func pulledOnce(next, current, own, template *corev1.PodSpec) []string {
 }
 
 // introduces reports whether an image fails because of the next revision. Admission may have renamed the image.
-func (n needs) introduces(image string) bool {
+func (n imageNeeds) introduces(image string) bool {
 	return slices.Contains(n.once, image) || len(n.once) > 0 && !slices.Contains(n.always, image)
 }

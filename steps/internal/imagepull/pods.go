@@ -29,8 +29,8 @@ import (
 const (
 	// kubeletLimit is how long a kubelet may take to report on a new pod.
 	kubeletLimit = 30 * time.Second
-	// outageLimit is how long the pull of a cached image may keep failing. It includes the kubelet's first retry.
-	// A new image gets the whole limit, because its pod reports the last error during a download.
+	// outageLimit is how long the pull of a cached image may keep failing. It includes the kubelet's first retry. It
+	// does not apply to a new image, whose pod keeps reporting the previous error while a download is in progress.
 	outageLimit = 20 * time.Second
 )
 
@@ -43,12 +43,12 @@ type puller struct {
 	Result
 }
 
-// pull is a pod that pulls images.
+// pull is the state of one helper pod that pulls images.
 type pull struct {
-	needs
+	imageNeeds
 	name string
 	uid  types.UID
-	// failure is the latest error of the kubelet, which has reported errors since failingSince.
+	// failure is the kubelet's latest pull error, and failingSince the time of its first.
 	failure      *Failure
 	failingSince time.Time
 }
@@ -87,7 +87,8 @@ func (p *puller) pull(ctx context.Context, restarts []restartcheck.Restart, scop
 func (p *puller) start(ctx context.Context, restarts []restartcheck.Restart, scope Scope) (started []*pull, _ error) {
 	for _, r := range restarts {
 		unit := p.units.Each[r.Ordinal]
-		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil || unit.Pod.Spec.NodeName == "" || p.s.Order.Uneditable(r.Ordinal) {
+		if unit.Pod == nil || unit.Pod.DeletionTimestamp != nil ||
+			unit.Pod.Spec.NodeName == "" || p.s.Order.Uneditable(r.Ordinal) {
 			continue
 		}
 		n, err := needsOf(ctx, p.s.Checks(p.units), r, scope)
@@ -103,12 +104,12 @@ func (p *puller) start(ctx context.Context, restarts []restartcheck.Restart, sco
 			return started, err
 		}
 		p.s.Log.Info("pulling "+strings.Join(n.images(), ", "), "node", unit.Pod.Spec.NodeName)
-		started = append(started, &pull{needs: n, name: pod.Name, uid: pod.UID})
+		started = append(started, &pull{imageNeeds: n, name: pod.Name, uid: pod.UID})
 	}
 	return started, nil
 }
 
-func (p *puller) create(ctx context.Context, n needs) (*corev1.Pod, error) {
+func (p *puller) create(ctx context.Context, n imageNeeds) (*corev1.Pod, error) {
 	settings, err := helperpod.Parse(p.s.Common.HelperPods)
 	if err == nil && p.s.Held != nil {
 		err = p.s.Held.Check(ctx)
@@ -120,7 +121,8 @@ func (p *puller) create(ctx context.Context, n needs) (*corev1.Pod, error) {
 	settings.Pull(pod)
 	options := metav1.CreateOptions{FieldManager: fieldmanager.Rollcall}
 	created, err := p.pods(n.ordinal).Create(ctx, pod, options)
-	// The pod is that of a trial or of a killed run. A dry run could also meet that of a live run.
+	// The existing pod was left by an image test (see Try) or a killed run, and is replaced. A dry run keeps it, because
+	// it holds no lock and the pod may belong to an active run.
 	if apierrors.IsAlreadyExists(err) && !p.s.Common.DryRun {
 		remove(ctx, p.s, p.units, roster.Ordinals{n.ordinal})
 		return p.pods(n.ordinal).Create(ctx, pod, options)
@@ -128,16 +130,17 @@ func (p *puller) create(ctx context.Context, n needs) (*corev1.Pod, error) {
 	return created, err
 }
 
-// remove deletes only the pods of this call, because a run may have replaced that of a dry run.
+// remove deletes the helper pods of this call by UID, because a real run may have replaced a dry run's pod.
 func (p *puller) remove(ctx context.Context, pulls []*pull) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
 	for _, pull := range pulls {
-		_ = p.pods(pull.ordinal).Delete(ctx, pull.name, *metav1.NewPreconditionDeleteOptions(string(pull.uid))) // as in the function remove
+		_ = p.pods(pull.ordinal).Delete(ctx, pull.name, *metav1.NewPreconditionDeleteOptions(string(pull.uid))) // best effort
 	}
 }
 
-// remove deletes the pull pods of nodes. One that remains is deleted with the node's pod.
+// remove deletes the helper pods of nodes. It ignores errors, because a remaining helper pod is garbage-collected
+// with the node's pod.
 func remove(ctx context.Context, s *step.Session, u *workload.Units, ordinals roster.Ordinals) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
@@ -167,7 +170,8 @@ func (p *puller) await(ctx context.Context, started []*pull) error {
 	for _, pull := range left {
 		p.Failure = cmp.Or(p.Failure, pull.failure)
 	}
-	// The next pod would wait for the same pull, and so would a rollback. A wait that a near upgrade cuts short proves nothing.
+	// A pull that hangs counts as a failure, because the next pod and a rollback would hang on it too. The exception is
+	// a short limit, as just before an upgrade, whose expiry proves nothing.
 	i := slices.IndexFunc(left, func(pull *pull) bool { return len(pull.always) > 0 })
 	if p.Failure == nil && i >= 0 && p.limit >= kubeletLimit {
 		p.Failure = &Failure{Ordinal: left[i].ordinal, Image: left[i].always[0], Cause: "the pull has not ended within " + p.limit.Round(time.Second).String()}
@@ -178,7 +182,8 @@ func (p *puller) await(ctx context.Context, started []*pull) error {
 	return nil
 }
 
-// poll reports whether a pull has succeeded, or will have no result. It records a failure that is final.
+// poll reports whether a pull has succeeded, or has ended without a result. It records a permanent failure in
+// p.Failure.
 func (p *puller) poll(ctx context.Context, pull *pull, age time.Duration) (ended bool, _ error) {
 	pod, err := p.pods(pull.ordinal).Get(ctx, pull.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && pod.UID != pull.uid {

@@ -17,15 +17,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Trial is the state of an image's trial; zero if none is possible.
+// Trial is the state of the test of an upgrade's image in a helper pod. The zero value means that no test is
+// possible.
 type Trial struct {
 	Running, Passed bool
-	// Cause is the evidence against the image.
+	// Cause is why the image has failed the test; empty if it has not.
 	Cause string
 }
 
-// Try advances the trial of an image on the Kubernetes node of one validator, and never waits. The pod stays
-// until EndTrial, so that the kubelet repeats a failed pull.
+// Try starts or checks the test of an image on one validator's Kubernetes node, and does not wait. The helper pod
+// stays until EndTrial, so that the kubelet retries a failed pull.
 func Try(ctx context.Context, s *step.Session, u *workload.Units, image string) (Trial, error) {
 	host := trialHost(u)
 	if len(host) == 0 {
@@ -36,7 +37,7 @@ func Try(ctx context.Context, s *step.Session, u *workload.Units, image string) 
 	case apierrors.IsNotFound(err):
 	case err != nil:
 		return Trial{}, err
-	case pod.Annotations[trialAnnotation] == "" && s.Now().Sub(pod.CreationTimestamp.Time) < runLimit:
+	case pod.Annotations[trialAnnotation] == "" && s.Now().Sub(pod.CreationTimestamp.Time) < runPodLifetime:
 		return Trial{}, nil
 	case pod.Annotations[trialAnnotation] == image:
 		passed, cause := pullpod.TrialResult(pod)
@@ -52,22 +53,24 @@ func Try(ctx context.Context, s *step.Session, u *workload.Units, image string) 
 	return Trial{Running: err == nil}, err
 }
 
-// runLimit is how long a pull pod may belong to a run that waits for an upgrade without the lock.
-const runLimit = 10 * time.Minute
+// runPodLifetime is the age below which another helper pod is left alone. It may belong to a run that waits for an
+// upgrade without holding the lock.
+const runPodLifetime = 10 * time.Minute
 
 // EndTrial deletes the pod of a trial.
 func EndTrial(ctx context.Context, s *step.Session, u *workload.Units) {
 	remove(ctx, s, u, trialHost(u))
 }
 
-// trialAnnotation has the image of a trial, because admission may rewrite the image of its container.
+// trialAnnotation stores the tested image, because an admission webhook may rewrite the container's image.
 const trialAnnotation = "rollcall.dev/tried-image"
 
 // trialHost returns the first validator that has a Kubernetes node, if there is one.
 func trialHost(u *workload.Units) roster.Ordinals {
 	all := slices.DeleteFunc(u.Asked(), func(o int) bool {
 		pod := u.Each[o].Pod
-		return pod == nil || pod.DeletionTimestamp != nil || pod.Spec.NodeName == "" || workload.NodeLost(pod) || u.Order.Uneditable(o)
+		return pod == nil || pod.DeletionTimestamp != nil ||
+			pod.Spec.NodeName == "" || workload.NodeLost(pod) || u.Order.Uneditable(o)
 	})
 	return all[:min(1, len(all))]
 }
