@@ -1,5 +1,8 @@
-// Package pending finishes the transitions that earlier runs have left, and decides which of the
-// remaining transitions block an operation.
+// Package pending finishes the transitions that earlier runs have left, and decides which of the remaining
+// transitions block an operation.
+//
+// A transition is an unfinished change to one node, such as a restart, a key rotation or a resync. It is recorded in
+// the ValidatorNetwork's status. A stalled transition needs manual intervention.
 package pending
 
 import (
@@ -23,8 +26,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/restart"
 )
 
-// Finisher continues a batch of transitions of one kind, which an earlier run has left. u is the
-// state of the paused workloads. A transition that it leaves pending may block the run.
+// Finisher continues a batch of transitions of one kind, which an earlier run has left. u holds the workloads, with
+// their rollouts paused. A transition that it leaves pending may block the run.
 type Finisher func(ctx context.Context, s *step.Session, g *restart.Runner, batch roster.Ordinals, u *workload.Units) error
 
 // Finishers has the Finisher of each kind of transition.
@@ -110,8 +113,9 @@ func wasReverted(g *restart.Runner, batch roster.Ordinals, err error) bool {
 	return reverted && !slices.ContainsFunc(batch, func(o int) bool { return g.Pending(o) != nil })
 }
 
-// FinishOnceRunning finishes the restarts that a halted chain has kept pending, after a scale-up has
-// restored the pods that the chain needs. Their validators miss blocks again from then on.
+// FinishOnceRunning finishes the restarts that stayed pending because the chain was halted. It follows a scale-up
+// that has restored the pods that the chain needs, because the restarted validators miss blocks once the chain
+// resumes.
 func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p readiness.Patience) error {
 	open := func(o int) bool {
 		t := network.Transition(s.Network, o)
@@ -130,7 +134,8 @@ func (f Finishers) FinishOnceRunning(ctx context.Context, s *step.Session, p rea
 	return err
 }
 
-// batches groups restarts, which share a deadline; every other transition is finished alone.
+// batches groups the transitions, most urgent first. Restarts of the same urgency form one batch, because they race
+// the same jail deadline. Every other transition is finished alone.
 func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []roster.Ordinals) {
 	byUrgency := map[int]roster.Ordinals{}
 	for _, o := range pending {
@@ -147,7 +152,7 @@ func batches(n *v1alpha1.ValidatorNetwork, pending roster.Ordinals) (found []ros
 	return found
 }
 
-// finishBatch continues transitions of one kind. c is nil when no census could be taken.
+// finishBatch continues transitions of one kind. c is the snapshot of the chain, or nil if no node responded.
 func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *restart.Runner, c *census.Census, batch roster.Ordinals) error {
 	defer s.Focus(batch)()
 	first := batch[0]
@@ -178,13 +183,14 @@ func (f Finishers) finishBatch(ctx context.Context, s *step.Session, g *restart.
 	return finish(ctx, s, g, batch, u)
 }
 
-// reopen prepares a stalled transition whose validator works again for its proof.
+// reopen clears the stall of a transition whose validator works again, so that it can be verified.
 func reopen(t *v1alpha1.Transition) {
 	t.Stalled, t.JailHeight = "", 0
-	if t.Before != nil { // a user may have replaced the data, which is no evidence about restarts
+	if t.Before != nil { // a user may have replaced the data, which must not count as a loss in the restart
 		t.Before.DataHeight = 0
 	}
-	// After a rollback, a user has chosen what runs. The request of a resync was withdrawn.
+	// A stalled rollback or resync continues as a plain restart. A user has since chosen the revision, and the resync
+	// request was withdrawn.
 	if kind := transition.Of(t); kind.Returns || kind.ReplacesData {
 		transition.Become(t, v1alpha1.TransitionRestart)
 	}

@@ -14,24 +14,25 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// situation is a validator's pending transition, as one run finds it.
+// situation describes a validator's pending transition in relation to the current run. A transition is an unfinished
+// change, such as a restart or a key rotation. It is stalled if it needs manual intervention.
 type situation struct {
 	*v1alpha1.Transition
-	desired  bool // the validator is to be a member after the run
-	named    bool // the run names the validator
-	anyNamed bool // the run names validators
-	remedy   bool // the run names a follower, or a validator with a transition of its own
-	resumed  bool // the run only finishes earlier work
-	running  bool // a census shows that the chain is not halted
-	halted   bool // a census shows that it is
-	stopped  bool // the transition has stalled, and only a scale-up gives the validator a pod again
-	resynced bool // an earlier attempt of the run has replaced the chain data
-	rekeyed  bool // the transition has changed the key, and lacks only its proof
-	follower bool // the node is a follower
-	urgent   bool // the run changes a halt height that cannot wait
+	desired     bool // the validator is in the desired set of this run
+	named       bool // the run names the validator
+	anyNamed    bool // the run names validators
+	namesRepair bool // the run names a follower, or a validator that has a transition
+	resumed     bool // the run only finishes earlier work
+	running     bool // the chain is known to produce blocks
+	halted      bool // the chain is known to be halted
+	stopped     bool // the transition has stalled, and only a scale-up gives the validator a pod again
+	resynced    bool // an earlier attempt of the run has replaced the chain data
+	rekeyed     bool // the transition has changed the key, and only its verification is missing
+	follower    bool // the node is a sentry, RPC node or seed
+	urgent      bool // the run changes a halt height that cannot wait
 }
 
-// situationOf requires a pending transition. c is nil when no census was taken.
+// situationOf describes a validator that has a pending transition. c is the snapshot of the chain, and may be nil.
 func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 	return situation{
 		Transition: network.Transition(s.Network, ordinal),
@@ -39,7 +40,7 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		named:      slices.Contains(s.Common.Names, s.Order.Name(ordinal)),
 		follower:   roster.IsFollower(ordinal),
 		anyNamed:   len(s.Common.Names) > 0,
-		remedy: slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()),
+		namesRepair: slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()),
 			func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
 		resumed:  s.Common.Resume,
 		running:  producesBlocks(c),
@@ -47,7 +48,8 @@ func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
 		stopped:  c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
 		resynced: plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
 		rekeyed:  plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
-		urgent:   s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods && c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Urgent(),
+		urgent: s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods &&
+			c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Urgent(),
 	}
 }
 
@@ -80,7 +82,7 @@ type rule struct {
 var rules = map[operation.Name]rule{
 	operation.ScaleUp: {takesOver: none, blockedBy: blocksNewPods},
 	operation.Replace: {takesOver: none, blockedBy: blocksNewPods},
-	// A silent validator keeps no other validator from leaving.
+	// A validator that is down does not keep another validator from leaving.
 	operation.ScaleDown: {takesOver: none, blockedBy: none},
 	operation.Remove:    {takesOver: none, blockedBy: none},
 	operation.Unjail:    {takesOver: none, blockedBy: func(s situation) bool { return s.named }},
@@ -88,14 +90,15 @@ var rules = map[operation.Name]rule{
 		if s.named { // the restart supersedes the transition, but would leave a resync's request behind
 			return transition.Of(s.Transition).ReplacesData && !s.stalled()
 		}
-		// Two stalled validators would each wait for the other's remedy, and no remedy can be proven during a halt.
-		if (s.remedy || s.anyNamed && s.halted) && s.stalled() {
+		// A stalled transition must not block the roll that repairs another validator, or two stalled validators would block
+		// each other. It also must not block a named roll during a halt, when its own repair cannot be verified.
+		if (s.namesRepair || s.anyNamed && s.halted) && s.stalled() {
 			return false
 		}
 		return s.anyNamed || transition.Of(s.Transition).Finisher != operation.Roll
 	}},
-	// The chain halts for an upgrade in any case. The run would then keep the lock from a
-	// transition's repair until the height, so it does not skip a repair that may succeed.
+	// Nothing blocks an upgrade, because the chain halts for it in any case. The upgrade holds the lock until its
+	// height, which delays any repair, so it first retries a repair that may still succeed.
 	operation.Upgrade: {
 		takesOver: func(s situation) bool { return s.Kind == v1alpha1.TransitionUpgrade },
 		blockedBy: none, neverBlocked: true, retriesFirst: true,
@@ -103,9 +106,10 @@ var rules = map[operation.Name]rule{
 	operation.Resync: {
 		// Damaged data may be why the transition is pending.
 		takesOver: func(s situation) bool {
-			return s.named && (!transition.Of(s.Transition).ChangesKey || s.rekeyed && s.stalled()) && !s.resynced
+			keyIsSettled := !transition.Of(s.Transition).ChangesKey || s.rekeyed && s.stalled()
+			return s.named && keyIsSettled && !s.resynced
 		},
-		// One resync runs at a time. The gate checks that the chain can spare its validator.
+		// One resync runs at a time. Package gate checks that the chain keeps its quorum without the validator.
 		blockedBy: func(s situation) bool {
 			return s.named || transition.Of(s.Transition).ReplacesData && (!s.halted || !s.stalled())
 		},
@@ -135,13 +139,17 @@ func (r rule) blocks(s situation) bool {
 	if s.follower && !s.resumed {
 		return s.named && r.blockedBy(s)
 	}
-	return s.resumed && (!s.follower || !s.stalled()) || s.desired && r.blockedBy(s)
+	stalledFollower := s.follower && s.stalled()
+	return s.resumed && !stalledFollower || s.desired && r.blockedBy(s)
 }
 
-// postpones reports whether a run leaves a transition to the time after the halt that it is to end.
+// postpones reports whether a transition waits until this run has ended the chain's halt.
 func (r rule) postpones(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
 	needsBlocks := t.AwaitsRelease() || transition.Plain(t)
-	return r.endsHalt && needsBlocks && c != nil && c.Halted() && !gate.Untouched(c.Units.Each[ordinal], t)
+	if !r.endsHalt || !needsBlocks {
+		return false
+	}
+	return c != nil && c.Halted() && !gate.Untouched(c.Units.Each[ordinal], t)
 }
 
 func none(situation) bool { return false }
@@ -153,7 +161,8 @@ func repeated(kind v1alpha1.TransitionKind) func(situation) bool {
 	return func(s situation) bool { return s.Kind == kind && s.named && !s.resumed }
 }
 
-// blocksNewPods lets an operation pass on a halted chain, where it brings missing pods back.
+// blocksNewPods reports whether a transition blocks a scale-up. It never does on a halted chain, where the scale-up
+// restores missing pods.
 func blocksNewPods(s situation) bool {
 	return s.running && !s.stopped && (s.stalled() || !transition.Of(s.Transition).Trial)
 }

@@ -62,7 +62,7 @@ func TestWhichTransitionBlocksWhichOperation(t *testing.T) {
 		{operation.Roll, "of all validators", noneNamed, "..xxxxx", "..xxxxx"},
 		{operation.Roll, "of this validator", thisNamed, ".....x.", "......."},
 		{operation.Roll, "of another validator", otherNamed, "xxxxxxx", "xxxxxxx"},
-		{operation.Roll, "of another stalled validator", situation{desired: true, anyNamed: true, remedy: true}, "xxxxxxx", "......."},
+		{operation.Roll, "of another stalled validator", situation{desired: true, anyNamed: true, namesRepair: true}, "xxxxxxx", "......."},
 		{operation.Upgrade, "", noneNamed, ".......", "......."},
 		{operation.Resync, "of this validator", thisNamed, "xxxxxxx", "xxxxxxx"},
 		{operation.Resync, "of another validator", otherNamed, ".....x.", ".....x."},
