@@ -13,9 +13,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Census takes the census that a plan is made from. It refuses a network where the chain has
-// rotated a validator's consensus key and the Secret still holds the old one: the next pod
-// would start with the old key.
+// Census takes the snapshot of the pods and the chain from which a plan is made. It refuses a network where the
+// chain has rotated a validator's consensus key and the Secret still holds the old key, because the next pod would
+// start with it.
 func Census(ctx context.Context, s *step.Session) (*census.Census, error) {
 	c, err := s.Take(ctx, census.Options{Wanted: s.Wanted})
 	if err != nil {
@@ -43,14 +43,14 @@ func Census(ctx context.Context, s *step.Session) (*census.Census, error) {
 	return c, refuseRetired(c, ks)
 }
 
-// ReadZones reads Nodes for a plan that depends on zones, and for one that a user only inspects.
+// ReadZones reads the zones of the Kubernetes nodes if the plan depends on them, and in a dry run.
 func ReadZones(ctx context.Context, s *step.Session, c *census.Census, atOnce operation.AtOnce) {
 	if s.Common.DryRun || plan.NeedsZones(s.Network, atOnce) {
 		s.ReadZones(ctx, c)
 	}
 }
 
-// refuseRetired refuses Secrets that hold a key which the chain has swapped for another.
+// refuseRetired refuses Secrets that hold a consensus key that the chain has rotated out.
 func refuseRetired(c *census.Census, ks map[int]keys.Validator) error {
 	var errs []error
 	for _, v := range c.Validators {

@@ -1,5 +1,5 @@
-// Package planning has the parts that all planners share: the census for a plan, the finishing of
-// earlier work, and the printing and recording of the plan.
+// Package planning has the parts that all planners share: reading the network's state, finishing the work of earlier
+// runs, and printing and recording the plan.
 package planning
 
 import (
@@ -18,8 +18,9 @@ type Options struct {
 	Finishers pending.Finishers
 }
 
-// FinishPending completes or reverts pending transitions, and waits for transactions in flight, if
-// the run holds the lock. reverted is the error of a transition that was rolled back.
+// FinishPending completes or rolls back the restarts and key changes (transitions) that earlier runs have left, and
+// waits for their pending transactions. Without the lock it only refuses a transition that needs manual
+// intervention. reverted is the error of a transition that was rolled back.
 func FinishPending(ctx context.Context, s *step.Session, o Options) (reverted, err error) {
 	if s.Held == nil {
 		return nil, pending.RefuseStalled(ctx, s)

@@ -74,7 +74,8 @@ func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		b, err = json.Marshal(short)
 	}
 	if err == nil && len(b) > plan.MaxRecord {
-		if short.Added, short.Removed = nil, nil; p.Rolling != nil {
+		short.Added, short.Removed = nil, nil
+		if p.Rolling != nil {
 			short.Rolling = new(*p.Rolling)
 			short.Rolling.Followers = nil
 		}
@@ -89,7 +90,8 @@ func Record(ctx context.Context, s *step.Session, p *plan.Plan) error {
 		}
 		return network.Planned(n, s.Common.RunUID, string(b))
 	})
-	if r := p.Rolling; err == nil && r != nil && r.NoRollback && len(r.Revisions) > 0 && len(s.Network.Status.Rollouts) == 0 {
+	storesNoRollback := p.Rolling != nil && p.Rolling.NoRollback && len(p.Rolling.Revisions) > 0
+	if err == nil && storesNoRollback && len(s.Network.Status.Rollouts) == 0 {
 		s.Warn(remedy.New("the ValidatorNetwork CRD lacks status.rollouts, so a later roll of this template needs --no-rollback again; update the CRDs: %s", remedy.UpdateCRDs()))
 	}
 	return err
