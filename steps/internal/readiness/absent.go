@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// absences remembers the pods that their controllers have not created.
+// absences tracks the pods that their controllers have not created.
 type absences struct {
 	clients *kube.Clients
 	order   roster.Order
@@ -21,13 +21,15 @@ type absences struct {
 }
 
 type absence struct {
-	revision     string // that the controller tries to create
-	since, asked time.Time
-	refusal      workload.Failure
+	revision string    // that the controller tries to create
+	since    time.Time // when the pod was first missing
+	asked    time.Time // when the controller's events were last read
+	refusal  workload.Failure
 }
 
-// see updates the absences. Every restart has a short one, which an event of an earlier refusal must not explain.
-func (a *absences) see(ctx context.Context, u *workload.Units, nodes roster.Ordinals, now time.Time) {
+// observe updates the missing pods. Every restart leaves a pod missing briefly, so the controller's events are read
+// only after a delay. An old event about a rejected pod would otherwise be taken for the cause.
+func (a *absences) observe(ctx context.Context, u *workload.Units, nodes roster.Ordinals, now time.Time) {
 	var due roster.Ordinals
 	pods := map[int]absence{}
 	for _, o := range u.Absent(nodes) {
@@ -48,7 +50,8 @@ func (a *absences) see(ctx context.Context, u *workload.Units, nodes roster.Ordi
 	a.pods = pods
 }
 
-// refused returns the error of the lowest refused pod that was already absent at a time; nil if there is none.
+// refused returns the error for the first pod that the API server rejects, and that was already missing at the given
+// time; nil if there is none.
 func (a *absences) refused(at time.Time) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(a.pods)) {
 		if p := a.pods[o]; p.refusal.Text != "" && !p.since.After(at) {

@@ -24,12 +24,13 @@ import (
 const (
 	// probeEvery is the time between two measurements of a pod.
 	probeEvery = 5 * time.Second
-	// leastGain is by how much a node must gain on the chain. The lag of any node varies by a block time.
-	leastGain = 10 * time.Second
+	// minGain is how much a node's lag behind the chain must shrink to count as progress. The lag of any node varies by
+	// a block time.
+	minGain = 10 * time.Second
 )
 
-// workLimit is for how long the use of CPU or disk counts as progress. It has no measurable end, and a process that
-// spins looks the same.
+// workLimit is how long CPU or disk activity counts as progress. It needs a limit, because a process in an endless
+// loop is just as active.
 func workLimit(p Patience) time.Duration { return max(time.Hour, 6*p.ReadyTimeout) }
 
 // slowStart is what is known about the start of one pod.
@@ -39,18 +40,19 @@ type slowStart struct {
 	finished bool      // its node has synced
 	phase    string    // for users; empty if nothing is known
 	advanced bool      // at the last measurement
-	// reportsWork is true while rollcall-node reports the work of the chain binary, so that no progress means a hang.
+	// reportsWork is true while the entrypoint rollcall-node logs the chain binary's CPU and disk activity. A lack of
+	// progress then means a hang.
 	reportsWork bool
-	// workUntil is when that work stops counting as progress.
+	// workUntil is when that activity stops counting as progress.
 	workUntil time.Time
 
 	marks    map[string]string // the last measurement of each kind
-	restarts int32             // at the first of them
-	leastLag time.Duration
+	restarts int32             // the container's restart count at the first measurement
+	minLag   time.Duration
 	replay   replay
 }
 
-// note takes a measurement, which changes whenever the work advances.
+// note records a measurement. mark is a value that changes whenever the work of that kind advances.
 func (s *slowStart) note(p *corev1.Pod, kind, mark, phase string) {
 	if s.marks == nil {
 		s.marks, s.restarts = map[string]string{}, workload.RestartCount(p)
@@ -60,16 +62,17 @@ func (s *slowStart) note(p *corev1.Pod, kind, mark, phase string) {
 	s.marks[kind], s.phase = mark, phase
 }
 
-// noteBlockSync counts only a gain on the chain, because a slower node never catches up.
+// noteBlockSync counts block sync as progress only if the node's lag shrinks, because a slower node never catches
+// up.
 func (s *slowStart) noteBlockSync(sample replaySample) {
 	s.phase = s.replay.add(sample)
 	if sample.node.BlockTime.IsZero() {
 		return
 	}
 	lag := sample.at.Sub(sample.node.BlockTime)
-	s.advanced = s.leastLag > 0 && lag < s.leastLag-leastGain
-	if s.advanced || s.leastLag == 0 {
-		s.leastLag = lag
+	s.advanced = s.minLag > 0 && lag < s.minLag-minGain
+	if s.advanced || s.minLag == 0 {
+		s.minLag = lag
 	}
 }
 
@@ -95,7 +98,7 @@ func (s *slowStart) noteLog(p *corev1.Pod, log string) {
 	}
 }
 
-// slowStarts measures the pods that have not started within an ordinary time.
+// slowStarts measures the progress of pods that take longer than usual to start.
 type slowStarts struct {
 	s        *step.Session
 	ordinary time.Duration
@@ -103,7 +106,7 @@ type slowStarts struct {
 	pods     map[int]*slowStart
 }
 
-func (x *slowStarts) see(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, now time.Time) {
+func (x *slowStarts) observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals, now time.Time) {
 	maps.DeleteFunc(x.pods, func(o int, start *slowStart) bool { return !ordinals.Has(o) && now.After(start.due.Add(probeEvery)) })
 	var running roster.Ordinals
 	for _, o := range ordinals {
@@ -148,12 +151,12 @@ func (x *slowStarts) measureNodes(ctx context.Context, u *workload.Units, runnin
 
 // chainHeight returns the latest block of a few ready nodes; 0 if none of them is synced.
 func (x *slowStarts) chainHeight(ctx context.Context, u *workload.Units) (height int64) {
-	const asked = 2
+	const maxQueried = 2
 	ready := slices.DeleteFunc(slices.Clone(u.AskedNodes()), func(o int) bool {
 		start := x.pods[o]
 		return !workload.Ready(u.Each[o].Pod) || start != nil && len(start.replay.samples) > 0
 	})
-	nodes, _ := x.s.Nodes(ctx, ready[:min(asked, len(ready))]) // without an answer, the height is estimated
+	nodes, _ := x.s.Nodes(ctx, ready[:min(maxQueried, len(ready))]) // without an answer, the height is estimated
 	for _, node := range nodes {
 		if !node.CatchingUp {
 			height = max(height, node.Height)
@@ -177,7 +180,7 @@ func (w *Watcher) ReportsWork(ordinal int) bool {
 // Phase returns what a slow start is doing, and how far it has come; empty if that is unknown.
 func (w *Watcher) Phase(ordinal int) string {
 	if start := w.starts.pods[ordinal]; start != nil && start.phase != "" {
-		return "pod " + w.troubles.order.Pod(ordinal) + ": " + start.phase
+		return "pod " + w.startErrors.order.Pod(ordinal) + ": " + start.phase
 	}
 	return ""
 }

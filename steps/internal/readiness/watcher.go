@@ -21,7 +21,7 @@ import (
 // StuckError is the error of a new pod that does not start.
 type StuckError struct {
 	Ordinal int
-	// NeedsPod is true if the remedy is an operation on this pod, which must therefore stay.
+	// NeedsPod is true if the fix is an operation on this pod, which must therefore not be removed.
 	NeedsPod bool
 	// Refused is true if Kubernetes has not created the pod.
 	Refused bool
@@ -33,7 +33,7 @@ func (e *StuckError) Error() string { return e.err.Error() }
 func (e *StuckError) Unwrap() error { return e.err }
 
 // stuck returns the error for a pod that failed to start, with the command that shows the details.
-func (t *troubles) stuck(ordinal int, cause string) *StuckError {
+func (t *startErrors) stuck(ordinal int, cause string) *StuckError {
 	p := t.pods[ordinal]
 	details := remedy.Kubectl("describe pod %s", p.name).In(p.namespace)
 	if p.Crashing != "" {
@@ -61,53 +61,53 @@ func (t *troubles) stuck(ordinal int, cause string) *StuckError {
 // often its events are then read.
 const preparationTime = 5 * time.Second
 
-// crashMemory is for how long a container may run and still count as one that
-// crashes: between two crashes it shows no trouble.
-const crashMemory = time.Minute
+// crashWindow is how long a restarted container must run before its last error is forgotten. A container in a crash
+// loop shows no error between two crashes.
+const crashWindow = time.Minute
 
-// troubles remembers what keeps pods from starting.
-type troubles struct {
-	after time.Duration // how long a trouble that lasts is watched
+// startErrors tracks the errors that keep pods from starting.
+type startErrors struct {
+	after time.Duration // how long a permanent error is tolerated
 	order roster.Order
 	// prepare returns why a pod's containers have not been created.
 	prepare func(context.Context, *corev1.Pod) workload.Diagnosis
-	pods    map[int]*trouble
+	pods    map[int]*startError
 	// outdated are the validators whose pods lack their current template.
 	outdated roster.Ordinals
-	// failures are the causes that the containers show. They change only the wording of a trouble.
+	// failures are the causes found in the containers' logs and states. They only improve the error message.
 	failures map[int]workload.Failure
 }
 
-type trouble struct {
+type startError struct {
 	uid, namespace, name string // of the pod
 	workload.Diagnosis
-	lasting time.Time // since when it is known to last; zero when it may pass
-	seen    time.Time // last
-	asked   time.Time // for events, last
+	lasting time.Time // since when the error is known to be permanent; zero if it may resolve itself
+	seen    time.Time // when the error was last seen
+	asked   time.Time // when the pod's events were last read
 }
 
-func newTroubles(after time.Duration, order roster.Order, prepare func(context.Context, *corev1.Pod) workload.Diagnosis) *troubles {
-	return &troubles{after: after, order: order, prepare: prepare, pods: map[int]*trouble{}, failures: map[int]workload.Failure{}}
+func newStartErrors(after time.Duration, order roster.Order, prepare func(context.Context, *corev1.Pod) workload.Diagnosis) *startErrors {
+	return &startErrors{after: after, order: order, prepare: prepare, pods: map[int]*startError{}, failures: map[int]workload.Failure{}}
 }
 
-// see updates the troubles of the validators' pods.
-func (t *troubles) see(ctx context.Context, pods map[int]*corev1.Pod, wanted roster.Ordinals, now time.Time) {
+// observe updates the errors of the validators' pods.
+func (t *startErrors) observe(ctx context.Context, pods map[int]*corev1.Pod, wanted roster.Ordinals, now time.Time) {
 	for _, o := range wanted {
 		p := pods[o]
-		if p == nil || p.DeletionTimestamp != nil || workload.Ready(p) { // a pod that stops slowly says nothing about its successor
+		if p == nil || p.DeletionTimestamp != nil || workload.Ready(p) { // a terminating pod's errors do not apply to its replacement
 			delete(t.pods, o)
 			continue
 		}
 		last := t.pods[o]
 		if last == nil || last.uid != string(p.UID) {
-			last = &trouble{uid: string(p.UID), namespace: p.Namespace, name: p.Name, asked: now}
+			last = &startError{uid: string(p.UID), namespace: p.Namespace, name: p.Name, asked: now}
 			t.pods[o] = last
 		}
-		last.see(t.diagnose(ctx, p, last, now), workload.RestartCount(p), now)
+		last.observe(t.diagnose(ctx, p, last, now), workload.RestartCount(p), now)
 	}
 }
 
-func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, now time.Time) workload.Diagnosis {
+func (t *startErrors) diagnose(ctx context.Context, p *corev1.Pod, last *startError, now time.Time) workload.Diagnosis {
 	if p.Spec.NodeName == "" && now.Sub(p.CreationTimestamp.Time) < preparationTime {
 		return workload.Diagnosis{} // the scheduler rejects every new pod until its claims are bound
 	}
@@ -122,12 +122,12 @@ func (t *troubles) diagnose(ctx context.Context, p *corev1.Pod, last *trouble, n
 	return t.prepare(ctx, p)
 }
 
-// Watcher remembers why pods do not start, and how far slow starts have come.
+// Watcher tracks why pods do not start, and the progress of slow starts.
 type Watcher struct {
-	troubles  *troubles
-	explainer *workload.Explainer
-	absent    absences
-	starts    slowStarts
+	startErrors *startErrors
+	explainer   *workload.Explainer
+	absent      absences
+	starts      slowStarts
 }
 
 // ordinaryStart is how long a node may run before its log is searched for a failure.
@@ -139,19 +139,19 @@ func NewWatcher(s *step.Session, p Patience) *Watcher {
 		return workload.Preparing(ctx, s.Clients, p)
 	}
 	return &Watcher{
-		troubles:  newTroubles(p.TroubleAfter, s.Order, preparing),
-		explainer: &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart},
-		absent:    absences{clients: s.Clients, order: s.Order},
-		starts:    slowStarts{s: s, ordinary: min(ordinaryStart, p.ReadyTimeout/4), work: workLimit(p), pods: map[int]*slowStart{}},
+		startErrors: newStartErrors(p.TroubleAfter, s.Order, preparing),
+		explainer:   &workload.Explainer{Clients: s.Clients, Grace: ordinaryStart},
+		absent:      absences{clients: s.Clients, order: s.Order},
+		starts:      slowStarts{s: s, ordinary: min(ordinaryStart, p.ReadyTimeout/4), work: workLimit(p), pods: map[int]*slowStart{}},
 	}
 }
 
 // Observe updates what is known about the validators' pods.
 func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) {
-	w.troubles.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !u.Each[o].Old })
-	w.troubles.see(ctx, u.Pods(), ordinals, time.Now())
-	w.absent.see(ctx, u, ordinals, time.Now())
-	w.starts.see(ctx, u, ordinals, time.Now())
+	w.startErrors.outdated = slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool { return !u.Each[o].Old })
+	w.startErrors.observe(ctx, u.Pods(), ordinals, time.Now())
+	w.absent.observe(ctx, u, ordinals, time.Now())
+	w.starts.observe(ctx, u, ordinals, time.Now())
 	var unready, ready []*corev1.Pod
 	for _, o := range ordinals {
 		if p := u.Each[o].Pod; !workload.Ready(p) {
@@ -162,25 +162,25 @@ func (w *Watcher) Observe(ctx context.Context, u *workload.Units, ordinals roste
 	}
 	found := w.explainer.Explain(ctx, slices.Concat(unready, ready), time.Now())
 	for _, o := range ordinals {
-		delete(w.troubles.failures, o)
+		delete(w.startErrors.failures, o)
 		if p := u.Each[o].Pod; p != nil && found[p.Name].Text != "" {
-			w.troubles.failures[o] = found[p.Name]
+			w.startErrors.failures[o] = found[p.Name]
 		}
 	}
 }
 
-// Failed returns the error of an observed pod that cannot start without a user; nil if there is none.
+// Failed returns the error of an observed pod that cannot start without intervention; nil if there is none.
 func (w *Watcher) Failed() *StuckError {
-	return cmp.Or(w.troubles.failed(time.Now()), w.absent.refused(time.Now().Add(-w.troubles.after)))
+	return cmp.Or(w.startErrors.failed(time.Now()), w.absent.refused(time.Now().Add(-w.startErrors.after)))
 }
 
 // Overdue returns the error of an observed pod that still fails after a wait of limit; nil if the
 // pods are only slow.
 func (w *Watcher) Overdue(limit time.Duration) *StuckError {
-	return cmp.Or(w.troubles.overdue(limit), w.absent.refused(time.Now()))
+	return cmp.Or(w.startErrors.overdue(limit), w.absent.refused(time.Now()))
 }
 
-// Check observes the validators' pods, and returns the error of a pod that cannot start without a user.
+// Check observes the validators' pods, and returns the error of a pod that cannot start without intervention.
 func (w *Watcher) Check(ctx context.Context, u *workload.Units, ordinals roster.Ordinals) error {
 	w.Observe(ctx, u, ordinals)
 	if stuck := w.Failed(); stuck != nil {
@@ -191,19 +191,19 @@ func (w *Watcher) Check(ctx context.Context, u *workload.Units, ordinals roster.
 
 // Text returns why a validator's pod does not start; empty if no cause is known.
 func (w *Watcher) Text(ordinal int) string {
-	return cmp.Or(w.troubles.text(ordinal), w.absent.pods[ordinal].refusal.String())
+	return cmp.Or(w.startErrors.text(ordinal), w.absent.pods[ordinal].refusal.String())
 }
 
 // Report is Text for a progress message. It also covers a first crash, the full disk of a running node and the
 // phase of a slow start, which are no evidence that the pod cannot start.
 func (w *Watcher) Report(ordinal int) string {
-	return cmp.Or(w.troubles.failures[ordinal].String(), w.Phase(ordinal), w.Text(ordinal))
+	return cmp.Or(w.startErrors.failures[ordinal].String(), w.Phase(ordinal), w.Text(ordinal))
 }
 
-func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {
+func (t *startError) observe(d workload.Diagnosis, restarts int32, now time.Time) {
 	switch {
 	case d.Text == "":
-		if restarts == 0 || now.Sub(t.seen) > crashMemory {
+		if restarts == 0 || now.Sub(t.seen) > crashWindow {
 			t.Diagnosis = d
 		}
 		t.lasting = time.Time{}
@@ -220,15 +220,15 @@ func (t *trouble) see(d workload.Diagnosis, restarts int32, now time.Time) {
 }
 
 // text returns why a validator's pod does not start; empty if no cause is known.
-func (t *troubles) text(ordinal int) string {
+func (t *startErrors) text(ordinal int) string {
 	if known := t.pods[ordinal]; known != nil && known.Text != "" {
 		return cmp.Or(t.failures[ordinal].String(), known.Text)
 	}
 	return ""
 }
 
-// failed returns a pod whose trouble needs a user, and has lasted long enough; nil if there is none.
-func (t *troubles) failed(now time.Time) *StuckError {
+// failed returns the error of a pod whose permanent error has outlasted t.after; nil if there is none.
+func (t *startErrors) failed(now time.Time) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if p := t.pods[o]; !p.lasting.IsZero() && now.Sub(p.lasting) > t.after {
 			return t.stuck(o, p.Text)
@@ -237,9 +237,8 @@ func (t *troubles) failed(now time.Time) *StuckError {
 	return nil
 }
 
-// overdue returns a pod that is still in trouble after all the time it was given; nil
-// if the missing pods are only slow.
-func (t *troubles) overdue(limit time.Duration) *StuckError {
+// overdue returns the error of a pod that still fails after a wait of limit; nil if the pods are only slow.
+func (t *startErrors) overdue(limit time.Duration) *StuckError {
 	for _, o := range slices.Sorted(maps.Keys(t.pods)) {
 		if p := t.pods[o]; p.Text != "" {
 			return t.stuck(o, fmt.Sprintf("still failing after %s: %s", limit, t.text(o)))

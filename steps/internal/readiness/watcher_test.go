@@ -64,11 +64,11 @@ func TestOnlyWhatWaitingCantEndIsTakenBackSoon(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newTroubles(after, roster.Order{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
+			k := newStartErrors(after, roster.Order{}, func(context.Context, *corev1.Pod) workload.Diagnosis { return c.event })
 			now := time.Unix(0, 0)
 			for _, look := range c.looks {
 				now = now.Add(30 * time.Second)
-				k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", UID: "a"}, Status: look}}, roster.Ordinals{4}, now)
+				k.observe(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", UID: "a"}, Status: look}}, roster.Ordinals{4}, now)
 			}
 			for want, got := range map[string]*StuckError{c.failed: k.failed(now), c.overdue: k.overdue(limit)} {
 				if want == "" {
@@ -91,19 +91,19 @@ func TestTheHintIsTheCommandThatShowsTheCause(t *testing.T) {
 		"kubectl -n net describe pod validator-4":            unscheduled(),
 		"kubectl -n net logs validator-4 -c node --previous": waits("CrashLoopBackOff", "back-off 10s", 1),
 	} {
-		k := newTroubles(time.Minute, roster.Order{}, nil)
+		k := newStartErrors(time.Minute, roster.Order{}, nil)
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "net", Name: "validator-4"}, Status: status}
-		k.see(t.Context(), map[int]*corev1.Pod{4: pod}, roster.Ordinals{4}, time.Unix(0, 0))
+		k.observe(t.Context(), map[int]*corev1.Pod{4: pod}, roster.Ordinals{4}, time.Unix(0, 0))
 		require.ErrorContains(t, k.overdue(time.Minute), command)
 	}
 }
 
 func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 	t.Parallel()
-	k := newTroubles(45*time.Second, roster.Order{}, nil)
+	k := newStartErrors(45*time.Second, roster.Order{}, nil)
 	now := time.Unix(0, 0)
 	for _, uid := range []types.UID{"a", "b"} {
-		k.see(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, roster.Ordinals{4}, now)
+		k.observe(t.Context(), map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{UID: uid}, Status: waits("InvalidImageName", "bad", 0)}}, roster.Ordinals{4}, now)
 		require.Nil(t, k.failed(now), uid)
 		now = now.Add(time.Minute)
 	}
@@ -112,11 +112,11 @@ func TestAPodThatWasReplacedBeginsAnew(t *testing.T) {
 
 func TestANewPodIsNotReportedWhileItsClaimBinds(t *testing.T) {
 	t.Parallel()
-	k, created := newTroubles(time.Minute, roster.Order{}, nil), time.Unix(100, 0)
+	k, created := newStartErrors(time.Minute, roster.Order{}, nil), time.Unix(100, 0)
 	pods := map[int]*corev1.Pod{4: {ObjectMeta: metav1.ObjectMeta{Name: "validator-4", CreationTimestamp: metav1.NewTime(created)}, Status: unscheduled()}}
-	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(time.Second))
+	k.observe(t.Context(), pods, roster.Ordinals{4}, created.Add(time.Second))
 	require.Empty(t, k.text(4))
-	k.see(t.Context(), pods, roster.Ordinals{4}, created.Add(preparationTime))
+	k.observe(t.Context(), pods, roster.Ordinals{4}, created.Add(preparationTime))
 	require.Contains(t, k.text(4), "cannot be scheduled")
 }
 
@@ -124,7 +124,7 @@ func TestAFirstCrashIsReportedButIsNoTrouble(t *testing.T) {
 	t.Parallel()
 	const want = "pod validator-4, container node exited 1: fake logs"
 	api, exit := fake.NewClientset(), &corev1.ContainerStateTerminated{ExitCode: 1, FinishedAt: metav1.Now()}
-	w := &Watcher{troubles: newTroubles(time.Minute, roster.Order{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
+	w := &Watcher{startErrors: newStartErrors(time.Minute, roster.Order{}, nil), explainer: &workload.Explainer{Clients: &kube.Clients{Kube: api}}}
 	w.starts = slowStarts{ordinary: time.Hour, pods: map[int]*slowStart{}}
 	observe := func(s corev1.PodStatus) {
 		s.ContainerStatuses[0].LastTerminationState.Terminated = exit
