@@ -11,17 +11,20 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// markSets updates the annotations for Flux and Argo CD. It follows the write of the conditions, because a health check relies
-// on those for a reported revision. It needs no lock: it keeps the StatefulSet's token, so any write of a later run fences it.
-func markSets(ctx context.Context, s *step.Session, u *workload.Units, r drift.Report) {
+// annotateStatefulSets updates the annotations for Flux and Argo CD. Call it after the conditions are written,
+// because a GitOps health check reads them once a revision is annotated as reported. It needs no lock: the write
+// carries the StatefulSet's current fencing token, so it fails after a write by any later run.
+func annotateStatefulSets(ctx context.Context, s *step.Session, u *workload.Units, r drift.Report) {
 	facts := rollout.Of(s.Network, u)
 	for _, o := range facts.FromGit() {
 		unit, m := u.Each[o], facts.Marks(o)
 		repairEndsHold := r.Repair != nil && (m.Hold != "" || unit.GitOps.SetAside() != "")
-		if m.Hold = ""; repairEndsHold {
+		m.Hold = ""
+		if repairEndsHold {
 			m.Hold = unit.GitOps.Hold
 		}
-		if m.Reported = ""; r.Rollout.Reported() {
+		m.Reported = ""
+		if r.Rollout.Reported() {
 			m.Reported = unit.Template
 		}
 		if unit.Unobserved || unit.GitOps.Has(m) {
@@ -34,11 +37,12 @@ func markSets(ctx context.Context, s *step.Session, u *workload.Units, r drift.R
 	}
 }
 
-// stillIdle reports whether there is a StatefulSet to mark, and no run has started before u was listed.
+// stillIdle reports whether a GitOps tool manages any StatefulSet, and no run has started since the lock state
+// before was read.
 func stillIdle(ctx context.Context, s *step.Session, u *workload.Units, before lock.Standing) bool {
 	if len(rollout.Of(s.Network, u).FromGit()) == 0 {
 		return false
 	}
-	after, err := lockStanding(ctx, s, s.Network)
+	after, err := readLock(ctx, s, s.Network)
 	return err == nil && !after.Busy() && after.Info.Token == before.Info.Token
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/admission"
 )
 
-// GuardedClusters returns the member clusters in which budgets are guarded; none if the validators run in
-// the cluster of this process. n may be nil.
+// GuardedClusters returns the network's Kubernetes clusters whose PodDisruptionBudgets the drain guard manages. It
+// returns none if the validators run in the cluster of this process. n may be nil.
 func GuardedClusters(n *v1alpha1.ValidatorNetwork) (all []pdb.Cluster) {
 	if n == nil || n.Spec.Clusters == nil {
 		return nil
@@ -34,22 +34,22 @@ func GuardedClusters(n *v1alpha1.ValidatorNetwork) (all []pdb.Cluster) {
 	return all
 }
 
-// guard has node drains wait while they must not take a validator, if there are budgets to do
-// that by. atWork: a run changes the network, or begins to.
-func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, atWork bool) {
+// guard updates the named PodDisruptionBudgets, so that node drains are blocked while the eviction of a validator is
+// unsafe. runInProgress is true if a run is changing the network, or is about to.
+func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, runInProgress bool) {
 	if len(budgets) == 0 {
 		return
 	}
 	g := pdb.Guard{Clients: s.Clients, Budgets: budgets, Clusters: GuardedClusters(s.Network), Log: s.Log, Now: s.Now}
 	switch {
-	case atWork || o.Ending == Busy:
+	case runInProgress || o.Ending == Busy:
 		o.Waits, o.Unguarded = g.Close(ctx, "a run is in progress")
 	case o.found == nil:
 		o.Waits, o.Unguarded = g.Close(ctx, "no node reports which validators sign")
 	default:
 		s.ReadMesh(ctx, o.found)
 		o.Waits, o.Unguarded = g.Open(ctx, func(ctx context.Context) pdb.Judge {
-			// The census may be seconds old: a pod that has gone since then counts.
+			// The snapshot in o.found may be seconds old, so the pods are listed again.
 			now, err := s.Workload.List(ctx)
 			if err != nil {
 				return func(...pdb.Budget) string { return "the validators' pods cannot be listed" }
@@ -62,7 +62,7 @@ func (o *Outcome) guard(ctx context.Context, s *step.Session, budgets []string, 
 	}
 }
 
-// refuseDrainForKeys returns why the successor of an evicted pod could double-sign; empty if it cannot.
+// refuseDrainForKeys returns why the replacement of an evicted pod could double-sign; empty if it cannot.
 func refuseDrainForKeys(ctx context.Context, s *step.Session, now *workload.Units) string {
 	returned := network.KeyReturned(s.Network) != "" // checkKeys has just read the Secrets that a key has left
 	for _, e := range s.Network.Status.Roster {

@@ -21,8 +21,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkKeys stops the workloads to which a key has returned, and records the condition KeyReturned. It needs
-// neither a census nor the lock: a run may last for hours, and one block suffices for a double signature.
+// checkKeys searches for a consensus key that has reappeared in a Secret that it was moved out of (its source). It
+// stops the workload that would load that copy, and records the condition KeyReturned. It waits neither for the
+// chain nor for the lock: a run may last for hours, and one block suffices for a double signature.
 func checkKeys(ctx context.Context, s *step.Session, duringRun bool) error {
 	n := s.Network
 	found := keycopy.Search{Clients: s.Clients, Order: roster.OrderOf(n), OnlyInstalled: duringRun}.In(ctx, keycopy.Forbidden(n))
@@ -62,7 +63,8 @@ func recordKeys(ctx context.Context, s *step.Session, message string) error {
 	case err != nil:
 		return err
 	}
-	if s.Network = n; changed && message != "" {
+	s.Network = n
+	if changed && message != "" {
 		s.Event(ctx, network.Warning, v1alpha1.EventKeyReturned, message)
 	}
 	return nil
@@ -86,7 +88,8 @@ func stopSource(ctx context.Context, s *step.Session, c keycopy.Copy) error {
 		return err
 	}
 	stop := workload.Fence
-	// Rollcall's own workloads are copied, and would pass the gate on. The rollback of a move restarts its source.
+	// A StatefulSet that serves as a template is only stopped, because its copies would inherit the fence. So is the
+	// source of a move with a remote signer, because the rollback of the move starts it again.
 	if move := network.Move(n, c.Ordinal); n.Spec.Workload.Template != "" || move != nil && move.RemoteSigner {
 		stop = workload.Stop
 	}
@@ -99,13 +102,15 @@ func stopSource(ctx context.Context, s *step.Session, c keycopy.Copy) error {
 	return nil
 }
 
-// isSource reports whether the validator has left the place of a copy. A remote signer still needs its node.
+// isSource reports whether a key copy is in a cluster or network that the validator has moved out of. It is false
+// where a remote signer still needs the node.
 func isSource(n *v1alpha1.ValidatorNetwork, c keycopy.Copy) bool {
 	left := c.Cluster != roster.OrderOf(n).Cluster(c.Ordinal) || slices.Contains(census.Elsewhere(n), c.Ordinal)
 	return left && keycopy.Forbidden(n)[c.Cluster][c.Ordinal] != ""
 }
 
-// confirmSource takes the place of the lock's check before a write.
+// confirmSource checks immediately before the write that the StatefulSet must still be stopped. It replaces the
+// check of the lock, which this process does not hold.
 func confirmSource(ctx context.Context, s *step.Session, c keycopy.Copy) error {
 	n, err := s.Store.Get(ctx)
 	if err != nil {

@@ -16,8 +16,8 @@ func busy(who string) Outcome {
 	return Outcome{Ending: Busy, Message: "nothing done: a run is in progress: " + who}
 }
 
-// lockStanding reads the network's lock without acquiring it.
-func lockStanding(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
+// readLock reads the network's lock without acquiring it.
+func readLock(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (lock.Standing, error) {
 	l, err := s.LockView(n)
 	if err != nil {
 		return lock.Standing{}, err
@@ -28,38 +28,38 @@ func lockStanding(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNet
 // lateRenewal is how long beyond the TTL reconcile waits for a holder to renew the lock.
 const lateRenewal = 5 * time.Second
 
-// abandoned reports whether the lock may have a holder that no other run would replace. The repair
-// of an operation that is still recorded as running takes over the lock by itself.
-func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, is lock.Standing) bool {
-	if is.Busy() {
+// abandoned reports whether the lock may be held by a dead run, and no other run would take it over. An operation
+// that is still recorded as running is excluded, because its repair takes over the lock.
+func abandoned(s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) bool {
+	if state.Busy() {
 		// The holder cannot be looked up, or a repair in this process failed to release the lock.
-		return !is.Alive || is.Info.Holder.Run.UID == s.Common.RunUID
+		return !state.Alive || state.Info.Holder.Run.UID == s.Common.RunUID
 	}
 	op := n.Status.LastOperation
 	// After a forced unlock or a failed write, only the status names a holder.
-	named := is.Info.Held || n.Status.LockHolder != ""
+	named := state.Info.Held || n.Status.LockHolder != ""
 	return named && (op == nil || op.Phase != v1alpha1.OperationRunning) && !control.Disabled("release-ended-run")
 }
 
 // releaseAbandoned acquires and releases the lock, and returns its state afterwards. A holder that
 // cannot be looked up keeps the lock if it renews it within the TTL.
-func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, is lock.Standing) (lock.Standing, error) {
+func releaseAbandoned(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) (lock.Standing, error) {
 	l, err := s.Lock(n)
 	if err != nil {
-		return is, err
+		return state, err
 	}
 	var wait time.Duration
-	if is.Busy() {
-		wait = is.Info.TTL + lateRenewal
+	if state.Busy() {
+		wait = state.Info.TTL + lateRenewal
 	}
-	if _, err := free(ctx, s, l, wait); err != nil {
-		return is, err
+	if _, err := acquireAndRelease(ctx, s, l, wait); err != nil {
+		return state, err
 	}
-	return lockStanding(ctx, s, n)
+	return readLock(ctx, s, n)
 }
 
-// free acquires and releases the lock, which fences its holder. It returns false if the lock stays busy.
-func free(ctx context.Context, s *step.Session, l *lock.Lock, wait time.Duration) (bool, error) {
+// acquireAndRelease acquires and releases the lock, which fences its holder. It returns false if the lock stays busy.
+func acquireAndRelease(ctx context.Context, s *step.Session, l *lock.Lock, wait time.Duration) (bool, error) {
 	held, err := l.Acquire(ctx, wait)
 	if fault.Is(err, fault.LockBusy) {
 		return false, nil

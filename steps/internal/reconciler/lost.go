@@ -17,35 +17,35 @@ import (
 // A pod on a lost Kubernetes node never ends, and neither does its Workflow or Job. Only the lock
 // shows that such a run has stopped working.
 
-// silent reports whether the holder's run exists, but seems to have stopped renewing the lock.
-func silent(s *step.Session, is lock.Standing) bool {
-	return is.Overdue(s.Now()) && !control.Disabled("expire-silent-run")
+// stoppedRenewing reports whether the lock holder's run still exists, but seems to have stopped renewing the lock.
+func stoppedRenewing(s *step.Session, state lock.Standing) bool {
+	return state.Overdue(s.Now()) && !control.Disabled("expire-silent-run")
 }
 
-// releaseSilent frees the lock unless its holder renews it within the TTL, and returns its state afterwards.
-func releaseSilent(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, is lock.Standing) (lock.Standing, error) {
+// releaseExpired frees the lock unless its holder renews it within the TTL, and returns its state afterwards.
+func releaseExpired(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, state lock.Standing) (lock.Standing, error) {
 	l, err := s.Lock(n)
 	if err != nil {
-		return is, err
+		return state, err
 	}
 	expired, err := l.AwaitExpiry(ctx)
 	if err != nil {
-		return is, err
+		return state, err
 	}
 	if expired {
-		freed, err := free(ctx, s, l, lateRenewal)
+		freed, err := acquireAndRelease(ctx, s, l, lateRenewal)
 		if err != nil {
-			return is, err
+			return state, err
 		}
 		if freed {
 			if err := s.Read(ctx); err != nil {
-				return is, err
+				return state, err
 			}
-			h := is.Info.Holder
-			s.Event(ctx, network.Warning, "LockExpired", fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced", h.Run.Kind, h.Run.Name, h.Host, is.Info.TTL))
+			h := state.Info.Holder
+			s.Event(ctx, network.Warning, "LockExpired", fmt.Sprintf("%s %s on Kubernetes node %s did not renew the lock for %s, and is fenced", h.Run.Kind, h.Run.Name, h.Host, state.Info.TTL))
 		}
 	}
-	return lockStanding(ctx, s, n)
+	return readLock(ctx, s, n)
 }
 
 // The reasons for which reconcile stops following a repair that has not ended.
@@ -57,11 +57,12 @@ var (
 const (
 	// minIdle is the least time that a repair's pod gets to start or to end.
 	minIdle = 2 * time.Minute
-	// minSilence allows for a run that has failed, and records that without renewing the lock.
+	// minSilence gives a failed run time to record its failure, during which it does not renew the lock.
 	minSilence = 20 * time.Second
 )
 
-// follow follows a repair that was planned at a token, for as long as the lock shows that it works.
+// follow waits for a repair's workflow for as long as the lock shows that it is active. token is the lock's fencing
+// token at the time when the repair was planned.
 func follow(ctx context.Context, s *step.Session, runner runs.Runner, run runs.Run, token int64, w runs.Watch) (runs.Outcome, error) {
 	l, err := s.LockView(s.Network)
 	if err != nil {
@@ -79,23 +80,23 @@ func follow(ctx context.Context, s *step.Session, runner runs.Runner, run runs.R
 }
 
 // awaitStall returns why a repair seems lost, or nil when ctx ends.
-func awaitStall(ctx context.Context, look func(context.Context) (lock.Standing, error), token int64, ttl time.Duration) error {
+func awaitStall(ctx context.Context, readState func(context.Context) (lock.Standing, error), token int64, ttl time.Duration) error {
 	for active := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(max(ttl/6, time.Second)):
 		}
-		switch is, err := look(ctx); {
+		switch state, err := readState(ctx); {
 		case err != nil: // the next poll checks again
-		case is.Overdue(time.Now()):
+		case state.Overdue(time.Now()):
 			if time.Since(active) > minSilence {
 				return errNoProgress
 			}
-		case is.Busy():
+		case state.Busy():
 			active = time.Now()
 		case time.Since(active) < max(ttl, minIdle):
-		case is.Info.Token <= token:
+		case state.Info.Token <= token:
 			return errNotStarted
 		default:
 			return errNoProgress

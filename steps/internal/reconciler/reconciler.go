@@ -32,22 +32,22 @@ type Options struct {
 	Settings
 	// Show receives the differences before they are repaired.
 	Show func(drift.Report) error
-	// Skip is the summary of a drift whose repair is not tried, for a caller with a backoff of its own.
+	// Skip is the summary of a drift that must not be repaired now. It serves callers that have their own backoff.
 	Skip string
-	// Recorded is kept between the reconciliations of a watcher; nil for a single one.
+	// Recorded holds a watcher's last status write between reconciliations; nil for a single reconciliation.
 	Recorded *Recorded
 	// Watching is true for the frequent reconciliations of a watcher, which read only some Secrets.
 	Watching bool
 }
 
-func (c Options) driftOptions(s *step.Session, is lock.Standing, upgrades drift.Upgrades) drift.Options {
-	return drift.Options{Budget: c.Budget, Dead: is.Over, Token: is.Info.Token, Upgrades: upgrades, Now: s.Now(), Watching: c.Watching}
+func (c Options) driftOptions(s *step.Session, state lock.Standing, upgrades drift.Upgrades) drift.Options {
+	return drift.Options{Budget: c.Budget, Dead: state.Over, Token: state.Info.Token, Upgrades: upgrades, Now: s.Now(), Watching: c.Watching}
 }
 
 // Ending is how a reconciliation ended.
 type Ending string
 
-// The endings.
+// The possible values of Ending.
 const (
 	AsWanted Ending = "as-wanted"
 	Busy     Ending = "busy"     // a run is in progress
@@ -61,20 +61,20 @@ type Outcome struct {
 	Ending   Ending
 	Report   drift.Report
 	Message  string // one line
-	Workflow string // that repaired; empty for a repair in this process
+	Workflow string // the name of the repair's Workflow; empty for a repair in this process
 	Failure  error  // of the repair
 
-	// Waits is since when node drains have to wait; zero when they may take a validator.
+	// Waits is the time since which node drains have been blocked; zero while they are allowed.
 	Waits time.Time
-	// Unguarded is why node drains are not guarded as they should be.
+	// Unguarded is the error of the update of the PodDisruptionBudgets, if any.
 	Unguarded error
 
-	found *census.Census // nil without a census
-	token int64          // on which the decision is based
+	found *census.Census // the snapshot of the pods and the chain; nil if none could be taken
+	token int64          // the lock's fencing token on which the decision is based
 }
 
-// Once compares the network with its desired state, and repairs it if necessary. Node drains must
-// wait during the repair, and for as long as the set can spare no validator.
+// Once compares the network with its desired state, and repairs it if necessary. It blocks node drains during the
+// repair, and for as long as the chain cannot tolerate the loss of a validator.
 func Once(ctx context.Context, s *step.Session, c Options, operate Operate) (Outcome, error) {
 	s.Partial = true
 	o, err := compare(ctx, s, c)
@@ -118,7 +118,8 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	}
 	wanted, _ := order.First(int(network.Target(s.Network, network.Facts{}))) // too few names are reported as drift
 	s.Order, s.Wanted = order, wanted
-	// Before the census, which then shows their effects. A run that has started is noticed below.
+	// Pending transactions are resolved first, so that the snapshot shows their effects. A run that has started in the
+	// meantime is detected below.
 	if err := staking.LearnOutcomes(ctx, s); err != nil && !fault.Is(err, fault.LockLost) {
 		return o, err
 	}
@@ -134,8 +135,8 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 	}
 	s.ReadMeshFor(ctx, o.found, outdatedFollowers(o.found.Units))
 	restarts := checkRestarts(ctx, s, o.found.Units)
-	// A run that worked meanwhile makes what was read a mixture of two states.
-	after, err := lockStanding(ctx, s, s.Network)
+	// If a run was active in the meantime, the data read above mixes two states.
+	after, err := readLock(ctx, s, s.Network)
 	if err != nil {
 		return o, err
 	}
@@ -152,8 +153,8 @@ func compare(ctx context.Context, s *step.Session, c Options) (o Outcome, err er
 		}
 		return o, err
 	}
-	markSets(ctx, s, o.found.Units, o.Report)
-	return toRepair(s, c, o, after)
+	annotateStatefulSets(ctx, s, o.found.Units, o.Report)
+	return decideRepair(s, c, o, after)
 }
 
 // releaseDeadLock releases the lock of a run that has ended or stopped renewing it, and returns the
@@ -164,7 +165,7 @@ func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome
 		return state, err
 	}
 	s.Network = n // for the guard and the check of the keys, also if a run holds the lock
-	if state, err = lockStanding(ctx, s, n); err != nil {
+	if state, err = readLock(ctx, s, n); err != nil {
 		return state, err
 	}
 	if !state.Info.Held && n.Status.LockHolder != "" { // the run may have ended between the two reads
@@ -178,15 +179,15 @@ func releaseDeadLock(ctx context.Context, s *step.Session, c Options, o *Outcome
 			o.guard(ctx, s, c.Guard, true)
 		}
 		return releaseAbandoned(ctx, s, n, state)
-	case silent(s, state):
+	case stoppedRenewing(s, state):
 		o.guard(ctx, s, c.Guard, true)
-		return releaseSilent(ctx, s, n, state)
+		return releaseExpired(ctx, s, n, state)
 	}
 	return state, nil
 }
 
-// toRepair reports the differences, and decides whether they are repaired now.
-func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome, error) {
+// decideRepair reports the differences, and decides whether they are repaired now.
+func decideRepair(s *step.Session, c Options, o Outcome, state lock.Standing) (Outcome, error) {
 	r := o.Report
 	if len(r.Differences) == 0 {
 		o.Ending, o.Message = AsWanted, r.Summary()
@@ -206,36 +207,37 @@ func toRepair(s *step.Session, c Options, o Outcome, is lock.Standing) (Outcome,
 		}
 		return o, nil
 	}
-	o.token = max(is.Info.Token, s.Network.Status.Token, s.Network.Spec.Token)
+	o.token = max(state.Info.Token, s.Network.Status.Token, s.Network.Spec.Token)
 	return o, nil
 }
 
-// withoutCensus records that the nodes do not show the chain's state, and finds the accepted work
-// that must continue regardless.
-func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, is lock.Standing, cause error) (Outcome, error) {
-	units, unlisted := s.Workload.List(ctx) // accepted work continues without them
+// withoutCensus handles a reconciliation in which no node reports the chain's state. It records that in the status,
+// and finds the interrupted operations that must continue regardless.
+func withoutCensus(ctx context.Context, s *step.Session, c Options, o Outcome, state lock.Standing, cause error) (Outcome, error) {
+	units, listErr := s.Workload.List(ctx) // an interrupted operation continues even if this fails
 	record := func() error { return recordUnreachable(ctx, s, cause, readSecretKeys(ctx, s, c, units)) }
 	if err := c.Recorded.unlessRepeated(s, "no census", record); err != nil {
 		return o, errors.Join(cause, err)
 	}
-	if unlisted == nil && stillIdle(ctx, s, units, is) {
-		defer func() { markSets(ctx, s, units, o.Report) }()
+	if listErr == nil && stillIdle(ctx, s, units, state) {
+		defer func() { annotateStatefulSets(ctx, s, units, o.Report) }()
 	}
 	if errors.Is(cause, census.ErrReset) {
-		return o, cause // the accepted work belongs to the previous chain
+		return o, cause // any interrupted operation belongs to the previous chain
 	}
 	upgrades, err := upgrade.Check(ctx, s, nil)
 	if err != nil {
 		s.Log.Warn("the state of upgrades is unknown", "error", err)
 	}
-	options := c.driftOptions(s, is, upgrades)
-	if unlisted == nil && errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
+	options := c.driftOptions(s, state, upgrades)
+	if listErr == nil && errors.Is(cause, census.ErrNoWitness) && fault.Is(cause, fault.Transient) {
 		options.Units = units
 	}
 	var resumes bool
-	if o.Report, resumes = drift.Resume(s.Network, options); !resumes {
+	o.Report, resumes = drift.Resume(s.Network, options)
+	if !resumes {
 		return o, cause
 	}
 	s.Log.Warn("no census could be taken", "error", cause)
-	return toRepair(s, c, o, is)
+	return decideRepair(s, c, o, state)
 }

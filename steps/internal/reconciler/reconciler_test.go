@@ -42,7 +42,7 @@ func TestWhatIsRepairedNow(t *testing.T) {
 			options := Options{Skip: c.skip, Show: func(r drift.Report) error { shown = r.Differences; return nil }}
 			s := &step.Session{}
 			s.Network = &v1alpha1.ValidatorNetwork{Status: v1alpha1.ValidatorNetworkStatus{Token: 7}}
-			o, err := toRepair(s, options, Outcome{Report: c.report}, lock.Standing{Info: lock.Info{Token: 2}})
+			o, err := decideRepair(s, options, Outcome{Report: c.report}, lock.Standing{Info: lock.Info{Token: 2}})
 			require.NoError(t, err)
 			require.Equal(t, c.ending, o.Ending)
 			require.Contains(t, o.Message, c.says)

@@ -16,14 +16,14 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// recordDrift writes the status when the Drifted condition, Ready or a validator's state has
-// changed, when the spec was edited, or when a manifest specifies a new count. It writes with the
-// last run's token, because it is not an operation.
+// recordDrift writes the status when the Drifted condition, Ready or a validator's state has changed, when the spec
+// was edited, or when a manifest specifies a new count. It holds no lock, so it writes with the last run's fencing
+// token.
 func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r drift.Report, lock int64) error {
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
-	news := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Message())
-	review := func(n *v1alpha1.ValidatorNetwork) bool { // of Reconciling and Stalled
+	driftChanged := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Message())
+	review := func(n *v1alpha1.ValidatorNetwork) bool { // updates the conditions Reconciling and Stalled
 		gaveUp := network.GiveUpRetry(n, s.Now())
 		withdrawn := upgrade.ClearWithdrawn(n, found)
 		reviewed := network.ReviewAttempts(n, r.Needed, r.Stalled)
@@ -35,13 +35,14 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 			network.SupersedeFailure(n)
 		}
 		keys := network.SetKeyMismatch(n, findings)
-		return network.SetRollout(n, r.Rollout) || withdrawn || gaveUp || keys || reviewed
+		return network.SetRollout(n, r.Rollout) ||
+			withdrawn || gaveUp || keys || reviewed
 	}
-	if !news && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
+	if !driftChanged && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
 		!network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
 		return nil
 	}
-	was := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
+	wasOverridden := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
 	token := max(s.Network.Status.Token, s.Network.Spec.Token)
 	n, err := s.Store.Settle(ctx, token, facts, func(n *v1alpha1.ValidatorNetwork) bool {
 		changed := review(n)
@@ -54,15 +55,16 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 		return err
 	}
 	s.Network = n
-	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionOverridden); c != nil && c.Status == metav1.ConditionTrue && !was {
+	c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionOverridden)
+	if c != nil && c.Status == metav1.ConditionTrue && !wasOverridden {
 		s.Event(ctx, network.Warning, v1alpha1.ConditionOverridden, c.Message)
 	}
-	if !news {
+	if !driftChanged {
 		return nil
 	}
 	if drifted {
 		s.Event(ctx, network.Warning, "Drifted", r.Summary())
-	} else if network.KeyReturned(n) == "" { // the stop of a key's source can end a drift, but not the danger
+	} else if network.KeyReturned(n) == "" { // a copied key remains a danger even without drift
 		s.Event(ctx, network.Normal, "AsWanted", r.Summary())
 	}
 	return nil
@@ -80,9 +82,9 @@ func recordAttempt(ctx context.Context, s *step.Session, w network.Work) {
 	}
 }
 
-// recordUnreachable makes Ready false when a census has failed because of the chain's nodes: none
-// responds, none is synced, or they disagree. Other causes, such as a missing Secret, show nothing
-// about the chain and are not recorded. It returns only the error of the write.
+// recordUnreachable sets Ready to false if the chain's state could not be read because of its nodes: none responds,
+// none is synced, or they disagree. Other causes, such as a missing Secret, show nothing about the chain and are not
+// recorded. It returns only the error of the write.
 func recordUnreachable(ctx context.Context, s *step.Session, cause error, secretKeys map[int]string) error {
 	if ctx.Err() != nil || !errors.Is(cause, census.ErrNoWitness) {
 		return nil //nolint:nilerr // the caller reports the cause

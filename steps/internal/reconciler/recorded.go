@@ -9,18 +9,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// yieldFor is how long a watcher with a partial view leaves the status to another process.
+// yieldFor is how long a watcher that cannot read all clusters leaves the status updates to another process.
 const yieldFor = 5 * time.Minute
 
-// Recorded is what a watcher has last recorded. A watcher that cannot read a cluster, while a watcher in
-// another member can, records that once. Otherwise the two would overwrite each other's status in turn.
+// Recorded is a watcher's last status write. A watcher that cannot read one of the network's clusters (a partial
+// view) writes its findings only once. Otherwise it and a watcher in another cluster would keep overwriting each
+// other's status.
 type Recorded struct {
 	view            string
 	token, revision int64
 	at              time.Time
 }
 
-// partialView identifies the findings of a census that lacks a cluster; empty if it lacks none.
+// partialView returns a fingerprint of the findings if a cluster could not be read; empty if all clusters were read.
 func partialView(c *census.Census, r drift.Report) string {
 	if len(c.Units.Unknown()) == 0 {
 		return ""
@@ -35,7 +36,8 @@ func (r *Recorded) unlessRepeated(s *step.Session, view string, record func() er
 		return record()
 	}
 	overwritten := n.Status.Token == r.token && n.Status.Revision != r.revision && n.Status.ObservedGeneration == n.Generation
-	if view != "" && view == r.view && overwritten && s.Now().Sub(r.at) < yieldFor {
+	if view != "" && view == r.view &&
+		overwritten && s.Now().Sub(r.at) < yieldFor {
 		return nil
 	}
 	if err := record(); err != nil {

@@ -17,11 +17,11 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/operations/upgrade"
 )
 
-// Decision is an operation that runs without a submitted request.
+// Decision describes an operation that reconcile has chosen, and that runs without a Workflow or Job.
 type Decision struct {
 	Operation  step.Operation
-	Wanted     int   // validators
-	AfterToken int64 // that of acquire-lock
+	Wanted     int   // the desired number of validators
+	AfterToken int64 // the fencing token on which the decision is based; see acquirelock.Config
 	Reason     string
 	Resume     bool // only finishes the work of an interrupted run
 	// ReadyTimeout replaces the default of an upgrade; 0 keeps it.
@@ -77,7 +77,7 @@ func repair(ctx context.Context, s *step.Session, c Settings, operate Operate, o
 	default:
 		return err
 	}
-	return repairHere(ctx, s, c, operate, token, what, reason, o)
+	return repairInProcess(ctx, s, c, operate, token, what, reason, o)
 }
 
 // repairWith submits a repair, follows it, and records how it ended in o.
@@ -104,7 +104,8 @@ func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, r runs
 	if err != nil {
 		return err
 	}
-	switch end = end.Recorded(n, o.Report.Repair.Operation); {
+	end = end.Recorded(n, o.Report.Repair.Operation)
+	switch {
 	case end.Succeeded:
 		o.Ending, o.Message = Repaired, fmt.Sprintf("%s by %s", what, submitted)
 	case end.Busy():
@@ -119,7 +120,8 @@ func repairWith(ctx context.Context, s *step.Session, runner runs.Runner, r runs
 // startTimeout is how long a repair's workflow may wait for a controller.
 const startTimeout = 15 * time.Second
 
-// request is the repair's run. One decision is one run: every run raises the token.
+// request returns the request for a repair's Workflow. Its name contains the lock's fencing token, which every run
+// increments, so one decision creates at most one Workflow.
 func request(name string, c Settings, token int64, parameters map[string]string) runs.Request {
 	r := runs.Request{Name: runs.RepairName(name, token), Template: operation.RepairName, Network: name, Parameters: parameters}
 	if c.InstanceID != "" {
@@ -133,7 +135,7 @@ func request(name string, c Settings, token int64, parameters map[string]string)
 	return r
 }
 
-// afterToken is the parameter of that name; a lock that was never taken has none.
+// afterToken formats the workflow parameter afterToken. It is empty for a lock that was never acquired.
 func afterToken(token int64) string {
 	if token == 0 {
 		return ""
@@ -141,13 +143,16 @@ func afterToken(token int64) string {
 	return strconv.FormatInt(token, 10)
 }
 
-// repairHere runs the repair's steps in this process.
-func repairHere(ctx context.Context, s *step.Session, c Settings, operate Operate, token int64, what, reason string, o *Outcome) error {
+// repairInProcess runs the repair's steps in this process.
+func repairInProcess(ctx context.Context, s *step.Session, c Settings, operate Operate, token int64, what, reason string, o *Outcome) error {
 	s.Event(ctx, network.Normal, "Repairing", what+": running in the reconcile process")
 	r := o.Report.Repair
 	repairing := *s
 	repairing.Common.Repair = true
-	_, err := operate(ctx, &repairing, Decision{Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token, Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout})
+	_, err := operate(ctx, &repairing, Decision{
+		Operation: step.Operation(r.Operation), Wanted: r.Wanted, AfterToken: token,
+		Reason: reason, Resume: r.Resume, ReadyTimeout: c.ReadyTimeout,
+	})
 	switch {
 	case fault.Is(err, fault.LockBusy):
 		o.Ending, o.Message = Busy, "nothing done: another run acquired the lock first: "+step.Line(err)

@@ -15,13 +15,15 @@ import (
 // maxChecked bounds the requests of a reconciliation. StatefulSets with a pending template usually have the same change.
 const maxChecked = 16
 
-// checkRestarts runs the restart checks for the nodes with a pending pod template. The tool that has
-// written it may have pruned what the running revision needs. Other nodes cost no request.
+// checkRestarts checks whether the nodes with a pending pod template could restart, both after an eviction and in a
+// rolling restart. The tool that wrote the template may have pruned objects that the running revision needs. Other
+// nodes cost no request.
 func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drift.Restarts {
 	var lost, rolled []restartcheck.Restart
-	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests, restartcheck.Unguarded} // a cordon passes, and the others never refuse
+	// A scheduling obstacle such as a cordon is temporary, and the other skipped checks only warn.
+	skip := []restartcheck.Name{restartcheck.Scheduling, restartcheck.Liveness, restartcheck.Digests, restartcheck.Unguarded}
 	nodes := s.WantedNodes()
-	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Old }) { // a refused follower holds up no validator
+	if !slices.ContainsFunc(nodes, func(o int) bool { return u.Each[o].Old }) { // followers come last, so that they delay no validator
 		nodes = plan.RunningFollowers(u)
 	}
 	for _, o := range nodes {
@@ -36,7 +38,7 @@ func checkRestarts(ctx context.Context, s *step.Session, u *workload.Units) drif
 	return drift.Restarts{Lost: refusals(lost), Roll: refusals(rolled)}
 }
 
-// outdatedFollowers returns the followers that have a pending pod template.
+// outdatedFollowers returns the sentries, RPC nodes and seeds that have a pending pod template.
 func outdatedFollowers(u *workload.Units) roster.Ordinals {
 	return slices.DeleteFunc(plan.RunningFollowers(u), func(o int) bool { return !u.Each[o].Old })
 }

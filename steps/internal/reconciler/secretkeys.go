@@ -38,7 +38,8 @@ func (c Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Uni
 	return selected
 }
 
-// readSecretKeys returns what the Secrets hold, if no census could be taken. units may be nil.
+// readSecretKeys returns the keys that the Secrets hold, by ordinal, when the chain's state cannot be read. units
+// may be nil.
 func readSecretKeys(ctx context.Context, s *step.Session, c Options, units *workload.Units) map[int]string {
 	if units == nil {
 		return nil
