@@ -45,9 +45,10 @@ func (c fakeChain) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, er
 	links, err := c.Links(ctx, e)
 	c.f.Change(func() {
 		n = chain.Node{Height: c.f.height(), Peers: len(links.Peers)}
-		if o, own := strconv.Atoi(string(e)); own == nil {
+		if o, parseErr := strconv.Atoi(string(e)); parseErr == nil {
 			v := c.f.Validators[o]
-			if n.Address, n.CatchingUp = Address(v.NodeKey), v.CatchingUp; v.StuckAt > 0 {
+			n.Address, n.CatchingUp = Address(v.NodeKey), v.CatchingUp
+			if v.StuckAt > 0 {
 				n.Height = v.StuckAt
 			}
 		}

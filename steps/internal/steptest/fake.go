@@ -1,8 +1,7 @@
-// Package steptest gives the unit tests of steps a session on a fake chain, fake workloads and a fake
-// API server.
+// Package steptest gives the unit tests of steps a session on a fake chain, fake workloads and a fake API server.
 //
-// A test states what each fake reports, and nothing follows from it: the chain produces blocks
-// without a quorum, and no controller runs. The simulator (test/sim) models those effects.
+// A test sets what each fake reports, and the fakes do not react to each other: the chain produces blocks without a
+// quorum, and no controller runs. The simulator (test/sim) models those effects.
 package steptest
 
 import (
@@ -43,28 +42,28 @@ const (
 	Height = 1000
 	// LongAgo is a value of Fake.LastBlock for a chain that has stopped before the test.
 	LongAgo = Height - 500
-	// Power is that of each validator.
+	// Power is the voting power of each validator.
 	Power = 100
-	// Revision is that of the first pods.
+	// Revision is the StatefulSet revision of the initial pods.
 	Revision = "first"
 	// RunUID identifies the session's run.
 	RunUID = "this-run"
-	// SpareKey is the number of a key that no validator has.
+	// SpareKey is the number of a key that no validator has. Test keys are derived from their numbers.
 	SpareKey = 99
 )
 
-// Patience has the steps' defaults.
+// Patience holds the steps' default timeouts.
 var Patience = readiness.Patience{ReadyTimeout: 10 * time.Minute, ReadyPoll: time.Second, TroubleAfter: 45 * time.Second}
 
 // Validator is what the fakes report about one validator.
 type Validator struct {
 	workload.Unit
-	// Status is that of its staking record. Only a bonded validator is in the consensus set.
+	// Status is the status of its staking record. Only a bonded validator is in the consensus set.
 	Status chain.Status
 	// Signs reports whether it has signed a block; nil for every block.
 	Signs func(height int64) bool
-	// Key is the number of the key in its Secret, and Remote is true if that has only the public half.
-	// The chain has the key whose number is the ordinal.
+	// Key is the number of the key in its Secret, and Remote is true if the Secret has only the public key. On the
+	// chain, each validator has the key whose number is its ordinal.
 	Key    int
 	Remote bool
 	// NodeKey is the number of the key that its node runs with.
@@ -78,7 +77,7 @@ type Validator struct {
 // Never is a value of Validator.Signs.
 func Never(int64) bool { return false }
 
-// Fake is a network. Set its fields before Session, and afterwards only in Change or Recreated.
+// Fake is a fake network. Set its fields before calling Session, and afterwards only within Change or Recreated.
 type Fake struct {
 	Network    *v1alpha1.ValidatorNetwork
 	Validators []*Validator
@@ -89,7 +88,7 @@ type Fake struct {
 	Idle      bool
 	// MayMiss is the number of blocks that each validator may miss.
 	MayMiss int64
-	// External is the power of a signing member that is not the network's; 0 for none.
+	// External is the voting power of a signing validator outside this network; 0 for none.
 	External int64
 	// UpgradedAt is the height at which the chain has applied every upgrade; 0 if it has not.
 	UpgradedAt int64

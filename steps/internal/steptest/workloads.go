@@ -18,7 +18,8 @@ import (
 
 const image = "chain:v1"
 
-// fakeWorkloads replaces a deleted pod immediately. Of the changes of a StatefulSet, it only notes pins.
+// fakeWorkloads replaces a deleted pod immediately. It ignores changes to a StatefulSet, except that it records the
+// pinning of a revision in Fake.Pinned.
 type fakeWorkloads struct {
 	workload.Workloads
 	f     *Fake
@@ -68,7 +69,8 @@ func (w fakeWorkloads) List(context.Context) (*workload.Units, error) {
 func (w fakeWorkloads) Apply(_ context.Context, plans []workload.SetPlan, _ workload.Change) (map[int]string, error) {
 	templates := map[int]string{}
 	for _, p := range plans {
-		if templates[p.Node] = p.Base; p.Strategy == workload.Pin {
+		templates[p.Node] = p.Base
+		if p.Strategy == workload.Pin {
 			w.f.Pinned = w.f.Pinned.And(roster.Ordinals{p.Node})
 		}
 	}
@@ -99,7 +101,8 @@ func (w fakeWorkloads) Recreate(ctx context.Context, pods []workload.Replacement
 			f.Pinned = f.Pinned.And(roster.Ordinals{o})
 		}
 		v := f.Validators[o]
-		v.Pod, v.Revision, f.Deleted = f.newPod(o, time.Now()), r.Revision, append(f.Deleted, fmt.Sprint(o, " ", r.Revision))
+		v.Pod, v.Revision = f.newPod(o, time.Now()), r.Revision
+		f.Deleted = append(f.Deleted, fmt.Sprint(o, " ", r.Revision))
 		if f.Recreated != nil {
 			f.Recreated(v)
 		}
