@@ -12,7 +12,7 @@ var irreversible = map[string][]string{
 	"internal/chain": {"pendingTx.poll", "pendingTx.broadcast"},
 	"internal/plan":  {"Joining", "Leaving", "Remaining", "Settling", "Admit", "ProtectDelegations", "RefuseResend"},
 	"steps/internal/staking": {
-		"NextBatch", "pickConfirmed", "answered", "sendOne", "Sender.Transact", "awaitAll", "outcome", "shows", "repeats",
+		"NextBatch", "pickConfirmed", "allNodesResponded", "sendOne", "Sender.Transact", "awaitAll", "outcome", "showsEffect", "repeats",
 		"Sender.recheck", "Sender.refuseChangedKey",
 	},
 	"steps/stake":                       {"queue.pick", "queue.admitted", "unproven"},

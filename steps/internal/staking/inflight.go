@@ -25,8 +25,9 @@ const (
 	txDropped   chain.TxState = "in no mempool"
 )
 
-// outcome returns the state of a validator's transaction in flight. A state is final only once the
-// staking record, on which the next decision rests, is as recent.
+// outcome returns the state of a validator's in-flight transaction, which was broadcast but has no known result. A
+// final state is returned only once the staking record is at least as recent, because the next decision is based on
+// that record.
 func outcome(ctx context.Context, s *step.Session, ordinal int) (chain.Outcome, error) {
 	e := network.Entry(s.Network, ordinal)
 	if strings.EqualFold(s.Network.Annotations[network.ForgetTxAnnotation], e.InFlight.Hash) {
@@ -46,22 +47,23 @@ func outcome(ctx context.Context, s *step.Session, ordinal int) (chain.Outcome, 
 		return chain.Outcome{}, err
 	case o.State != chain.TxPending && r.Height < o.Height:
 		return chain.Outcome{}, fault.New(fault.Transient, "the staking record is from height %d, below height %d", r.Height, o.Height)
-	case o.State == chain.TxPending && tx.Account == "" && r.Height > tx.From && shows(r, e.InFlight.Kind):
+	case o.State == chain.TxPending && tx.Account == "" &&
+		r.Height > tx.From && showsEffect(r, e.InFlight.Kind):
 		o.State = txEffective
 	}
 	return o, nil
 }
 
-// shows reports whether a record has the effect of a transaction. It stands in for the sequence
-// on chains without one, none of which rotates keys.
-func shows(r chain.Record, kind v1alpha1.TxKind) bool {
+// showsEffect reports whether a staking record shows the effect of a transaction. It replaces the check of the
+// account sequence on chains that have none. None of those chains supports key rotation.
+func showsEffect(r chain.Record, kind v1alpha1.TxKind) bool {
 	if kind == v1alpha1.TxUnstake {
 		return !census.Validator{Record: r}.Staked()
 	}
 	return kind != v1alpha1.TxRotate && (r.Status == chain.Bonded || r.Status == chain.Waiting)
 }
 
-// settle removes a transaction from the roster.
+// settle removes a transaction with a known outcome from the validator's entry in status.roster.
 func settle(ctx context.Context, s *step.Session, ordinal int, o chain.Outcome) error {
 	tx, token := network.InFlight(s.Network, ordinal), max(s.Network.Status.Token, s.Network.Spec.Token)
 	if s.Held != nil {
@@ -80,16 +82,16 @@ func describe(s *step.Session, ordinal int, tx *v1alpha1.InFlightTx) string {
 	return fmt.Sprintf("%s transaction %s of %s", tx.Kind, tx.Hash, s.Order.Name(ordinal))
 }
 
-// LearnOutcomes removes the transactions that can no longer be included from the roster. It does
-// not wait: a transaction whose state is unknown stays. Without the lock, it writes with the last
-// run's token.
+// LearnOutcomes removes from status.roster the transactions that were included or can no longer be included. It does
+// not wait: a transaction whose state is unknown stays. Without the lock, it writes with the last run's fencing
+// token.
 func LearnOutcomes(ctx context.Context, s *step.Session) error {
 	for _, ordinal := range network.WithTxInFlight(s.Network) {
 		if network.InFlight(s.Network, ordinal) == nil {
 			continue
 		}
 		switch o, err := outcome(ctx, s, ordinal); {
-		case fault.Is(err, fault.Transient): // no node responds, so the others would only delay a remedy
+		case fault.Is(err, fault.Transient): // no node responds, so further queries would only delay a repair
 			s.Log.Warn("the outcome of a transaction is unknown", "validator", s.ID(ordinal), "error", err)
 			return ctx.Err()
 		case err == nil && o.State != chain.TxPending:
@@ -105,8 +107,9 @@ func LearnOutcomes(ctx context.Context, s *step.Session) error {
 // the run if a transaction without a timeout height stays pending, unless the run repeats it.
 func AwaitInFlight(ctx context.Context, s *step.Session) error { return awaitAll(ctx, s, false) }
 
-// AwaitInFlightUnlessHalted is AwaitInFlight for a plan. A halted chain includes no transaction, and
-// the run may be its remedy. A resumed run waits, but is not refused: its work was accepted before.
+// AwaitInFlightUnlessHalted is AwaitInFlight for the plan step. It does not wait on a halted chain, which includes
+// no transaction, and which this run may be about to repair. A resumed run waits, but is not refused, because its
+// plan was accepted before.
 func AwaitInFlightUnlessHalted(ctx context.Context, s *step.Session) error {
 	return awaitAll(ctx, s, true)
 }
@@ -139,11 +142,11 @@ func RefusePending(s *step.Session, ordinal int) error {
 		Hint("%s", network.TxAdvice(s.Network, ordinal))
 }
 
-// ending is how the wait for a transaction has ended.
-type ending int
+// waitResult is how the wait for a transaction has ended.
+type waitResult int
 
 const (
-	settled ending = iota
+	settled waitResult = iota
 	overdue
 	halted
 )
@@ -151,7 +154,7 @@ const (
 // lateBlocks allows for nodes that lag, and for their transaction index.
 const lateBlocks = 10
 
-func await(ctx context.Context, s *step.Session, ordinal int, unlessHalted bool) (end ending, err error) {
+func await(ctx context.Context, s *step.Session, ordinal int, unlessHalted bool) (end waitResult, err error) {
 	tx := network.InFlight(s.Network, ordinal)
 	if tx == nil {
 		return settled, nil
@@ -159,7 +162,8 @@ func await(ctx context.Context, s *step.Session, ordinal int, unlessHalted bool)
 	what, limit := "the outcome of "+describe(s, ordinal, tx), step.Limit{Blocks: tx.Until - tx.Height + lateBlocks, Floor: time.Minute}
 	var o chain.Outcome
 	err = s.WaitBlocks(ctx, what, limit, poll, func(ctx context.Context, pulse *step.Pulse) (_ step.Outcome, err error) {
-		if o, err = outcome(ctx, s, ordinal); err == nil && o.State != chain.TxPending {
+		o, err = outcome(ctx, s, ordinal)
+		if err == nil && o.State != chain.TxPending {
 			return step.Done(), nil
 		}
 		switch {

@@ -22,7 +22,7 @@ func Profile(s *step.Session, ordinal int) (moniker string, profile chain.Profil
 	}
 }
 
-// Request returns the request that stakes a validator, without its origin.
+// Request returns the request that stakes a validator. The caller sets its Origin.
 func Request(s *step.Session, ordinal int, k keys.Validator, displace chain.Displace) chain.StakeRequest {
 	r := chain.StakeRequest{Keys: k, Amount: s.Network.Spec.Stake.Amount, Displace: displace}
 	r.Moniker, r.Profile = Profile(s, ordinal)
@@ -36,7 +36,8 @@ func (x *Sender) Unjail(ctx context.Context, k keys.Validator, displace chain.Di
 	})
 }
 
-// NoteJoined is the Note of a Move that brings validators into the consensus set.
+// NoteJoined records the receipt of a stake or unjail transaction in the validator's status entry. It is a value for
+// Move.Note.
 func NoteJoined(e *v1alpha1.RosterEntry, r chain.Receipt) {
 	e.State = v1alpha1.BondState(chain.Bonded)
 	if r.Sent {

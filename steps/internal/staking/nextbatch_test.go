@@ -26,24 +26,24 @@ func TestWhenTheNextBatchMayBeSent(t *testing.T) {
 	down := func(f *steptest.Fake) { f.Validators[2].Down = true }
 	unready := func(f *steptest.Fake) { f.Validators[2].Unready() }
 	for name, c := range map[string]struct {
-		changes     []func(*steptest.Fake)
-		first, then Pick  // before and from the third block
-		minHeight   int64 // of the census on which the result rests
-		batch       int
-		fails       string
+		livenessChanging []func(*steptest.Fake)
+		first, then      Pick  // before and from the third block
+		minHeight        int64 // of the census on which the result rests
+		batch            int
+		fails            string
 	}{
-		"no validator is left":         {changes: []func(*steptest.Fake){halted}},
+		"no validator is left":         {livenessChanging: []func(*steptest.Fake){halted}},
 		"a block proves the chain":     {first: ready, then: refused, batch: 1, minHeight: start + 1},
 		"the previous batch joins":     {first: Pick{Left: two, May: 1, WaitFor: "it"}, then: ready, batch: 1, minHeight: start + 3},
 		"a refusal clears":             {first: refused, then: ready, batch: 1, minHeight: start + 3},
 		"a refusal stays":              {first: refused, then: refused, fails: "no quorum", minHeight: start + 5},
-		"a signing node is down":       {changes: []func(*steptest.Fake){down}, first: ready, then: ready, batch: 1, minHeight: start + 1 + lagBlocks},
-		"the chain is halted":          {changes: []func(*steptest.Fake){halted}, first: ready, fails: "the chain is halted"},
-		"the chain is idle":            {changes: []func(*steptest.Fake){idle, unready}, first: ready, batch: 1},
-		"an idle chain lacks a member": {changes: []func(*steptest.Fake){idle, down}, first: ready, fails: "the chain is halted"},
+		"a signing node is down":       {livenessChanging: []func(*steptest.Fake){down}, first: ready, then: ready, batch: 1, minHeight: start + 1 + lagBlocks},
+		"the chain is halted":          {livenessChanging: []func(*steptest.Fake){halted}, first: ready, fails: "the chain is halted"},
+		"the chain is idle":            {livenessChanging: []func(*steptest.Fake){idle, unready}, first: ready, batch: 1},
+		"an idle chain lacks a member": {livenessChanging: []func(*steptest.Fake){idle, down}, first: ready, fails: "the chain is halted"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			for _, change := range c.changes {
+			for _, change := range c.livenessChanging {
 				change(f)
 			}
 			var height int64

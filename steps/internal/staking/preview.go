@@ -28,11 +28,11 @@ const (
 // errNoKeys means that the keys that a check needs are unreadable.
 var errNoKeys = errors.New("its keys cannot be read")
 
-// Preview checks the transactions of a plan as the adapter will before it sends them. It returns, by ordinal, the
-// refusals that the chain's present state decides. An obstacle that may be gone in time, and a check without
-// an answer, become warnings of the plan. sync is how long the run may wait for nodes before its first transaction.
+// Preview runs the adapter's checks on the transactions of a plan, without sending them. It returns, by ordinal, the
+// errors that will persist. A temporary obstacle, and a check that gets no response, become warnings of the plan.
+// sync is how long the run may wait for nodes before its first transaction.
 func Preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, sync time.Duration) (refused map[int]error) {
-	if c.Halted() { // no stake moves, and nothing may delay the return of missing pods
+	if c.Halted() { // no transaction is sent, and the restart of missing pods must not be delayed
 		return nil
 	}
 	txs := plannedTxs(s, c, p)
@@ -55,14 +55,16 @@ func Preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Pla
 	return refused
 }
 
-// isFinal reports whether the transaction itself would get the same error.
+// isFinal reports whether the real transaction would fail with the same error as its check.
 func isFinal(s *step.Session, err error) bool {
-	// The preflight of another adapter may need a tool that only the steps' image has.
+	// The check of an adapter without Previewer may need a binary that only the steps' image has, so its configuration
+	// errors are not final.
 	_, previews := s.Adapter.(chain.Previewer)
 	return fault.Is(err, fault.Refused) || fault.Is(err, fault.Chain) || fault.Is(err, fault.Config) && previews
 }
 
-// plannedTx is a transaction of a plan. after is that of chain.PlannedTx.
+// plannedTx is a transaction of a plan. after holds the voting power of the validators that join before it, by
+// operator address.
 type plannedTx struct {
 	ordinal int
 	effect  chain.Effect
@@ -118,7 +120,7 @@ func signerOf(ctx context.Context, s *step.Session, v *census.Validator) (keys.V
 	return Signer(ctx, s, withRecordedOperator(ks[v.Ordinal], *v))
 }
 
-// publicKeys returns what the roster or the census has of a validator's keys.
+// publicKeys returns a validator's public key and operator address, from the status or from the observed state.
 func publicKeys(s *step.Session, v *census.Validator) keys.Validator {
 	k, recorded := s.RecordedKey(v.Ordinal)
 	if !recorded {

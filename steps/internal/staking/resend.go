@@ -15,11 +15,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// recheck decides whether a transaction that is in no block yet may be sent again. If a node has dropped
-// it, that broadcast is the one that changes the set.
+// recheck returns nil if it is still safe to broadcast a pending transaction again. The safety checks are repeated
+// because, if a node has dropped the transaction, the new broadcast is what changes the validator set.
 func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
 	s := x.s
-	// The transactions of a batch become due together, and share one census.
+	// The transactions of a batch become due together, and share one snapshot of the chain.
 	c := <-x.census
 	var err error
 	if !c.Fresh() {
@@ -44,7 +44,7 @@ func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
 	return err
 }
 
-// takeCensus returns the census for recheck; nil with an error.
+// takeCensus reads the snapshot of the pods and the chain for recheck.
 func (x *Sender) takeCensus(ctx context.Context, kind v1alpha1.TxKind) (*census.Census, error) {
 	c, err := x.s.Take(ctx, census.Options{Wanted: x.s.Wanted})
 	if err == nil && kind == v1alpha1.TxUnstake {
@@ -56,7 +56,8 @@ func (x *Sender) takeCensus(ctx context.Context, kind v1alpha1.TxKind) (*census.
 	return c, nil
 }
 
-// refuseChangedKey refuses a rotation whose Secret was changed since. The next pod could not sign with the new key.
+// refuseChangedKey refuses a key rotation whose Secret has changed since the first broadcast. The next pod could not
+// sign with the new key.
 func (x *Sender) refuseChangedKey(ctx context.Context, kind v1alpha1.TxKind) error {
 	s, ordinal := x.s, x.batch[0]
 	t := network.Transition(s.Network, ordinal)

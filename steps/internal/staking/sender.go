@@ -17,26 +17,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// gather is how long a write of the roster waits for the other transactions of its batch. With a
-// write for each, a large batch would use up its timeout heights on conflicts.
-const gather = 50 * time.Millisecond
+// gatherDelay is how long a status write waits for the other transactions of its batch. With one write for each
+// transaction, a large batch would reach its timeout heights while it retries conflicts.
+const gatherDelay = 50 * time.Millisecond
 
-// Sender records transactions in the roster before their broadcast. Its Transact may be called
-// concurrently for different validators.
+// Sender records each transaction in the ValidatorNetwork's status.roster before its broadcast, so that a later run
+// can find its outcome. Transact may be called concurrently for different validators.
 type Sender struct {
 	s     *step.Session
 	batch roster.Ordinals
-	// census holds the last census of recheck, or nil. It is empty while one is taken.
+	// census holds the last snapshot that recheck has taken, or nil. It also acts as a mutex: it is empty while a
+	// snapshot is taken.
 	census chan *census.Census
 
 	mu sync.Mutex
-	// next is the write that still accepts transactions, and last the newest one; nil for none.
+	// next is the write that still accepts transactions, and last is the newest write. Both may be nil.
 	next, last *rosterWrite
-	// settled has, by ordinal, what replaces the record of a transaction that needs no watching.
+	// settled holds, by ordinal, the value that Close stores in place of a finished transaction: nil, or an earlier
+	// transaction that may still be included.
 	settled map[int]*v1alpha1.InFlightTx
 }
 
-// rosterWrite is one write of the roster.
+// rosterWrite is one status update that records several transactions.
 type rosterWrite struct {
 	txs  map[int]*v1alpha1.InFlightTx
 	done chan struct{}
@@ -50,7 +52,7 @@ func NewSender(s *step.Session, batch ...int) *Sender {
 	return x
 }
 
-// origin returns the origin of a validator's transactions of one kind.
+// origin returns the callbacks through which the adapter records, rechecks and settles a validator's transaction.
 func (x *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	origin, earlier := x.s.Origin(ordinal), network.InFlight(x.s.Network, ordinal)
 	origin.Recheck = func(ctx context.Context) error { return x.recheck(ctx, kind) }
@@ -67,7 +69,8 @@ func (x *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
 	origin.Settled = func(final bool) {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		// Otherwise an earlier transaction that this one was to repeat may still be included.
+		// Unless the result is final, an earlier transaction that this one repeats may still be included, and stays
+		// recorded.
 		if final {
 			earlier = nil
 		}
@@ -88,7 +91,7 @@ func (x *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFlightT
 	delete(x.settled, ordinal)
 	x.mu.Unlock()
 	if first {
-		time.Sleep(gather)
+		time.Sleep(gatherDelay)
 		if previous != nil {
 			<-previous.done
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Signer completes a validator's keys for a transaction: with the operator key, or, in a network
-// that signs offline, with nothing but the operator address.
+// Signer adds the operator key to a validator's keys, so that they can sign a transaction. In a network that signs
+// offline, it only checks that the operator address is known.
 func Signer(ctx context.Context, s *step.Session, k keys.Validator) (keys.Validator, error) {
 	if !s.Network.Spec.Keys.Offline {
 		return s.WithOperatorKey(ctx, k)
@@ -42,10 +42,12 @@ func offlineSigner(s *step.Session) (chain.OfflineSigner, error) {
 	return a, nil
 }
 
-// Transact runs one of the adapter's effects for a validator. In a network that signs offline, the
-// effect sends the run's signed transaction. Without one, the unsigned transaction is recorded in
-// the roster, and the error is a fault.SignatureRequired.
-func (x *Sender) Transact(ctx context.Context, k keys.Validator, kind v1alpha1.TxKind, effect func(chain.Origin) (chain.Receipt, error)) (chain.Receipt, error) {
+// Transact calls effect, an adapter method that sends a validator's transaction. In a network that signs offline,
+// effect sends the signed transaction that was passed to this run. If there is none, the unsigned transaction is
+// recorded in the status, and the error is a fault.SignatureRequired.
+func (x *Sender) Transact(
+	ctx context.Context, k keys.Validator, kind v1alpha1.TxKind, effect func(chain.Origin) (chain.Receipt, error),
+) (chain.Receipt, error) {
 	s := x.s
 	origin, name := x.origin(k.Ordinal, kind), s.Order.Name(k.Ordinal)
 	if !s.Network.Spec.Keys.Offline {
@@ -79,7 +81,7 @@ func requestSignature(ctx context.Context, s *step.Session, k keys.Validator, ki
 		Kind: kind, JSON: tx.JSON, Account: tx.Account, AccountNumber: tx.AccountNumber, Sequence: tx.Sequence, Key: keys.Address(k.Consensus),
 		Operation: string(s.Common.Operation), Names: s.Common.Names, Validators: int32(len(s.Wanted)),
 	}
-	if kind == v1alpha1.TxUnjail { // whichever operation came across the jailed validator
+	if kind == v1alpha1.TxUnjail { // the operation unjail sends it, even if another operation has prepared it
 		p.Operation, p.Names = operation.Unjail, []string{name}
 	}
 	if err := recordPrepared(ctx, s, k.Ordinal, p); err != nil {
@@ -138,7 +140,8 @@ func AcceptSigned(ctx context.Context, s *step.Session, loaded map[int]keys.Vali
 // therefore succeed without sending it.
 func refuseOtherRun(s *step.Session, p *v1alpha1.PreparedTx, k keys.Validator) error {
 	op, name := operation.Of(p.Operation), s.Common.SignedTx.Validator
-	if op.Name != s.Common.Operation || !slices.Equal(p.Names, s.Common.Names) || op.Scales() && int(p.Validators) != len(s.Wanted) {
+	otherCount := op.Scales() && int(p.Validators) != len(s.Wanted)
+	if op.Name != s.Common.Operation || !slices.Equal(p.Names, s.Common.Names) || otherCount {
 		return fault.New(fault.Config, "the transaction of %s was prepared for another run: %s", name, op.CommandLine(network.SenderValues(p))).
 			Hint("submit the file with %s", remedy.SubmitTx("FILE"))
 	}
@@ -149,8 +152,8 @@ func refuseOtherRun(s *step.Session, p *v1alpha1.PreparedTx, k keys.Validator) e
 	return nil
 }
 
-// OneIfOffline reduces validators to the next one in a network that signs offline, because a run
-// carries one signature. The validator whose transaction is prepared comes first.
+// OneIfOffline returns only the next validator if the network signs offline, because a run receives one signed
+// transaction. A validator whose transaction is already prepared comes first.
 func OneIfOffline(n *v1alpha1.ValidatorNetwork, validators []census.Validator) []census.Validator {
 	if !n.Spec.Keys.Offline || len(validators) == 0 {
 		return validators

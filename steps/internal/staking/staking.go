@@ -1,10 +1,11 @@
-// Package staking sends the validators' transactions, with the operator key or signed offline, and
-// changes the consensus set in batches.
+// Package staking sends the validators' transactions, with the operator key or signed offline, and changes the
+// consensus set in batches.
 //
-// A batch is sent only after the previous batch has taken effect, and never to a halted chain. The
-// caller chooses the validators: the package does not check that a batch keeps the quorum.
+// A batch is sent only after the previous batch has taken effect, and never to a halted chain. The caller chooses
+// the validators: the package does not check that a batch keeps the quorum.
 //
-// Each transaction is in the roster from before its broadcast until its outcome is known.
+// Each transaction is recorded in the ValidatorNetwork's status.roster from before its broadcast until its outcome
+// is known.
 package staking
 
 import (
@@ -30,7 +31,8 @@ import (
 // poll is how often the chain is checked when no block arrives.
 const poll = 2 * time.Second
 
-// Pick is the validators that still have to enter or leave consensus, and what delays them.
+// Pick is a caller's choice of the next batch: the validators that still have to enter or leave the set, and what
+// delays them.
 type Pick struct {
 	Left    []census.Validator
 	May     int    // how many of them, in order, may form the next batch
@@ -38,11 +40,14 @@ type Pick struct {
 	WaitFor string // what must happen first; empty if nothing
 }
 
-// NextBatch waits until validators may enter or leave, and returns them. It returns none when none
-// is left. pick chooses them at each poll, and its error ends the wait. proven bounds the wait for
-// the previous batch to take effect and sign. settle bounds the wait for a refusal to clear.
-func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, pick func(*census.Census) (Pick, error)) (batch []census.Validator, err error) {
-	// The plan has not waited if the chain was halted.
+// NextBatch waits until a batch of validators may enter or leave the set, and returns it. The batch is empty when no
+// validator is left. pick chooses the batch at each poll, from a snapshot of the pods and the chain, and its error
+// ends the wait. proven bounds the wait for the previous batch to take effect and sign. settle bounds the wait for a
+// refusal to clear.
+func NextBatch(
+	ctx context.Context, s *step.Session, proven, settle step.Limit, pick func(*census.Census) (Pick, error),
+) (batch []census.Validator, err error) {
+	// The plan step has skipped this wait if the chain was halted.
 	if err := AwaitInFlight(ctx, s); err != nil {
 		return nil, err
 	}
@@ -63,15 +68,15 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 			first = c.Height
 		}
 		waited := time.Since(start)
-		moves := c.Height > first || pulse.Blocks() > 0 || pulse.Idle() && answered(c)
+		advances := c.Height > first || pulse.Blocks() > 0 || pulse.Idle() && allNodesResponded(c)
 		switch {
 		case p.WaitFor != "":
 			return step.Waiting(p.WaitFor), nil
-		case !moves && pulse.Ended() && waited >= settle.Floor:
+		case !advances && pulse.Ended() && waited >= settle.Floor:
 			return step.Outcome{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
 				c.Height, waited.Round(time.Second), c.Power).
 				Hint("%s", haltedHint)
-		case !moves:
+		case !advances:
 			return step.Waitingf("a block after height %d%s", c.Height, c.Takes(1)), nil
 		case p.Refusal == nil && !pulse.Idle() && lag.pending(c):
 			return step.Waiting("the commits to show whether " + c.Title(lag.ordinal) + " signs"), nil
@@ -86,27 +91,31 @@ func NextBatch(ctx context.Context, s *step.Session, proven, settle step.Limit, 
 	return batch, err
 }
 
-// pickConfirmed limits a batch to what the latest signatures allow. A shortfall there is no refusal: within a few blocks,
-// the validators in question either sign or count as stopped.
+// pickConfirmed calls pick again with only the voting power that has signed most recently, and so limits the batch
+// to what that power allows. A shortfall only causes a wait: within a few blocks, the late validators either sign or
+// count as stopped.
 func pickConfirmed(c *census.Census, pick func(*census.Census) (Pick, error)) (Pick, error) {
 	p, err := pick(c)
-	if confirmed := c.Confirmed(); err == nil && p.Refusal == nil && p.WaitFor == "" && confirmed.Power != c.Power {
-		if p, err = pick(confirmed); err == nil && p.Refusal != nil {
+	confirmed := c.Confirmed()
+	batchReady := err == nil && p.Refusal == nil && p.WaitFor == ""
+	if batchReady && confirmed.Power != c.Power {
+		p, err = pick(confirmed)
+		if err == nil && p.Refusal != nil {
 			p.WaitFor = "the next votes of the validators that were late"
 		}
 	}
 	return p, err
 }
 
-// answered reports whether the nodes of all of this network's members responded. On an idle chain
-// that is the only evidence that a block can be produced.
-func answered(c *census.Census) bool {
+// allNodesResponded reports whether the nodes of all of this network's validators in the set responded. On a chain
+// that produces no empty blocks, that is the only evidence that a block can be produced.
+func allNodesResponded(c *census.Census) bool {
 	return !slices.ContainsFunc(c.Validators, func(v census.Validator) bool {
 		return v.Member != nil && (v.Pod == nil || v.NodeErr != nil)
 	})
 }
 
-// Moving names the validators whose change isn't effective yet.
+// Moving describes the validators whose entry into the set, or exit from it, has not taken effect yet.
 func Moving(c *census.Census) (names []string) {
 	for _, v := range plan.Settling(c) {
 		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", c.Title(v.Ordinal), v.Record.Status))
@@ -114,13 +123,13 @@ func Moving(c *census.Census) (names []string) {
 	return names
 }
 
-// Move is what is done to each validator of a batch.
+// Move defines the transaction that SendBatch sends for each validator of a batch, and how it is reported.
 type Move struct {
 	// Send sends one validator's transaction, if it needs one.
 	Send func(ctx context.Context, x *Sender, v census.Validator, k keys.Validator) (chain.Receipt, error)
 	// Reason and Done are the event's reason and verb, such as Staked and staked.
 	Reason, Done string
-	// Note records a receipt in the roster.
+	// Note records a receipt in the validator's entry in status.roster.
 	Note func(*v1alpha1.RosterEntry, chain.Receipt)
 }
 
@@ -175,7 +184,8 @@ func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.
 			Hint("%s when the cluster responds", remedy.CommandAgain)
 	}
 	k, err := Signer(ctx, s, withRecordedOperator(k, v))
-	// A tombstoned validator looks the same with and without a stake; the adapter decides.
+	// The staking record does not show whether a tombstoned validator still has a stake. The adapter finds out whether
+	// it needs the operator key.
 	if err != nil && (v.Record.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
 		return chain.Receipt{}, err
 	}
@@ -201,8 +211,8 @@ func withRecordedOperator(k keys.Validator, v census.Validator) keys.Validator {
 
 var haltedHint = remedy.New("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: %s", remedy.Doctor())
 
-// RefuseHalted gives a dry run the refusal that a run gets after it has waited for a block. A plan that
-// starts pods may resume the chain.
+// RefuseHalted refuses a dry run on a halted chain, as a real run would be refused after its wait for a block. It
+// accepts a plan that starts pods, because they may resume the chain.
 func RefuseHalted(s *step.Session, c *census.Census, p *plan.Plan) error {
 	if s.Held != nil || !c.Halted() || len(p.Changes) == 0 || len(p.Added) > 0 {
 		return nil

@@ -28,7 +28,7 @@ func TestAnIdleChainNeedsAResponseFromEveryMember(t *testing.T) {
 		"a non-member has no pod":       {census.Validator{}, true},
 		"a non-member does not respond": {census.Validator{Pod: pod, NodeErr: down}, true},
 	} {
-		require.Equal(t, c.want, answered(&census.Census{Validators: []census.Validator{{Member: member, Pod: pod}, c.last}}), name)
+		require.Equal(t, c.want, allNodesResponded(&census.Census{Validators: []census.Validator{{Member: member, Pod: pod}, c.last}}), name)
 	}
 }
 
