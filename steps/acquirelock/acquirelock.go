@@ -44,7 +44,7 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	if c.Resume { // a pending restart must be proven or rolled back even while another cluster is lost
 		defer s.Focus(nil)()
 	}
-	units, err := s.Workload.List(ctx) // what can't be worked with is refused before anything changes
+	units, err := s.Workload.List(ctx) // an unsupported workload is refused before anything changes
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -62,14 +62,17 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	if err != nil {
 		return step.Result{}, err
 	}
-	if c.AfterToken > 0 && held.Token() != c.AfterToken+1 && !again(s.Network.Status.LastOperation, c.RunUID, held.Token()) {
+	unexpectedToken := c.AfterToken > 0 && held.Token() != c.AfterToken+1
+	if unexpectedToken && !isRetry(s.Network.Status.LastOperation, c.RunUID, held.Token()) {
 		err := fault.New(fault.LockBusy, "another run has held the lock since this run was planned: expected token %d, got %d", c.AfterToken+1, held.Token()).
 			Hint("check the current state with %s before you retry", remedy.Status())
 		return step.Result{}, errors.Join(err, held.Release(context.WithoutCancel(ctx)))
 	}
-	// A network that was deleted and made anew has forgotten its number; the lock tells.
+	// A ValidatorNetwork that was deleted and recreated has lost its desired count. The lock's fencing token shows
+	// whether earlier runs have taken place.
 	facts := network.Facts{Token: held.Token() - 1}
-	if facts.Runs, err = running(ctx, s, units, facts.Token); err == nil {
+	facts.Runs, err = currentValidators(ctx, s, units, facts.Token)
+	if err == nil {
 		err = s.Choose(ctx, facts)
 	}
 	if err != nil {
@@ -89,7 +92,8 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		if !c.Repair {
 			network.ResetAttempts(n)
 		}
-		// If this run dies before its own plan, reconcile continues the inherited one.
+		// The status still holds an earlier run's plan, which reconcile continues if this run dies before it plans. That
+		// plan's --no-rollback must not apply to this run.
 		if !c.Resume && !c.NoRollback && givesUpRollback(n.Status.LastOperation) {
 			n.Status.LastOperation.Plan = op.Plan
 		}
@@ -108,9 +112,10 @@ func acquire(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	}, nil
 }
 
-// running is how many validators there are now. Where each has a workload of its own, only
-// the chain tells, and it is asked only for a network that has forgotten its number.
-func running(ctx context.Context, s *step.Session, units *workload.Units, token int64) (int32, error) {
+// currentValidators returns the current number of validators. If each validator has its own workload, only the chain
+// has that number. It is then queried only for a network that has lost its desired count, and the result is 0
+// otherwise.
+func currentValidators(ctx context.Context, s *step.Session, units *workload.Units, token int64) (int32, error) {
 	if units.Set != nil {
 		return int32(units.Order.Count(workload.Replicas(units.Set))), nil
 	}
@@ -124,13 +129,12 @@ func running(ctx context.Context, s *step.Session, units *workload.Units, token 
 	return int32(c.Running()), nil
 }
 
-// again reports whether the holding before this one was the same run's: it was tried
-// once more after a trouble that passes.
-func again(last *v1alpha1.Operation, uid string, token int64) bool {
+// isRetry reports whether the lock's previous holder was this same run, in an attempt that failed transiently.
+func isRetry(last *v1alpha1.Operation, uid string, token int64) bool {
 	return last != nil && last.Run.UID == uid && last.Token == token-1
 }
 
-// givesUpRollback reports whether an operation's recorded request or plan has the consent of --no-rollback.
+// givesUpRollback reports whether an operation's recorded request or plan specifies --no-rollback.
 func givesUpRollback(op *v1alpha1.Operation) bool {
 	p, _ := plan.Recorded(op) // the step plan reports an unreadable plan
 	return p.Asked != nil && p.Asked.NoRollback || p.Rolling != nil && p.Rolling.NoRollback

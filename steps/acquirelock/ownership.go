@@ -13,8 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkOwnership refuses a network whose workloads belong to another network. Each network
-// has its own lock and count, so one could unstake the other's members.
+// checkOwnership refuses a network whose workloads belong to another ValidatorNetwork. Each network has its own lock
+// and validator count, so two networks could unstake each other's validators.
 func checkOwnership(ctx context.Context, s *step.Session) error {
 	others, err := s.Store.Others(ctx)
 	if err != nil || len(others) == 0 {
@@ -35,8 +35,9 @@ func checkOwnership(ctx context.Context, s *step.Session) error {
 	return nil
 }
 
-// belongsTo reports whether a workload of the run's network belongs to the other network. A
-// workload that no run of either has changed belongs to the only one with a member in it.
+// belongsTo reports whether a workload of this run's network belongs to the other network. claim names the network
+// that has changed the workload. Without a claim by either, the workload belongs to the other network if only that
+// one has a validator in it.
 func belongsTo(other, own *v1alpha1.ValidatorNetwork, set roster.Workload, claim workload.Claim) bool {
 	if _, described := roster.OrderOf(other).Workloads()[set]; claim.Network == own.Name || !described {
 		return false
