@@ -12,12 +12,13 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// refuseCopies refuses a private key that is also in another member cluster.
+// refuseCopies refuses a private consensus key that also exists in another of the network's Kubernetes clusters.
 func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identity) error {
 	if err := refuseRecordedKeys(s, ids); err != nil {
 		return err
 	}
-	// A refusal would not remove the copy, but would leave a validator silent or the chain halted.
+	// A resumed run and an upgrade are not refused. That would not remove the copy, but would leave a validator down or
+	// the chain halted.
 	if s.Common.Resume || operation.Of(s.Common.Operation).WaitsForHeight {
 		return nil
 	}
@@ -25,7 +26,7 @@ func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identi
 	for o, id := range ids {
 		addresses[o] = id.Address
 	}
-	// The roster also knows the keys in clusters that cannot be read.
+	// status.roster supplies the addresses of validators whose cluster cannot be read.
 	for _, e := range s.Network.Status.Roster {
 		if o := int(e.Ordinal); addresses[o] == "" && chain.Status(e.State).Eligible() && network.Move(s.Network, o) == nil {
 			addresses[o] = e.Address
@@ -34,7 +35,8 @@ func refuseCopies(ctx context.Context, s *step.Session, ids map[int]chain.Identi
 	return gate.RefuseKeyCopies(ctx, s, addresses)
 }
 
-// refuseRecordedKeys refuses the key of a staked validator whose own Secret was not read, in the Secret of another one.
+// refuseRecordedKeys refuses a Secret that holds the key of another staked validator. It covers the validators whose
+// own Secret was not read, by their addresses in status.roster.
 func refuseRecordedKeys(s *step.Session, ids map[int]chain.Identity) error {
 	for _, e := range s.Network.Status.Roster {
 		if _, read := ids[int(e.Ordinal)]; read || !chain.Status(e.State).Eligible() {

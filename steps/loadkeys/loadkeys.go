@@ -48,10 +48,10 @@ import (
 type Config struct{ step.Common }
 
 // Step is load-keys.
-var Step = step.New("load-keys", "check that every validator's keys exist and are valid", enroll, step.UnderLockOrDry)
+var Step = step.New("load-keys", "check that every validator's keys exist and are valid", loadKeys, step.UnderLockOrDry)
 
-func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
-	successors, err := others(ctx, s)
+func loadKeys(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
+	successors, err := findSuccessors(ctx, s)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -59,26 +59,26 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 	if err != nil {
 		return step.Result{}, err
 	}
-	ks, err := load(ctx, s, units, successors)
+	loaded, err := load(ctx, s, units, successors)
 	if err == nil {
-		err = findOperators(ctx, s, ks)
+		err = findOperators(ctx, s, loaded)
 	}
 	if err == nil {
-		err = staking.AcceptSigned(ctx, s, ks)
+		err = staking.AcceptSigned(ctx, s, loaded)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	ids, err := identify(s.Adapter, s.Order, ks)
+	ids, err := identify(s.Adapter, s.Order, loaded)
 	if err == nil {
 		err = refuseCopies(ctx, s, ids)
 	}
 	if err != nil {
 		return step.Result{}, err
 	}
-	rotated, err := compare(ctx, s, ids)
+	rotated, err := findRotated(ctx, s, ids)
 	if err != nil {
-		restoreOthers(ctx, s, units, err)
+		startOtherPods(ctx, s, units, err)
 		return step.Result{}, err
 	}
 	err = check(ctx, s, ids)
@@ -87,9 +87,9 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 	}
 	if err == nil && s.Held != nil {
 		maps.DeleteFunc(ids, func(o int, id chain.Identity) bool {
-			return (changes(s, o) || inTransition(network.Entry(s.Network, o), id)) && !slices.Contains(rotated, o)
+			return (changesKey(s, o) || inTransition(network.Entry(s.Network, o), id)) && !slices.Contains(rotated, o)
 		})
-		signers := remote(ctx, s, units, ks, successors)
+		signers := remoteSigners(ctx, s, units, loaded, successors)
 		_, err = s.Store.UpdateStatus(ctx, s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
 			enrolled := network.Enroll(n, ids)
 			for _, o := range successors {
@@ -109,11 +109,12 @@ func enroll(ctx context.Context, s *step.Session, _ Config) (step.Result, error)
 			s.Event(ctx, network.Normal, "KeyRotated", note)
 		}
 	}
-	return result(ks), nil
+	return result(loaded), nil
 }
 
-// restoreOthers keeps the refusal of one validator's key from holding back the missing pods of a scale-up.
-func restoreOthers(ctx context.Context, s *step.Session, units *workload.Units, cause error) {
+// startOtherPods starts the missing pods of the other validators when a scale-up is refused because of one
+// validator's key.
+func startOtherPods(ctx context.Context, s *step.Session, units *workload.Units, cause error) {
 	if s.Held == nil || !errors.Is(cause, errOtherKey) || !operation.Of(s.Common.Operation).OnlyStakes() {
 		return
 	}
@@ -124,7 +125,7 @@ func restoreOthers(ctx context.Context, s *step.Session, units *workload.Units, 
 
 var errOtherKey = errors.New("differs from the staked key")
 
-// movesKey reports whether a roster entry has a pending rotation or handover.
+// movesKey reports whether a validator's entry in status.roster has a pending key rotation or handover.
 func movesKey(e *v1alpha1.RosterEntry) bool {
 	return e != nil && e.Transition != nil && transition.Of(e.Transition).ChangesKey
 }
@@ -137,8 +138,8 @@ func inTransition(e *v1alpha1.RosterEntry, id chain.Identity) bool {
 // checkTimeout bounds the comparison with a chain that may not answer.
 const checkTimeout = 20 * time.Second
 
-// check compares the chain's options with the chain. One that doesn't answer is the
-// business of the steps that need it.
+// check compares spec.chain.options with the chain. If the chain does not respond, it only logs a warning; the later
+// steps that need the chain report the error.
 func check(ctx context.Context, s *step.Session, ids map[int]chain.Identity) error {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -156,9 +157,9 @@ func check(ctx context.Context, s *step.Session, ids map[int]chain.Identity) err
 	return nil
 }
 
-func result(ks map[int]keys.Validator) step.Result {
-	msg, signers := "keys of "+plan.Count(len(ks), "validator")+" are valid", 0
-	for _, k := range ks {
+func result(loaded map[int]keys.Validator) step.Result {
+	msg, signers := "keys of "+plan.Count(len(loaded), "validator")+" are valid", 0
+	for _, k := range loaded {
 		if k.Remote {
 			signers++
 		}
@@ -166,14 +167,15 @@ func result(ks map[int]keys.Validator) step.Result {
 	if signers > 0 {
 		msg += fmt.Sprintf("; remote signers hold %d of them", signers)
 	}
-	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(len(ks))}}
+	return step.Result{Message: msg, Outputs: map[string]string{"validators": strconv.Itoa(len(loaded))}}
 }
 
-// others checks the Secrets of validators whose key has moved to another network; they may hold any
-// other key, or none. It returns those with another operator, which are new validators.
-func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
+// findSuccessors checks the Secrets of validators whose key has moved to another network. Such a Secret may hold any
+// key except the moved one, or no key. It returns the successors: the ordinals whose Secret now belongs to another
+// operator account, and which are therefore new validators.
+func findSuccessors(ctx context.Context, s *step.Session) (successors roster.Ordinals, err error) {
 	for _, o := range census.Elsewhere(s.Network) {
-		ks, err := s.KeysOrRecorded(ctx, []int{o})
+		loaded, err := s.KeysOrRecorded(ctx, []int{o})
 		if err != nil && !fault.Is(err, fault.Config) { // the Secret may hold the key that has moved
 			return nil, err
 		}
@@ -181,14 +183,14 @@ func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, e
 			continue
 		}
 		e := network.Entry(s.Network, o)
-		id, err := s.Adapter.Identity(successor(ctx, s, ks[o], e))
+		id, err := s.Adapter.Identity(withSuccessorOperator(ctx, s, loaded[o], e))
 		if err != nil {
 			continue
 		}
 		switch {
 		case inTransition(e, id) && e.Transition.Side == string(step.In):
-		case e.RemoteSigner && !ks[o].Remote && id.Address == e.Address:
-			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", ks[o].Source, id.Address, s.Order.Title(o)).
+		case e.RemoteSigner && !loaded[o].Remote && id.Address == e.Address:
+			return nil, fault.New(fault.Refused, "%s holds consensus key %s again, which was handed over to another network: the next pod of %s would double-sign", loaded[o].Source, id.Address, s.Order.Title(o)).
 				Hint("%s; to move the validator back: %s",
 					remedy.RemovePrivateKey.As("remove the private key from the Secret"), remedy.Handover(s.Order.Name(o)).With(operation.ParamSide, "in"))
 		case id.Operator != e.Operator && s.Wanted.Has(o):
@@ -198,9 +200,9 @@ func others(ctx context.Context, s *step.Session) (successors roster.Ordinals, e
 	return successors, nil
 }
 
-// successor adds the separate operator key to another consensus key than the one that has moved:
-// only the operator shows whether that is a new validator.
-func successor(ctx context.Context, s *step.Session, k keys.Validator, e *v1alpha1.RosterEntry) keys.Validator {
+// withSuccessorOperator adds the separately stored operator key if k has another consensus key than the one that has
+// moved. Only the operator address shows whether k is a new validator.
+func withSuccessorOperator(ctx context.Context, s *step.Session, k keys.Validator, e *v1alpha1.RosterEntry) keys.Validator {
 	if k.OperatorAddress != e.Operator || keys.Address(k.Consensus) == e.Address {
 		return k
 	}
@@ -212,16 +214,16 @@ func successor(ctx context.Context, s *step.Session, k keys.Validator, e *v1alph
 	return k
 }
 
-// arrives reports whether this run takes a validator's key from another network.
+// arrives reports whether this run moves a validator's key here from another network.
 func arrives(s *step.Session, ordinal int) bool {
 	return s.Common.Arrives() && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
-// load reads the keys of every validator that runs, is a member or has a stake. A validator
-// that has left needs no Secret, nor does one whose key another network has.
+// load reads the keys of every validator that runs, is desired or has a stake. A validator that has left, or whose
+// key is in another network, needs no Secret.
 func load(ctx context.Context, s *step.Session, units *workload.Units, successors roster.Ordinals) (map[int]keys.Validator, error) {
 	concerned := s.Wanted
-	if units.Set != nil { // of other workloads some may be nodes for later
+	if units.Set != nil { // separate workloads may include spare nodes, which need no keys yet
 		concerned = concerned.And(units.Asked())
 	}
 	for _, e := range s.Network.Status.Roster {
@@ -238,32 +240,33 @@ func load(ctx context.Context, s *step.Session, units *workload.Units, successor
 	// A move checks both of its Secrets itself, and one of them holds a temporary key.
 	concerned = slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return network.Move(s.Network, o) != nil })
 	required := slices.DeleteFunc(slices.Clone(concerned), func(o int) bool { return hasLeft(s, units.Order, o) })
-	ks, err := s.KeysOrRecorded(ctx, required)
+	loaded, err := s.KeysOrRecorded(ctx, required)
 	if err != nil {
 		return nil, err
 	}
-	// Their pods may still run, so a Secret that exists must not repeat a member's key.
+	// The pods of validators that have left may still run. If their Secrets exist, they must not duplicate another
+	// validator's key.
 	for _, o := range concerned.Without(required) {
 		k, err := s.KeysOrRecorded(ctx, []int{o})
 		if err != nil && !fault.Is(err, fault.Config) {
 			return nil, err
 		}
-		maps.Copy(ks, k)
+		maps.Copy(loaded, k)
 	}
 	for _, o := range successors {
-		ks[o] = successor(ctx, s, ks[o], network.Entry(s.Network, o))
+		loaded[o] = withSuccessorOperator(ctx, s, loaded[o], network.Entry(s.Network, o))
 	}
-	return ks, nil
+	return loaded, nil
 }
 
-// hasLeft reports whether an idle validator needs no transaction from this run.
+// hasLeft reports whether a validator is no longer in use, and needs no transaction from this run.
 func hasLeft(s *step.Session, order roster.Order, ordinal int) bool {
 	e := network.Entry(s.Network, ordinal)
 	if e == nil || s.Wanted.Has(ordinal) || !order.IsIdle(ordinal) {
 		return false
 	}
 	op := operation.Of(s.Common.Operation)
-	if op.Restarts && !op.ChangesKey { // the gate reads the Secret of each pod that it restarts
+	if op.Restarts && !op.ChangesKey { // package gate reads the Secret of each pod before its restart
 		return true
 	}
 	state := chain.Status(e.State)
@@ -271,22 +274,23 @@ func hasLeft(s *step.Session, order roster.Order, ordinal int) bool {
 	return state == chain.Unstaked || state == chain.Unstaking || state == chain.Tombstoned && !op.Unstakes
 }
 
-// changes reports whether this run is to have a validator take another key. Until that has
-// happened its roster entry keeps the old one.
-func changes(s *step.Session, ordinal int) bool {
+// changesKey reports whether this run gives a validator another consensus key. Its entry in status.roster keeps the
+// old key until the change is complete.
+func changesKey(s *step.Session, ordinal int) bool {
 	return arrives(s, ordinal) || operation.Of(s.Common.Operation).RegistersKey && slices.Contains(s.Common.Names, s.Order.Name(ordinal))
 }
 
-// compare finds the validators whose staked key was changed on the chain by other means, and
-// refuses those whose Secret holds another one than is staked.
-func compare(ctx context.Context, s *step.Session, ids map[int]chain.Identity) (rotated []int, err error) {
+// findRotated returns the validators whose consensus key was rotated on the chain, and whose Secret has the new key.
+// It refuses a validator whose Secret holds a key other than the staked one.
+func findRotated(ctx context.Context, s *step.Session, ids map[int]chain.Identity) (rotated []int, err error) {
 	for _, o := range slices.Sorted(maps.Keys(ids)) {
 		e := network.Entry(s.Network, o)
-		if e == nil || e.Address == "" || e.Address == ids[o].Address || arrives(s, o) {
+		noOtherAddress := e == nil || e.Address == "" || e.Address == ids[o].Address
+		if noOtherAddress || arrives(s, o) {
 			continue
 		}
 		if inTransition(e, ids[o]) {
-			// Without an answer the entry keeps its address, and the transition records the new one.
+			// If the query fails, the entry keeps its old address until the rotation or handover completes.
 			if r, err := s.Adapter.Record(ctx, chain.Identity{Operator: e.Operator, Address: e.Address}); err == nil && r.Address == ids[o].Address {
 				rotated = append(rotated, o)
 			}
@@ -295,22 +299,22 @@ func compare(ctx context.Context, s *step.Session, ids map[int]chain.Identity) (
 		if !chain.Status(e.State).Eligible() {
 			continue
 		}
-		is, err := isRotated(ctx, s, o, e, ids[o])
+		wasRotated, err := isRotated(ctx, s, o, e, ids[o])
 		if err != nil {
 			return nil, err
 		}
-		if is {
+		if wasRotated {
 			rotated = append(rotated, o)
 		}
 	}
 	return rotated, nil
 }
 
-// identify returns the public identities of keys, no two of which may be the same.
-func identify(a chain.Adapter, order roster.Order, ks map[int]keys.Validator) (map[int]chain.Identity, error) {
+// identify returns the public identities of keys. It refuses duplicate consensus keys and operator keys.
+func identify(a chain.Adapter, order roster.Order, loaded map[int]keys.Validator) (map[int]chain.Identity, error) {
 	ids, signers, operators := map[int]chain.Identity{}, map[string]int{}, map[string]int{}
-	for _, o := range slices.Sorted(maps.Keys(ks)) {
-		id, err := a.Identity(ks[o])
+	for _, o := range slices.Sorted(maps.Keys(loaded)) {
+		id, err := a.Identity(loaded[o])
 		if err != nil {
 			return nil, err
 		}
@@ -327,21 +331,22 @@ func identify(a chain.Adapter, order roster.Order, ks map[int]keys.Validator) (m
 	return ids, nil
 }
 
-// isRotated reports whether the chain itself has swapped the roster's consensus key for
-// the Secret's. Any other one is refused, unless nothing is staked with the old one.
+// isRotated reports whether the chain has replaced the recorded consensus key with the key in the Secret. It refuses
+// any other key in the Secret, unless the recorded key has no stake.
 func isRotated(ctx context.Context, s *step.Session, ordinal int, e *v1alpha1.RosterEntry, id chain.Identity) (bool, error) {
 	known := chain.Identity{Operator: e.Operator, Address: e.Address}
 	r, err := s.Adapter.Record(ctx, known)
-	// A low node that has the roster's key may only be behind. The census compares all nodes.
+	// A node at a low height that still has the recorded key may only be lagging, so that is no sign of a chain reset.
 	unchanged := r.Status.Eligible() && r.Address == e.Address
+	farBehind := r.Height > 0 && s.Network.Status.Height > r.Height+census.RecordedLead
 	switch {
-	case err == nil && !unchanged && r.Height > 0 && s.Network.Status.Height > r.Height+census.RecordedLead:
+	case err == nil && !unchanged && farBehind:
 		return false, census.ResetError(s.Network, r.Height)
 	case err == nil && !r.Status.Eligible():
 		return false, nil
 	case err == nil && e.Operator == id.Operator && r.Address == id.Address:
 		return true, nil
-	case err == nil && e.Operator == id.Operator && changes(s, ordinal):
+	case err == nil && e.Operator == id.Operator && changesKey(s, ordinal):
 		return false, nil
 	}
 	staked := e.Address

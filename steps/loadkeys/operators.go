@@ -20,16 +20,19 @@ import (
 // findOperators completes the keys of validators whose Secret has no operator key. It finds their
 // operator addresses on the chain, and loads the key of each that sends a transaction in this run.
 // If the chain does not respond, the later steps do both.
-func findOperators(ctx context.Context, s *step.Session, ks map[int]keys.Validator) error {
+func findOperators(ctx context.Context, s *step.Session, loaded map[int]keys.Validator) error {
 	if adapters.OperatorEntry(s.Network.Spec) == "" {
 		return nil
 	}
 	failed := map[int]error{}
-	for _, o := range slices.Sorted(maps.Keys(ks)) {
-		k, e := ks[o], network.Entry(s.Network, o)
-		// The roster may not show a recent jailing yet.
-		known := k.OperatorAddress != "" && e != nil && e.State != "Unknown" && !sends(s, o, chain.Status(e.State)) && !sends(s, o, chain.Jailed)
-		// A replacement joins even if the operator key was lost with a cluster. Only unstake needs that key.
+	for _, o := range slices.Sorted(maps.Keys(loaded)) {
+		k, e := loaded[o], network.Entry(s.Network, o)
+		// The status may not show a recent jailing yet, so a validator that would send a transaction if jailed is queried
+		// too.
+		recorded := k.OperatorAddress != "" && e != nil && e.State != "Unknown"
+		known := recorded && !sendsTransaction(s, o, chain.Status(e.State)) && !sendsTransaction(s, o, chain.Jailed)
+		// A key that is known only from the status is skipped. Its validator can then be replaced even if the operator key
+		// was lost with a cluster; only the unstake step needs that key.
 		if len(k.Operator) > 0 || known || k.Source == census.RosterSource {
 			continue
 		}
@@ -44,12 +47,12 @@ func findOperators(ctx context.Context, s *step.Session, ks map[int]keys.Validat
 			k.OperatorAddress = r.Operator
 		}
 		// An adapter that cannot search by consensus key derives the address from the operator key.
-		if err != nil || sends(s, o, r.Status) {
+		if err != nil || sendsTransaction(s, o, r.Status) {
 			if k, err = staking.Signer(ctx, s, k); err != nil {
 				failed[o] = err
 			}
 		}
-		ks[o] = k
+		loaded[o] = k
 	}
 	return fault.ByOrdinal(failed)
 }
@@ -64,17 +67,19 @@ func record(ctx context.Context, s *step.Session, k keys.Validator) (chain.Recor
 	return s.Adapter.Record(ctx, id)
 }
 
-// sends reports whether this run needs a transaction of a validator with the given status.
-func sends(s *step.Session, ordinal int, status chain.Status) bool {
+// sendsTransaction reports whether this run needs a transaction of a validator with the given status.
+func sendsTransaction(s *step.Session, ordinal int, status chain.Status) bool {
 	named := slices.Contains(s.Common.Names, s.Order.Name(ordinal))
-	joins := s.Wanted.Has(ordinal) && (status == chain.Unstaked || status == chain.Unstaking || status == chain.Jailed && s.Network.Spec.Safety.Unjail)
+	needsUnjail := status == chain.Jailed && s.Network.Spec.Safety.Unjail
+	needsStake := status == chain.Unstaked || status == chain.Unstaking
+	joins := s.Wanted.Has(ordinal) && (needsStake || needsUnjail)
 	leaves := !s.Wanted.Has(ordinal) && status.Eligible()
 	switch op := operation.Of(s.Common.Operation); {
 	case op.Stakes || op.Unstakes:
 		return op.Stakes && joins || op.Unstakes && leaves
 	case op.RegistersKey:
 		return named && status.Eligible()
-	case op.Unjails && !op.Restarts: // a restart is of use even without the transaction
+	case op.Unjails && !op.Restarts: // an operation that restarts is useful even if it cannot unjail
 		return named && status == chain.Jailed
 	}
 	return false

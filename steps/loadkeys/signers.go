@@ -19,21 +19,24 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
-// remote returns, for the validators whose roster entry follows their Secret, whether a remote
-// signer has the key. Only a handover changes that for a staked validator: its Secret may be
-// prepared while its pod still holds the private key.
-func remote(ctx context.Context, s *step.Session, units *workload.Units, ks map[int]keys.Validator, successors roster.Ordinals) map[int]bool {
+// remoteSigners returns, by ordinal, whether a remote signer holds the validator's key according to its Secret. It
+// omits the validators whose recorded signer must not change. For a staked validator, only a handover changes the
+// signer: the private key may already be removed from the Secret while the pod still uses it.
+func remoteSigners(
+	ctx context.Context, s *step.Session, units *workload.Units, loaded map[int]keys.Validator, successors roster.Ordinals,
+) map[int]bool {
 	all, first := map[int]bool{}, firstRun(s.Network)
-	for o, k := range ks {
+	for o, k := range loaded {
 		e := network.Entry(s.Network, o)
 		named := operation.Of(s.Common.Operation).ChangesKey && slices.Contains(s.Common.Names, s.Order.Name(o))
 		switch {
-		case arrives(s, o) || movesKey(e): // the plan or the transition records it
+		case arrives(s, o) || movesKey(e): // the handover or rotation records the signer
 		case e == nil || e.Address == "" || successors.Has(o):
 			all[o] = k.Remote
 		case named:
 		case k.Remote && e.LeftHeight > 0 && workload.Ready(units.Each[o].Pod): // its pod still has the private key; a roll records the change
-		case first && k.Remote && !e.RemoteSigner && e.Power > 0 && prepared(ctx, s, o, units.Each[o].Pod):
+		case first && k.Remote && !e.RemoteSigner &&
+			e.Power > 0 && podMayHoldKey(ctx, s, o, units.Each[o].Pod):
 		case first || !chain.Status(e.State).Eligible() || control.Disabled("only-handover-changes-signer"):
 			all[o] = k.Remote
 		}
@@ -41,16 +44,17 @@ func remote(ctx context.Context, s *step.Session, units *workload.Units, ks map[
 	return all
 }
 
-// firstRun reports whether no run has completed on the network. Its roster was then written by
-// reconcile, which does not record the signers.
+// firstRun reports whether no run has completed on the network. status.roster was then written by reconcile, which
+// does not record the signers.
 func firstRun(n *v1alpha1.ValidatorNetwork) bool {
 	return !roster.HasAcceptedPlan(n) &&
 		!slices.ContainsFunc(network.Operations(n), func(op v1alpha1.Operation) bool { return op.Phase == v1alpha1.OperationSucceeded })
 }
 
-// prepared reports whether a pod may have the private key that its Secret lacks, on a network without a
-// completed run. If the pod does not show its signer, only the first run that checks the keys trusts the Secret.
-func prepared(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod) bool {
+// podMayHoldKey reports whether a pod may still use the private key that its Secret no longer has. It applies to a
+// network without a completed run. If the pod does not reveal its signer, only the first run that checks the keys
+// trusts the Secret.
+func podMayHoldKey(ctx context.Context, s *step.Session, ordinal int, pod *corev1.Pod) bool {
 	if pod == nil || s.Order.SharesSigner(ordinal) {
 		return false
 	}

@@ -33,7 +33,7 @@ func TestAnUnreadableLogIsNoEvidenceOfARemoteSigner(t *testing.T) {
 			f.Network.Status.History = []v1alpha1.Operation{{Step: "plan", Phase: v1alpha1.OperationFailed}}
 			pod := f.Validators[0].Pod
 			pod.Spec.Containers[0].Command = []string{"rollcall-node"}
-			require.Equal(t, c.want, prepared(t.Context(), f.Session(t), 0, pod))
+			require.Equal(t, c.want, podMayHoldKey(t.Context(), f.Session(t), 0, pod))
 		})
 	}
 }

@@ -51,7 +51,7 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 			if c.dry {
 				s.Held = nil
 			}
-			_, err := enroll(t.Context(), s, Config{})
+			_, err := loadKeys(t.Context(), s, Config{})
 			require.NoError(t, err)
 			set, err := workload.StatefulSetOf(t.Context(), s.Clients, s.Order, 0)
 			require.NoError(t, err)
@@ -75,14 +75,14 @@ func TestTheSecretOfAReleasedKeyCountsOnlyForANewValidator(t *testing.T) {
 			e.State, e.RemoteSigner, e.Operator = v1alpha1.BondElsewhere, true, c.operator
 			v.Key, v.Remote = c.key, c.key == 0
 			s := f.Session(t)
-			successors, err := others(t.Context(), s)
+			successors, err := findSuccessors(t.Context(), s)
 			require.NoError(t, err)
 			units, err := s.Workload.List(t.Context())
 			require.NoError(t, err)
-			ks, err := load(t.Context(), s, units, successors)
+			loaded, err := load(t.Context(), s, units, successors)
 			require.NoError(t, err)
-			require.Equal(t, c.wantValidators, result(ks).Outputs["validators"])
-			for o, k := range ks {
+			require.Equal(t, c.wantValidators, result(loaded).Outputs["validators"])
+			for o, k := range loaded {
 				require.Equal(t, steptest.Address(f.Validators[o].Key), keys.Address(k.Consensus))
 			}
 		})

@@ -33,14 +33,14 @@ func TestOnlyAHandoverChangesTheSignerOfAStakedValidator(t *testing.T) {
 		v1alpha1.RosterEntry{Ordinal: 2, Address: "C", State: "Unstaked"},
 		v1alpha1.RosterEntry{Ordinal: 3, Address: "D", State: "Unknown", Transition: &v1alpha1.Transition{Kind: v1alpha1.TransitionHandover}},
 	)
-	ks := map[int]keys.Validator{}
+	loaded := map[int]keys.Validator{}
 	for o := range 5 {
-		ks[o] = keys.Validator{Remote: true}
+		loaded[o] = keys.Validator{Remote: true}
 	}
-	require.Equal(t, map[int]bool{2: true, 4: true}, remote(t.Context(), s, &workload.Units{}, ks, nil))
+	require.Equal(t, map[int]bool{2: true, 4: true}, remoteSigners(t.Context(), s, &workload.Units{}, loaded, nil))
 
 	s.Network.Status.History = nil
-	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remote(t.Context(), s, &workload.Units{}, ks, nil), "the first run completes a roster that reconcile has written")
+	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 4: true}, remoteSigners(t.Context(), s, &workload.Units{}, loaded, nil), "the first run completes a roster that reconcile has written")
 }
 
 func TestAnyRunAcceptsTheKeyOfAPendingTransition(t *testing.T) {
@@ -65,7 +65,7 @@ func TestAnyRunAcceptsTheKeyOfAPendingTransition(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := rollOf(c.chain, v1alpha1.RosterEntry{Operator: "val", Address: "OLD", State: "Bonded", Transition: &v1alpha1.Transition{Kind: c.kind, ToKey: "NEW"}})
-			rotated, err := compare(t.Context(), s, map[int]chain.Identity{0: c.secret})
+			rotated, err := findRotated(t.Context(), s, map[int]chain.Identity{0: c.secret})
 			if c.refused {
 				require.Equal(t, fault.Refused, fault.CodeOf(err), "%v", err)
 				return

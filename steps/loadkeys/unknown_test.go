@@ -18,12 +18,12 @@ func TestTheSecretOfAMovedKeyMayBeMissingButNotUnknown(t *testing.T) {
 	t.Parallel()
 	s, client := rollOf(registry{}, v1alpha1.RosterEntry{Ordinal: 0, Address: "A", State: "Elsewhere", RemoteSigner: true}), fake.NewClientset()
 	s.Clients, s.Network.Spec.Keys.Secret = &kube.Clients{Kube: client, Namespace: "ns"}, "{pod}-keys"
-	_, err := others(t.Context(), s)
+	_, err := findSuccessors(t.Context(), s)
 	require.NoError(t, err)
 
 	client.PrependReactor("get", "secrets", func(k8stesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewServiceUnavailable("etcd has no leader")
 	})
-	_, err = others(t.Context(), s)
+	_, err = findSuccessors(t.Context(), s)
 	require.Equal(t, fault.Transient, fault.CodeOf(err))
 }
