@@ -49,17 +49,23 @@ func stake(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	if err != nil {
 		return step.Result{}, err
 	}
-	q := queue{network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{}, rule: rule{operation: string(s.Common.Operation)}}
+	q := queue{
+		network: s.Network, wanted: s.Wanted, power: power, failed: map[int]error{},
+		survivalCheck: survivalCheck{operation: string(s.Common.Operation)},
+	}
 	pick := func(c *census.Census) (staking.Pick, error) {
-		if !q.rule.checked && plan.NeedsZones(s.Network, 1) {
+		if !q.survivalCheck.checked && plan.NeedsZones(s.Network, 1) {
 			s.ReadZones(ctx, c)
 		}
 		return q.pick(c)
 	}
 	staked, sent := 0, 0
-	join := staking.Move{Reason: "Staked", Done: "staked", Note: staking.NoteJoined, Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-		return send(ctx, s, x, v, k, q.displace)
-	}}
+	join := staking.Move{
+		Reason: "Staked", Done: "staked", Note: staking.NoteJoined,
+		Send: func(ctx context.Context, x *staking.Sender, v census.Validator, k keys.Validator) (chain.Receipt, error) {
+			return send(ctx, s, x, v, k, q.displace)
+		},
+	}
 	for {
 		batch, err := staking.NextBatch(ctx, s, c.JoinTimeout, c.SettleTimeout, pick)
 		switch {
@@ -87,58 +93,58 @@ func result(staked, sent int) step.Result {
 	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(sent)}}
 }
 
-// joinBlocks is how many blocks a batch takes to join and to sign. To wait longer
-// than that for a batch that is full costs more than another batch.
+// joinBlocks is how many blocks a batch takes to join the set and sign. Waiting longer than that to fill a batch
+// costs more than sending another batch.
 const joinBlocks = 4
 
-// queue is the validators to be staked, in the order in which their nodes arrive.
+// queue holds the validators to be staked, and forms batches as their nodes become synced.
 type queue struct {
-	network *v1alpha1.ValidatorNetwork
-	wanted  roster.Ordinals
-	power   int64 // of one stake
-	rule    rule
+	network       *v1alpha1.ValidatorNetwork
+	wanted        roster.Ordinals
+	power         int64 // of one stake
+	survivalCheck survivalCheck
 
-	failed   map[int]error  // why validators are left out
-	here     []int          // ordinals that have arrived; who falls behind again is waited for
-	starting []int          // those that haven't, as of the last pick
-	displace chain.Displace // for the batch of the last pick
-	since    int64          // height from which a batch that isn't full could have gone; 0 when none could
+	failed   map[int]error  // why validators were skipped, by ordinal
+	synced   []int          // ordinals whose nodes have synced once; a batch waits if one falls behind again
+	starting []int          // ordinals whose nodes had not synced at the last pick
+	displace chain.Displace // which validators the last picked batch may push out of a full active set
+	since    int64          // height since which a partial batch has been ready; 0 if none is
 }
 
-// failures returns why validators were left out.
+// failures returns why validators were skipped.
 func (q *queue) failures() error {
-	if q.rule.refusal == nil {
+	if q.survivalCheck.refusal == nil {
 		return fault.ByOrdinal(q.failed)
 	}
-	return errors.Join(q.rule.refusal, fault.ByOrdinal(q.failed))
+	return errors.Join(q.survivalCheck.refusal, fault.ByOrdinal(q.failed))
 }
 
-// await waits until more nodes have arrived.
+// await waits until at least one more node has synced.
 func (q *queue) await(ctx context.Context, s *step.Session, p readiness.Patience) error {
 	late, err := membership.Await(ctx, s, p, q.starting)
-	q.arrived(late)
+	q.markSynced(late)
 	return err
 }
 
-// arrived notes which of those that were starting still are.
-func (q *queue) arrived(late []int) {
+// markSynced moves the starting validators to q.synced, except those in late.
+func (q *queue) markSynced(late []int) {
 	for _, o := range q.starting {
 		if !slices.Contains(late, o) {
-			q.here = append(q.here, o)
+			q.synced = append(q.synced, o)
 		}
 	}
 }
 
-// skip leaves a validator out that certainly has no transaction under way.
+// skip records a validator as skipped if err shows that no transaction was sent, and reports whether it did.
 func (q *queue) skip(ordinal int, err error) bool {
-	if !errors.As(err, new(unsent)) {
+	if !errors.As(err, new(unsentError)) {
 		return false
 	}
 	q.failed[ordinal] = err
 	return true
 }
 
-// send sends a batch. The others go on without a validator that can't be staked.
+// send sends a batch's transactions. A validator that cannot be staked is skipped, and the others continue.
 func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Validator, m staking.Move) (sent int, err error) {
 	sent, failed, err := staking.SendBatch(ctx, s, batch, m)
 	for o, why := range failed {
@@ -150,17 +156,18 @@ func (q *queue) send(ctx context.Context, s *step.Session, batch []census.Valida
 	return sent, errors.Join(fault.ByOrdinal(failed), err)
 }
 
-// unsent is why a validator can't be staked, found before anything was sent.
-type unsent struct{ error }
+// unsentError is a reason why a validator cannot be staked that was found before any transaction was sent.
+type unsentError struct{ error }
 
-func (u unsent) Unwrap() error { return u.error }
+func (u unsentError) Unwrap() error { return u.error }
 
-// pick returns who is to be staked now, and how many of them may be at once.
+// pick returns the validators to stake next, and how many of them fit in one batch. c is the current snapshot of the
+// pods and the chain.
 func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 	q.starting = nil
 	var ready, behind, starting []census.Validator
 	var late []string
-	waits := slices.Concat(unproven(c), q.checkRule(c))
+	waits := slices.Concat(unproven(c), q.checkSurvival(c))
 	joining, err := q.admitted(c)
 	if err != nil {
 		return staking.Pick{}, err
@@ -169,7 +176,7 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 		switch ok, why := c.Synced(&v); {
 		case ok:
 			ready = append(ready, v)
-		case slices.Contains(q.here, v.Ordinal):
+		case slices.Contains(q.synced, v.Ordinal):
 			behind = append(behind, v)
 			waits = append(waits, fmt.Sprintf("%s to catch up: the node %s", c.Title(v.Ordinal), why))
 		default:
@@ -179,7 +186,7 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 		}
 	}
 	for _, v := range plan.Settling(c) {
-		// It still signs, but leaves the set within two blocks and must be staked again then.
+		// An unbonding validator still signs, but leaves the set within two blocks and must then be staked again.
 		if q.wanted.Has(v.Ordinal) && v.Record.Status == chain.Unstaking && !control.Disabled("stake-after-leaving") {
 			return staking.Pick{Left: []census.Validator{v}, WaitFor: fault.Several(waits)}, nil
 		}
@@ -209,13 +216,14 @@ func (q *queue) pick(c *census.Census) (staking.Pick, error) {
 	for _, power := range powers[:p.May] {
 		batch += power
 	}
-	if q.displace = plan.Displacing(c, batch); full == 0 {
+	q.displace = plan.Displacing(c, batch)
+	if full == 0 {
 		p.Refusal = plan.RefuseStake(c.Power, powers[0], left[0].Ordinal, c)
 	}
 	return p, nil
 }
 
-// admitted returns the validators that have yet to join, and may.
+// admitted returns the validators that have yet to join the set, and are allowed to.
 func (q *queue) admitted(c *census.Census) (joining []census.Validator, _ error) {
 	for _, v := range plan.Joining(c, q.wanted) {
 		if _, err := plan.Admit(q.network, v); err != nil {
@@ -224,22 +232,23 @@ func (q *queue) admitted(c *census.Census) (joining []census.Validator, _ error)
 		if err := plan.RefuseFailedPod(q.network, c, v); err != nil {
 			q.failed[v.Ordinal] = err
 		}
-		if q.failed[v.Ordinal] == nil && !q.rule.barred.Has(v.Ordinal) {
+		if q.failed[v.Ordinal] == nil && !q.survivalCheck.barred.Has(v.Ordinal) {
 			joining = append(joining, v)
 		}
 	}
 	return joining, nil
 }
 
-// unproven names validators whose change isn't effective, or that joined and
-// haven't shown yet that they sign.
+// unproven describes what the next batch must wait for: validators whose change has not taken effect, and validators
+// that have joined but not signed yet.
 func unproven(c *census.Census) []string {
 	names := staking.Moving(c)
 	if c.Next {
-		return names // there is no block that they could sign, and none counts on them
+		return names // an idle chain has no block yet that they could sign
 	}
 	for _, v := range c.Validators {
-		if v.Member != nil && v.Pod != nil && c.Joined(v.Identity.Address) && !c.Alive(v.Identity.Address) {
+		runsInSet := v.Member != nil && v.Pod != nil
+		if runsInSet && c.Joined(v.Identity.Address) && !c.Alive(v.Identity.Address) {
 			names = append(names, c.Title(v.Ordinal)+" to sign")
 		}
 	}
@@ -247,7 +256,9 @@ func unproven(c *census.Census) []string {
 }
 
 // send stakes or unjails one validator.
-func send(ctx context.Context, s *step.Session, x *staking.Sender, v census.Validator, k keys.Validator, displace chain.Displace) (chain.Receipt, error) {
+func send(
+	ctx context.Context, s *step.Session, x *staking.Sender, v census.Validator, k keys.Validator, displace chain.Displace,
+) (chain.Receipt, error) {
 	if v.Record.Status == chain.Jailed {
 		return x.Unjail(ctx, k, displace)
 	}
@@ -255,7 +266,7 @@ func send(ctx context.Context, s *step.Session, x *staking.Sender, v census.Vali
 	return x.Transact(ctx, k, v1alpha1.TxStake, func(origin chain.Origin) (chain.Receipt, error) {
 		r.Origin = origin
 		if err := s.Adapter.Preflight(ctx, r); err != nil {
-			return chain.Receipt{}, unsent{err}
+			return chain.Receipt{}, unsentError{err}
 		}
 		return s.Adapter.Stake(ctx, r)
 	})

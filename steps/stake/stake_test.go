@@ -64,7 +64,7 @@ func TestNodesThatStartDontKeepTheOthersWaiting(t *testing.T) {
 	require.Empty(t, waits, "they are waited for as wait-ready does")
 	require.Equal(t, []int{4, 5, 6}, q.starting)
 
-	q.arrived([]int{4, 6})
+	q.markSynced([]int{4, 6})
 	_, waits = picked(t, q, look(50, false, false, false))
 	require.Equal(t, "validator-5 to catch up: the node is catching up, at height 50 of 50", waits, "who was there already")
 	require.Equal(t, []int{4, 6}, q.starting)
@@ -100,7 +100,7 @@ func TestWhoCantBeStakedDoesntKeepTheOthers(t *testing.T) {
 	q := &queue{network: &v1alpha1.ValidatorNetwork{}, wanted: roster.Ordinals{0, 1, 2, 3, 4, 5, 6}, power: 100, failed: map[int]error{}}
 	now, _ := picked(t, q, look(50, true, true, true))
 	require.Equal(t, []int{4}, now)
-	poor := fmt.Errorf("validator-4: %w", unsent{fault.New(fault.Chain, "insufficient funds")})
+	poor := fmt.Errorf("validator-4: %w", unsentError{fault.New(fault.Chain, "insufficient funds")})
 	require.True(t, q.skip(4, poor))
 	require.Equal(t, fault.Chain, fault.CodeOf(q.failed[4]))
 	now, _ = picked(t, q, look(51, true, true, true))
@@ -116,9 +116,9 @@ func TestAFailureEndsTheStepOnlyIfItsTransactionMayBeInFlight(t *testing.T) {
 		ends, skipped error
 	}{
 		"no failure":         {},
-		"nothing was sent":   {failures: map[int]error{3: unsent{poor}}, skipped: poor},
+		"nothing was sent":   {failures: map[int]error{3: unsentError{poor}}, skipped: poor},
 		"an unknown outcome": {failures: map[int]error{4: pending}, ends: pending},
-		"both":               {failures: map[int]error{3: unsent{poor}, 4: pending}, ends: pending, skipped: poor},
+		"both":               {failures: map[int]error{3: unsentError{poor}, 4: pending}, ends: pending, skipped: poor},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			var batch []census.Validator
