@@ -37,7 +37,7 @@ func reportOf(c *census.Census) Report {
 	return r
 }
 
-// Write writes the report of a census as a table.
+// Write writes the Report for a snapshot of the network as a table.
 func Write(w io.Writer, c *census.Census) error { return reportOf(c).Write(w) }
 
 // Write writes the report as a table.

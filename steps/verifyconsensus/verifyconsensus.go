@@ -36,8 +36,8 @@ type Config struct {
 	VerifyPoll    time.Duration `split_words:"true" default:"2s" desc:"how often to read the latest commits when no new block is observed"`
 }
 
-// fewNodes is how many nodes are asked whether the chain has produced another block.
-const fewNodes = 4
+// heightSources is how many nodes are asked whether the chain has produced another block.
+const heightSources = 4
 
 // Step is verify-consensus.
 var Step = step.New("verify-consensus", "verify the consensus set from block signatures", verify,
@@ -74,19 +74,24 @@ func verify(ctx context.Context, s *step.Session, c Config) (step.Result, error)
 	return step.Result{Message: msg}, nil
 }
 
-// ready reports whether the set of the census is as wanted, and the validators' nodes can
-// sign the next block.
+// ready reports whether the consensus set has exactly the desired validators, and their nodes can sign the next
+// block.
 func ready(c *census.Census, wanted roster.Ordinals) bool {
 	for _, v := range c.Validators {
-		if synced, _ := c.Synced(&v); !v.Elsewhere() && ((v.Member != nil) != wanted.Has(v.Ordinal) || v.Member != nil && !synced) {
+		if v.Elsewhere() {
+			continue
+		}
+		synced, _ := c.Synced(&v)
+		inSet := v.Member != nil
+		if inSet != wanted.Has(v.Ordinal) || inSet && !synced {
 			return false
 		}
 	}
 	return true
 }
 
-// newcomers are the validators that weren't proven in consensus before: their
-// own nodes are no witnesses.
+// newcomers returns the desired validators that are not yet recorded as signing. The evidence for them must come
+// from other nodes.
 func newcomers(s *step.Session, wanted roster.Ordinals) (out []int) {
 	for _, o := range wanted {
 		if e := network.Entry(s.Network, o); e == nil || !e.Signing {
@@ -96,15 +101,16 @@ func newcomers(s *step.Session, wanted roster.Ordinals) (out []int) {
 	return out
 }
 
-// delay is how many blocks a change of the set takes, and effective more than that.
+// A change of the validator set takes effect setUpdateDelay blocks after its transaction, and is visible after
+// effectiveAfter blocks.
 const (
-	delay     = 2
-	effective = delay + 1
+	setUpdateDelay = 2
+	effectiveAfter = setUpdateDelay + 1
 )
 
-// cantJoin returns an error once a wanted validator has been without what it
-// takes to join for longer than a transaction of this run needs to be effective.
-func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted roster.Ordinals) error {
+// checkCanJoin returns an error if a desired validator has been unstaked or jailed for longer than a transaction of
+// this run needs to take effect. It records in since the height at which it first saw that state.
+func checkCanJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted roster.Ordinals) error {
 	stakeless := []chain.Status{chain.Unstaked, chain.Unstaking, chain.Jailed, chain.Tombstoned}
 	if !wanted.Has(v.Ordinal) || v.Member != nil || !slices.Contains(stakeless, v.Record.Status) {
 		delete(since, v.Ordinal)
@@ -113,7 +119,7 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	if since[v.Ordinal] == 0 {
 		since[v.Ordinal] = c.Height
 	}
-	if c.Height-since[v.Ordinal] < effective {
+	if c.Height-since[v.Ordinal] < effectiveAfter {
 		return nil
 	}
 	err := fault.New(fault.TimedOut, "%s has been %s for %d blocks and cannot join the consensus set",
@@ -124,19 +130,19 @@ func cantJoin(since map[int]int64, c *census.Census, v *census.Validator, wanted
 	return err.Hint("%s, then run scale-up again to stake the validator, or to unjail it if spec.safety.unjail is set", remedy.FixNode.As("find the cause"))
 }
 
-// missing describes what a validator's proof lacks, and how many blocks that takes at best;
-// empty when it is complete.
+// missing describes what a validator still has to do, and the least number of blocks that this takes. The
+// description is empty once the validator is verified. n is the required number of consecutive blocks.
 func missing(c *census.Census, v *census.Validator, wanted roster.Ordinals, n int) (what string, blocks int) {
 	a, in := v.Identity.Address, wanted.Has(v.Ordinal)
 	switch {
 	case in && v.Member == nil:
-		return fmt.Sprintf("to join the consensus set (%s)", v.Record.Status), n + delay
+		return fmt.Sprintf("to join the consensus set (%s)", v.Record.Status), n + setUpdateDelay
 	case in && c.Streak(a) < n:
 		return fmt.Sprintf("to sign %s (%d so far)", c.DescribeStreak(n), c.Streak(a)), n - c.Streak(a)
 	case in && c.MayBeLate(a) && !c.SignedLast(a): // it may have stopped a few blocks ago
 		return "to sign another block", 1
 	case !in && v.Member != nil:
-		return "to leave the consensus set", n + delay
+		return "to leave the consensus set", n + setUpdateDelay
 	case !in && c.Out(a) < n:
 		return fmt.Sprintf("to stay out of the consensus set for %d blocks (%d so far)", n, c.Out(a)), n - c.Out(a)
 	}

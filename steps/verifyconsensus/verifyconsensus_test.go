@@ -17,7 +17,7 @@ import (
 func TestAValidatorWithoutAStakeIsNotWaitedForLong(t *testing.T) {
 	t.Parallel()
 	look := func(since map[int]int64, height int64, status chain.Status, ordinal int) error {
-		return cantJoin(since, &census.Census{Height: height}, &census.Validator{Ordinal: ordinal, Record: chain.Record{Status: status}}, roster.Ordinals{0, 1, 2, 3, 4})
+		return checkCanJoin(since, &census.Census{Height: height}, &census.Validator{Ordinal: ordinal, Record: chain.Record{Status: status}}, roster.Ordinals{0, 1, 2, 3, 4})
 	}
 	since := map[int]int64{}
 	require.NoError(t, look(since, 10, chain.Unstaked, 4), "its transaction may be effective soon")
@@ -36,7 +36,7 @@ func TestATombstonedValidatorIsToBeReplaced(t *testing.T) {
 	n := &v1alpha1.ValidatorNetwork{}
 	n.Spec.Workload.StatefulSet = "validator"
 	c := &census.Census{Height: 20, Units: &workload.Units{Order: roster.OrderOf(n)}}
-	err := cantJoin(map[int]int64{1: 10}, c, &census.Validator{Ordinal: 1, Record: chain.Record{Status: chain.Tombstoned}}, roster.Ordinals{0, 1})
+	err := checkCanJoin(map[int]int64{1: 10}, c, &census.Validator{Ordinal: 1, Record: chain.Record{Status: chain.Tombstoned}}, roster.Ordinals{0, 1})
 	require.ErrorContains(t, err, "kubectl rollcall replace validator-1")
 	require.NotContains(t, err.Error(), "scale-up")
 }
