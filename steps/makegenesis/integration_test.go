@@ -154,7 +154,7 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 	require.EqualValues(t, 4, *set.Spec.Replicas)
 	require.Equal(t, "4", set.Annotations["rollcall.dev/replicas"])
 
-	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	stored, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
 	var doc struct {
 		State struct {
@@ -165,13 +165,13 @@ func TestKilledAfterEachWriteItGoesOn(t *testing.T) {
 			Staking struct{ Params map[string]string }
 		} `json:"app_state"`
 	}
-	require.NoError(t, json.Unmarshal([]byte(made.Data["genesis.json"]), &doc))
+	require.NoError(t, json.Unmarshal([]byte(stored.Data["genesis.json"]), &doc))
 	require.Len(t, doc.State.Bank.Balances, 5)
 	require.Len(t, doc.State.Genutil.Txs, 4)
 	require.Equal(t, "upokt", doc.State.Staking.Params["bond_denom"])
 	require.Equal(t, "60s", doc.State.Staking.Params["unbonding_time"])
-	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]\.validator:26656,?){4}\n$`, made.Data["persistent_peers"])
-	require.Regexp(t, `^[0-9a-f]{40}@validator-4\.validator:26656\n$`, made.Data["later_peers"])
+	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]\.validator:26656,?){4}\n$`, stored.Data["persistent_peers"])
+	require.Regexp(t, `^[0-9a-f]{40}@validator-4\.validator:26656\n$`, stored.Data["later_peers"])
 
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
@@ -208,10 +208,10 @@ func TestForAChainThatExistsOnlyKeysAreMade(t *testing.T) {
 	require.Equal(t, "5 validators have keys for chain pocket-devnet-1; ConfigMap chain-genesis lists their accounts, which must be funded before staking; started 4", said)
 	require.Len(t, p.secrets(t), 10)
 	require.EqualValues(t, 4, *p.set(t).Spec.Replicas)
-	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	stored, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
-	require.NotContains(t, made.Data, "genesis.json")
-	require.Regexp(t, `^(validator-[0-4] pokt1[0-9a-z]+\n){5}$`, made.Data["accounts"])
+	require.NotContains(t, stored.Data, "genesis.json")
+	require.Regexp(t, `^(validator-[0-4] pokt1[0-9a-z]+\n){5}$`, stored.Data["accounts"])
 }
 
 func TestEachWithAStatefulSetIsStarted(t *testing.T) {
@@ -220,9 +220,9 @@ func TestEachWithAStatefulSetIsStarted(t *testing.T) {
 	said, err := p.run(t.Context(), nil)
 	require.NoError(t, err)
 	require.Equal(t, "chain pocket-devnet-1 has 5 accounts, and 4 validators in its genesis; started 4", said)
-	made, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
+	stored, err := p.Admin().CoreV1().ConfigMaps(p.NS).Get(t.Context(), "chain-genesis", metav1.GetOptions{})
 	require.NoError(t, err)
-	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]-node-0\.validator:26656,?){4}\n$`, made.Data["persistent_peers"])
+	require.Regexp(t, `^([0-9a-f]{40}@validator-[0-3]-node-0\.validator:26656,?){4}\n$`, stored.Data["persistent_peers"])
 	for v := range 4 {
 		set := p.StatefulSet(t, fmt.Sprintf("validator-%d-node", v))
 		require.EqualValues(t, 1, *set.Spec.Replicas)

@@ -56,12 +56,12 @@ type Config struct {
 }
 
 // Step is make-genesis.
-var Step = step.New("make-genesis", "generate a new network's keys and genesis, and start its first validators", work, step.OnCluster)
+var Step = step.New("make-genesis", "generate a new network's keys and genesis, and start its first validators", makeGenesis, step.OnCluster)
 
-// appearTimeout is how long the other objects of a manifest may come later than the Job.
+// appearTimeout is how long the Job waits for the other objects of its manifest to be created.
 const appearTimeout = time.Minute
 
-func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
+func makeGenesis(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if c.DryRun {
 		return step.Result{Message: "dry run: nothing was created"}, nil
 	}
@@ -71,20 +71,21 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	var set *appsv1.StatefulSet
 	var order roster.Order
 	err := await(ctx, appearTimeout, func(ctx context.Context) (err error) {
-		if err = s.Find(ctx); err == nil {
+		err = s.Find(ctx)
+		if err == nil {
 			s.Network, err = s.Store.Get(ctx)
 		}
 		if err == nil {
 			order = roster.OrderOf(s.Network)
 			set, err = workload.StatefulSetOf(ctx, s.Clients, order, 0)
 		}
-		if fault.Is(err, fault.Config) { // it isn't there, or its definition isn't
+		if fault.Is(err, fault.Config) { // the object or its CRD does not exist yet
 			s.Log.Info("waiting for the rest of the manifest", "for", step.Line(err))
 			return retry.RetryableError(err)
 		}
 		return err
 	})
-	if fault.Is(err, fault.Config) { // the definitions may be installed after the manifest
+	if fault.Is(err, fault.Config) { // the CRDs may be installed after the manifest
 		err = fault.New(fault.Transient, "%w", err)
 	}
 	if err != nil {
@@ -95,37 +96,40 @@ func work(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		return step.Result{}, fmt.Errorf("read settings: %w", err)
 	}
 	m := maker{s: s, c: c, service: set.Spec.ServiceName, settings: settings}
-	made, err := m.existing(ctx)
+	stored, err := m.existing(ctx)
 	if err != nil {
 		return step.Result{}, err
 	}
-	m.fresh = made == nil
+	m.fresh = stored == nil
 	if m.fresh {
-		if made, err = m.create(ctx); errors.Is(err, errDrafted) {
+		stored, err = m.create(ctx)
+		if errors.Is(err, errDrafted) {
 			return step.Result{Message: err.Error()}, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return step.Result{}, err
 		}
 	}
 	if c.Stage == stageDraft {
-		return step.Result{Message: "nothing to do: the genesis exists" + made.describeEdits()}, nil
+		return step.Result{Message: "nothing to do: the genesis exists" + stored.describeEdits()}, nil
 	}
-	started, err := m.startAll(ctx, order, &made.Summary, int(network.Target(s.Network, network.Facts{})))
+	started, err := m.startAll(ctx, order, &stored.Summary, int(network.Target(s.Network, network.Facts{})))
 	if err != nil {
 		return step.Result{}, err
 	}
-	msg := fmt.Sprintf("chain %s has %d accounts, and %d validators in its genesis", made.ChainID, len(made.Nodes), made.Validators)
+	msg := fmt.Sprintf("chain %s has %d accounts, and %d validators in its genesis", stored.ChainID, len(stored.Nodes), stored.Validators)
 	if c.KeysOnly {
 		msg = fmt.Sprintf("%d validators have keys for chain %s; ConfigMap %s lists their accounts, which must be funded before staking",
-			len(made.Nodes), made.ChainID, configMap)
+			len(stored.Nodes), stored.ChainID, configMap)
 	}
 	if started > 0 {
 		msg += fmt.Sprintf("; started %d", started)
 	}
-	return step.Result{Message: msg + made.describeEdits(), Outputs: map[string]string{"validators": strconv.Itoa(made.Validators)}}, nil
+	return step.Result{Message: msg + stored.describeEdits(), Outputs: map[string]string{"validators": strconv.Itoa(stored.Validators)}}, nil
 }
 
-// describeEdits returns the end of the step's message; empty if the genesis has all inputs.
+// describeEdits returns a warning about the inputs that have changed since the genesis was generated; empty if none
+// has.
 func (g *storedGenesis) describeEdits() string {
 	if len(g.edits) == 0 {
 		return ""
@@ -133,14 +137,14 @@ func (g *storedGenesis) describeEdits() string {
 	return "; warning: " + genesis.DescribeEdits(g.edits) + "; " + genesis.EditAdvice
 }
 
-// startAll has the wanted validators run, unless they were started before. Of those with a
-// StatefulSet of their own it starts the genesis' only: Rollcall makes those of the others.
-func (m maker) startAll(ctx context.Context, order roster.Order, made *genesis.Summary, wanted int) (started int, err error) {
+// startAll starts the desired validators, unless they were started before. If each validator has its own
+// StatefulSet, it starts only the genesis validators; a scale-up creates the other StatefulSets.
+func (m maker) startAll(ctx context.Context, order roster.Order, stored *genesis.Summary, wanted int) (started int, err error) {
 	if !order.Named() {
 		return m.start(ctx, order, 0, wanted)
 	}
 	var all sync.WaitGroup
-	each, errs := make([]int, made.Validators), make([]error, made.Validators)
+	each, errs := make([]int, stored.Validators), make([]error, stored.Validators)
 	for v := range each {
 		all.Go(func() { each[v], errs[v] = m.start(ctx, order, v, 1) })
 	}
@@ -151,9 +155,9 @@ func (m maker) startAll(ctx context.Context, order roster.Order, made *genesis.S
 	return started, errors.Join(errs...)
 }
 
-// start has a validator's StatefulSet run some pods, unless it was started before. The one
-// pod that waits for the genesis goes first: only without any does Kubernetes forget a
-// template that never ran, such as one with a wrong image.
+// start scales a validator's StatefulSet to replicas, unless it was started before. It first scales to zero, to
+// remove the pod that waits for the genesis. Only without any pod does Kubernetes discard a template that never ran,
+// such as one with a wrong image.
 func (m maker) start(ctx context.Context, order roster.Order, ordinal, replicas int) (started int, err error) {
 	const limit = time.Minute
 	c := m.s.Clients
@@ -163,17 +167,19 @@ func (m maker) start(ctx context.Context, order roster.Order, ordinal, replicas 
 			return err
 		}
 		ordered, known := workload.Ordered(set)
-		is := set.Status
+		status := set.Status
 		switch {
 		case ordered > 0, known && set.Annotations[workload.TokenAnnotation] != "": // a run has stopped it
 			return nil
-		case is.ReadyReplicas > 0 && workload.Replicas(set) > 0, !m.fresh && workload.Replicas(set) > 1:
-			return nil // it runs, and a tool that replaces objects has taken the mark away
+		case status.ReadyReplicas > 0 && workload.Replicas(set) > 0, !m.fresh && workload.Replicas(set) > 1:
+			return nil // it runs, but a tool that replaces objects has removed the annotation
 		case !known || workload.Replicas(set) > 0:
 			err = scale(ctx, c, set, 0)
-		case is.ObservedGeneration < set.Generation || is.Replicas > 0 || is.CurrentRevision != is.UpdateRevision:
+		case status.ObservedGeneration < set.Generation || status.Replicas > 0 || status.CurrentRevision != status.UpdateRevision:
+			// The controller has not finished the scale-down yet.
 		default:
-			if err = scale(ctx, c, set, replicas); err == nil {
+			err = scale(ctx, c, set, replicas)
+			if err == nil {
 				started = replicas
 				return nil
 			}
@@ -187,8 +193,8 @@ func (m maker) start(ctx context.Context, order roster.Order, ordinal, replicas 
 	return started, err
 }
 
-// scale sets the number of pods, if nobody has changed the StatefulSet since it was read. No
-// lock is held for it: a network that hasn't begun has no runs.
+// scale sets the replicas, and fails with a conflict if the StatefulSet has changed since it was read. It needs no
+// lock, because no operation runs on a network that has not started.
 func scale(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, replicas int) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": set.ResourceVersion, "annotations": map[string]string{workload.OrderAnnotation: strconv.Itoa(replicas)}},
@@ -197,16 +203,17 @@ func scale(ctx context.Context, c *kube.Clients, set *appsv1.StatefulSet, replic
 	if err != nil {
 		return err
 	}
-	_, err = c.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
+	_, err = c.Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
+		metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
 	return err
 }
 
-// await tries until something is there, or what is missing has been missing for too long.
-func await(ctx context.Context, limit time.Duration, look func(context.Context) error) error {
-	return retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(500*time.Millisecond)), look)
+// await repeats attempt while it returns a retryable error, for at most limit.
+func await(ctx context.Context, limit time.Duration, attempt func(context.Context) error) error {
+	return retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(500*time.Millisecond)), attempt)
 }
 
-// checkNetwork refuses what a genesis can't be made for.
+// checkNetwork returns an error if the spec does not allow generating a genesis.
 func checkNetwork(n *v1alpha1.ValidatorNetwork) error {
 	switch {
 	case n.Spec.Chain.Adapter != "cosmos":
@@ -217,7 +224,7 @@ func checkNetwork(n *v1alpha1.ValidatorNetwork) error {
 	return nil
 }
 
-// readFile reads a file that may be missing.
+// readFile returns the content of a file, or nil if the file does not exist.
 func readFile(dir, name string) ([]byte, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, name))
 	if errors.Is(err, os.ErrNotExist) {

@@ -22,25 +22,25 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// maker makes one network's objects.
+// maker creates the key Secrets and the genesis ConfigMap of one network.
 type maker struct {
 	s        *step.Session
 	c        Config
-	service  string // headless, by which nodes find each other
+	service  string // the headless Service through which nodes find each other
 	settings []byte // genesis.yaml, read once: the kubelet updates it at any time
 	fresh    bool   // there was no genesis when this run began, so no node has run
 }
 
-// storedGenesis is the content of the genesis' ConfigMap.
+// storedGenesis is the content of the genesis ConfigMap.
 type storedGenesis struct {
 	genesis.Summary
-	// edits describes the inputs of this run that the genesis was not made from.
+	// edits describes the inputs that have changed since the genesis was generated.
 	edits []string
 }
 
 func (m maker) inputs() genesis.Inputs { return genesis.InputsOf(m.settings, os.Environ()) }
 
-// existing returns what was made before; nil if there is no genesis yet.
+// existing returns the stored genesis, after checking that its Secrets exist; nil if there is no genesis yet.
 func (m maker) existing(ctx context.Context) (*storedGenesis, error) {
 	ns, n := m.s.Clients.Namespace, m.s.Network
 	found, err := m.s.Clients.Kube.CoreV1().ConfigMaps(ns).Get(ctx, configMap, metav1.GetOptions{})
@@ -50,17 +50,17 @@ func (m maker) existing(ctx context.Context) (*storedGenesis, error) {
 	if err != nil {
 		return nil, kube.Explain(err, "get", "configmaps", ns, configMap)
 	}
-	var made genesis.Summary
-	if err := json.Unmarshal([]byte(found.Data["network.json"]), &made); err != nil {
+	var stored genesis.Summary
+	if err := json.Unmarshal([]byte(found.Data["network.json"]), &stored); err != nil {
 		return nil, fault.New(fault.Config, "ConfigMap %s/%s, entry network.json", ns, configMap).Wrap(err).
 			Hint("Rollcall did not create this ConfigMap; use another namespace")
 	}
-	if made.ChainID != n.Spec.Chain.ChainID {
+	if stored.ChainID != n.Spec.Chain.ChainID {
 		return nil, fault.New(fault.Config, "namespace %s has the genesis of chain %s, but the network specifies %s",
-			ns, made.ChainID, n.Spec.Chain.ChainID).
+			ns, stored.ChainID, n.Spec.Chain.ChainID).
 			Hint("use another --name: a namespace holds only one network")
 	}
-	for _, v := range made.Nodes {
+	for _, v := range stored.Nodes {
 		name := census.SecretName(n, v.Ordinal)
 		_, err := m.s.Clients.Kube.CoreV1().Secrets(ns).Get(ctx, name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
@@ -71,11 +71,11 @@ func (m maker) existing(ctx context.Context) (*storedGenesis, error) {
 			return nil, kube.Explain(err, "get", "secrets", ns, name)
 		}
 	}
-	return &storedGenesis{made, m.inputs().Edits(found.Data)}, nil
+	return &storedGenesis{stored, m.inputs().Edits(found.Data)}, nil
 }
 
-// create makes the Secrets that are missing, and the genesis. Another run may do so at the
-// same time: what it was first with counts.
+// create generates the missing Secrets and the genesis. If another run does so concurrently, the object that was
+// created first is used.
 func (m maker) create(ctx context.Context) (*storedGenesis, error) {
 	n := m.s.Network
 	if err := checkNetwork(n); err != nil {
@@ -94,7 +94,8 @@ func (m maker) create(ctx context.Context) (*storedGenesis, error) {
 	if m.c.KeysOnly {
 		of.Staked = 0
 	}
-	if of.Funds, err = coins(m.c.Funds); err != nil && !m.c.KeysOnly {
+	of.Funds, err = parseFunds(m.c.Funds)
+	if err != nil && !m.c.KeysOnly {
 		return nil, err
 	}
 	of.Fundings, err = genesis.ParseFundings(strings.Fields(m.c.Accounts), adapter.AccountPrefix())
@@ -122,25 +123,25 @@ func (m maker) create(ctx context.Context) (*storedGenesis, error) {
 		of.Validators = append(of.Validators, v)
 		m.s.Log.Debug("keys are ready", "validator", v.Name, "address", v.ConsensusAddress)
 	}
-	text, without, err := m.genesis(defaults, of)
+	text, ignoredModules, err := m.genesis(defaults, of)
 	if err != nil {
 		return nil, err
 	}
-	if len(without) > 0 {
-		m.s.Log.Warn("ignoring settings for modules that this version of the chain does not have", "modules", strings.Join(without, ", "))
+	if len(ignoredModules) > 0 {
+		m.s.Log.Warn("ignoring settings for modules that this version of the chain does not have", "modules", strings.Join(ignoredModules, ", "))
 	}
-	if err := m.c.pass(text); err != nil {
+	if err := m.c.checkValidated(text); err != nil {
 		return nil, err
 	}
-	made := of.Summary()
+	stored := of.Summary()
 	order := roster.OrderOf(n)
-	object, err := ConfigMap(n.Name, func(v genesis.Node) string { return order.Pod(v.Ordinal) + "." + m.service }, made, text)
+	object, err := ConfigMap(n.Name, func(v genesis.Node) string { return order.Pod(v.Ordinal) + "." + m.service }, stored, text)
 	if err != nil {
 		return nil, err
 	}
 	if m.c.KeysOnly {
 		delete(object.Data, "genesis.json")
-		for _, v := range made.Nodes { // whom a person sends funds
+		for _, v := range stored.Nodes { // the accounts that a user must fund
 			if v.Account != "" {
 				object.Data["accounts"] += v.Name + " " + v.Account + "\n"
 			}
@@ -153,18 +154,18 @@ func (m maker) create(ctx context.Context) (*storedGenesis, error) {
 	if apierrors.IsAlreadyExists(err) {
 		return m.existing(ctx)
 	}
-	return &storedGenesis{Summary: *made}, kube.Explain(err, "create", "configmaps", ns, configMap)
+	return &storedGenesis{Summary: *stored}, kube.Explain(err, "create", "configmaps", ns, configMap)
 }
 
-// genesis makes a new chain's; one that exists has its own.
-func (m maker) genesis(defaults []byte, of genesis.Network) (text []byte, without []string, err error) {
+// genesis generates the genesis file of a new chain. It returns nothing for an existing chain.
+func (m maker) genesis(defaults []byte, of genesis.Network) (text []byte, ignoredModules []string, err error) {
 	if m.c.KeysOnly {
 		return nil, nil, nil
 	}
 	return genesis.Make(defaults, of)
 }
 
-// secret returns a validator's Secret, made if there is none.
+// secret returns a validator's Secret, and creates it if it does not exist.
 func (m maker) secret(ctx context.Context, adapter *cosmos.Adapter, ordinal int) (*corev1.Secret, error) {
 	ns, name := m.s.Clients.Namespace, census.SecretName(m.s.Network, ordinal)
 	all := m.s.Clients.Kube.CoreV1().Secrets(ns)
@@ -191,7 +192,7 @@ func (m maker) secret(ctx context.Context, adapter *cosmos.Adapter, ordinal int)
 	return created, kube.Explain(err, "create", "secrets", ns, name)
 }
 
-// read checks the content of a Secret, and returns who its keys make.
+// read validates the keys in a Secret's data, and returns the validator that they identify.
 func (m maker) read(ctx context.Context, adapter *cosmos.Adapter, name string, content map[string][]byte, ordinal int) (genesis.Validator, error) {
 	k, err := census.LoadKeys(m.s.Network, content, fmt.Sprintf("Secret %s/%s", m.s.Clients.Namespace, name), ordinal)
 	if err == nil {
@@ -213,8 +214,8 @@ func parseSettings(text []byte) (map[string]any, error) {
 	return all, nil
 }
 
-// coins reads the initial balance of each validator's account.
-func coins(text string) ([]genesis.Coin, error) {
+// parseFunds parses the initial balance of each validator's account.
+func parseFunds(text string) ([]genesis.Coin, error) {
 	all, err := genesis.ParseCoins(text)
 	if err != nil {
 		return nil, fault.New(fault.Config, "ROLLCALL_GENESIS_FUNDS: %w", err)

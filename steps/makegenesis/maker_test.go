@@ -45,11 +45,11 @@ func TestALargeGenesisIsPacked(t *testing.T) {
 
 func TestFunds(t *testing.T) {
 	t.Parallel()
-	all, err := coins("1000stake, 500ibc/ABC")
+	all, err := parseFunds("1000stake, 500ibc/ABC")
 	require.NoError(t, err)
 	require.Equal(t, []genesis.Coin{{Denom: "stake", Amount: "1000"}, {Denom: "ibc/ABC", Amount: "500"}}, all)
 	for _, text := range []string{"", "5", "stake", "-5stake", "5stake,"} {
-		_, err := coins(text)
+		_, err := parseFunds(text)
 		require.ErrorContains(t, err, "is not an amount such as 1000000000stake")
 	}
 }

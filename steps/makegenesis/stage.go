@@ -18,18 +18,20 @@ const (
 	stageStore = "store"
 )
 
-// errDrafted ends the stage draft before anything is stored that cannot be changed.
+// errDrafted ends the draft stage before the immutable ConfigMap is created.
 var errDrafted = errors.New("the genesis awaits its validation")
 
 func (c Config) checkStage() error {
-	if c.Stage != "" && (c.KeysOnly || c.Stage != stageDraft && c.Stage != stageStore) {
+	known := c.Stage == stageDraft || c.Stage == stageStore
+	if c.Stage != "" && (c.KeysOnly || !known) {
 		return fault.New(fault.Config, "ROLLCALL_GENESIS_STAGE is %q: it must be %s or %s, and only for a new chain", c.Stage, stageDraft, stageStore)
 	}
 	return nil
 }
 
-// pass returns nil if the stage lets a genesis be stored.
-func (c Config) pass(text []byte) error {
+// checkValidated returns nil if the genesis may be stored. In the draft stage it writes the genesis for validation
+// instead, and returns errDrafted.
+func (c Config) checkValidated(text []byte) error {
 	switch c.Stage {
 	case stageDraft:
 		// The genesis is public, and the chain's image may run as another user.
