@@ -7,6 +7,9 @@
 //
 // It does not guarantee that every node pulls the image. A trial pod tolerates a cordon, but
 // runs on a fallback node if its node is full, newly tainted or gone.
+//
+// A trial pod runs the new image once to test it. The name `find-machines` is kept for compatibility: it refers to
+// Kubernetes nodes, not to chain nodes.
 package findmachines
 
 import (
@@ -42,14 +45,14 @@ func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	if err != nil {
 		return step.Result{}, err
 	}
-	all, msg := trials{Machines: []machine{}}, "the chain has halted, so the image trial is skipped"
+	all, msg := trials{Machines: []trialNode{}}, "the chain has halted, so the image trial is skipped"
 	switch {
 	case s.Common.DryRun:
 		msg = "dry run: the image trial is skipped"
 	case voting:
 		msg = "the proposal is in its voting period, so the image trial is skipped"
 	case p.Takes != "": // there are blocks left until the height
-		pods, err := specifications(ctx, s)
+		pods, err := podSpecs(ctx, s)
 		if err != nil {
 			return step.Result{}, err
 		}
@@ -69,9 +72,9 @@ func find(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	return step.Result{Message: msg, Outputs: map[string]string{"machines": string(machines), "pod": string(pod)}}, nil
 }
 
-// specifications are those of the wanted validators' pods, by ordinal: a list of the workload's
-// pods has none.
-func specifications(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, error) {
+// podSpecs returns the full specs of the desired validators' pods, by ordinal. The workload's pod list omits most of
+// the spec.
+func podSpecs(ctx context.Context, s *step.Session) (map[int]corev1.PodSpec, error) {
 	u, err := s.Workload.List(ctx)
 	if err != nil {
 		return nil, err
@@ -84,7 +87,7 @@ func specifications(ctx context.Context, s *step.Session) (map[int]corev1.PodSpe
 		}
 		whole, err := s.Clients.Kube.CoreV1().Pods(s.Clients.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			continue // it is on its way to another machine
+			continue // the pod is being recreated, possibly on another Kubernetes node
 		}
 		if err != nil {
 			return nil, kube.Explain(err, "get", "pods", s.Clients.Namespace, p.Name)
@@ -94,49 +97,50 @@ func specifications(ctx context.Context, s *step.Session) (map[int]corev1.PodSpe
 	return all, nil
 }
 
-// trials are where an image is to be tried, and what each trial's pod needs for that.
+// trials lists the Kubernetes nodes on which an image is tested, and the settings that the trial pods need.
 type trials struct {
-	Machines []machine
-	Pod      admission
+	Machines []trialNode
+	Pod      podSettings
 }
 
-type machine struct {
+// trialNode is one image to test on one Kubernetes node. Workflow templates depend on its JSON names.
+type trialNode struct {
 	Name  string `json:"machine"`
 	Image string `json:"image"`
 	// Fallback is the node that runs the trial when the scheduler cannot use this node.
 	Fallback string `json:"fallback"`
 }
 
-// admission is what lets a pod run where validators do, with an image from their registry.
-type admission struct {
+// podSettings lets a trial pod run on the validators' Kubernetes nodes, and pull from their registry.
+type podSettings struct {
 	Tolerations      []corev1.Toleration           `json:"tolerations,omitempty"`
 	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 }
 
-// trialsOf returns each machine once for each image. image is the new one; when empty, the
-// validators' templates have theirs already. host is the node that runs this step.
+// trialsOf returns each pair of Kubernetes node and image once. image is the new image; if it is empty, the
+// validators' pod templates already have it. host is the Kubernetes node that runs this step.
 func trialsOf(ctx context.Context, w workload.Workloads, pods map[int]corev1.PodSpec, image, host string) (all trials, err error) {
-	all = trials{Machines: []machine{}, Pod: admission{Tolerations: slices.Clone(alwaysTolerated)}}
+	all = trials{Machines: []trialNode{}, Pod: podSettings{Tolerations: slices.Clone(alwaysTolerated)}}
 	for _, o := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[o]
-		if p.NodeName == "" { // it waits for a machine
+		if p.NodeName == "" { // the pod is not scheduled yet
 			continue
 		}
-		m := machine{Name: p.NodeName, Image: image, Fallback: fallback(p.NodeName, host, pods)}
+		m := trialNode{Name: p.NodeName, Image: image, Fallback: fallback(p.NodeName, host, pods)}
 		if image == "" {
 			if m.Image, err = w.Image(ctx, o); err != nil {
 				return trials{}, err
 			}
 		}
-		all.Machines = with(all.Machines, m)
+		all.Machines = appendUnique(all.Machines, m)
 		for _, t := range p.Tolerations {
-			all.Pod.Tolerations = with(all.Pod.Tolerations, t)
+			all.Pod.Tolerations = appendUnique(all.Pod.Tolerations, t)
 		}
-		if err := step.CheckImage(m.Image); err != nil { // Argo would expand a tag in it
+		if err := step.CheckImage(m.Image); err != nil { // Argo would expand a {{...}} expression in the name
 			return all, err
 		}
 		for _, s := range p.ImagePullSecrets {
-			all.Pod.ImagePullSecrets = with(all.Pod.ImagePullSecrets, s)
+			all.Pod.ImagePullSecrets = appendUnique(all.Pod.ImagePullSecrets, s)
 		}
 	}
 	return all, nil
@@ -164,8 +168,8 @@ func fallback(node, host string, pods map[int]corev1.PodSpec) string {
 	return node
 }
 
-// with returns the list with one more, unless it has that already.
-func with[E any](list []E, one E) []E {
+// appendUnique appends an element unless the list already contains it.
+func appendUnique[E any](list []E, one E) []E {
 	if slices.ContainsFunc(list, func(e E) bool { return reflect.DeepEqual(e, one) }) {
 		return list
 	}

@@ -25,27 +25,27 @@ func TestEachMachineTriesEachImageOnce(t *testing.T) {
 	seconds := int64(300)
 	unreachable := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, TolerationSeconds: &seconds}
 	registry := corev1.LocalObjectReference{Name: "registry"}
-	on := func(machine string) corev1.PodSpec {
+	on := func(trialNode string) corev1.PodSpec {
 		again := seconds // each pod has a copy of its own
 		also := unreachable
 		also.TolerationSeconds = &again
-		return corev1.PodSpec{NodeName: machine, Tolerations: []corev1.Toleration{reserved, also}, ImagePullSecrets: []corev1.LocalObjectReference{registry}}
+		return corev1.PodSpec{NodeName: trialNode, Tolerations: []corev1.Toleration{reserved, also}, ImagePullSecrets: []corev1.LocalObjectReference{registry}}
 	}
 	pods := map[int]corev1.PodSpec{0: on("a"), 1: on("b"), 2: on("a"), 3: on("")}
 	w := templates{images: map[int]string{0: "chain:v2", 1: "chain:v2", 2: "chain:v2-debug"}}
 	for name, c := range map[string]struct {
 		image string
-		want  []machine
+		want  []trialNode
 	}{
-		"a new image":                   {"chain:v3", []machine{{"a", "chain:v3", "c"}, {"b", "chain:v3", "c"}}},
-		"those that the templates have": {"", []machine{{"a", "chain:v2", "c"}, {"b", "chain:v2", "c"}, {"a", "chain:v2-debug", "c"}}},
+		"a new image":                   {"chain:v3", []trialNode{{"a", "chain:v3", "c"}, {"b", "chain:v3", "c"}}},
+		"those that the templates have": {"", []trialNode{{"a", "chain:v2", "c"}, {"b", "chain:v2", "c"}, {"a", "chain:v2-debug", "c"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got, err := trialsOf(t.Context(), w, pods, c.image, "c")
 			require.NoError(t, err)
 			require.Equal(t, c.want, got.Machines)
-			require.Equal(t, admission{append(slices.Clone(alwaysTolerated), reserved, unreachable), []corev1.LocalObjectReference{registry}}, got.Pod)
+			require.Equal(t, podSettings{append(slices.Clone(alwaysTolerated), reserved, unreachable), []corev1.LocalObjectReference{registry}}, got.Pod)
 		})
 	}
 }
