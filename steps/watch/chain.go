@@ -21,7 +21,7 @@ var (
 
 func collectState(gauge emitGauge, current verdict.State) {
 	for _, state := range verdict.States {
-		gauge(verdictState, one(state == current), string(state))
+		gauge(verdictState, boolValue(state == current), string(state))
 	}
 }
 
@@ -31,15 +31,15 @@ func (s *sample) collectBlocks(gauge emitGauge) {
 		gauge(lastBlockAge, max(0, s.Taken.Sub(s.BlockTime).Seconds()))
 		gauge(blockInterval, s.Interval.Seconds())
 	}
-	gauge(chainIdle, one(s.Progress == census.AwaitingTx))
+	gauge(chainIdle, boolValue(s.Progress == census.AwaitingTx))
 	for _, w := range s.Witnesses {
-		gauge(witnessUp, one(s.Follows(w)), strconv.Itoa(w.Number))
+		gauge(witnessUp, boolValue(s.Follows(w)), strconv.Itoa(w.Number))
 	}
 }
 
 func (s *sample) collectConsensus(gauge emitGauge) {
 	v := s.verdict
-	gauge(chainHalted, one(v.State == verdict.Halted))
+	gauge(chainHalted, boolValue(v.State == verdict.Halted))
 	gauge(consensusPower, float64(v.Power.Total), "total")
 	gauge(consensusPower, float64(v.Power.Live), "live")
 	gauge(faultsTolerated, float64(v.Faults))

@@ -20,11 +20,11 @@ func (s *sample) collectDomains(gauge emitGauge) {
 		for _, d := range spread.Domains {
 			gauge(domainPower, float64(d.Power), kind, d.Name)
 			if d.IfLost != domains.Unknown {
-				gauge(domainHalts, one(d.IfLost == domains.Halts), kind, d.Name)
+				gauge(domainHalts, boolValue(d.IfLost == domains.Halts), kind, d.Name)
 			}
 		}
 		if spread.Kind == survive {
-			gauge(surviveMet, one(spread.IfLost == domains.Continues), kind)
+			gauge(surviveMet, boolValue(spread.IfLost == domains.Continues), kind)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// podStopped notes a pod that isn't ready any more, if it may be a validator's.
+// podStopped signals blockDrains that a pod is no longer ready, if the pod may belong to a validator.
 func (w *watcher) podStopped(p *corev1.Pod) {
 	owner := workload.OwnerOf(p)
 	if _, described := roster.OrderOf(w.network.Load()).Workloads()[owner]; described || owner.Kind == roster.StatefulSet {
@@ -19,17 +19,18 @@ func (w *watcher) podStopped(p *corev1.Pod) {
 	}
 }
 
-// holdDrains closes the budgets as soon as a pod has stopped; a look opens them again. It can't
-// wait for one: a look waits for that pod's node, which may take longer than its restart.
-func (w *watcher) holdDrains(ctx context.Context, g pdb.Guard) {
+// blockDrains closes the PodDisruptionBudgets as soon as a pod has stopped, and a later reconciliation opens them
+// again. It runs separately, because a reconciliation waits for that pod's node to respond, which may take longer
+// than its restart.
+func (w *watcher) blockDrains(ctx context.Context, g pdb.Guard) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.stopped:
 			g.Clusters = reconciler.GuardedClusters(w.network.Load())
-			_, _ = g.Close(ctx, "a pod has just stopped") // the look tells what fails
-			w.touch()
+			_, _ = g.Close(ctx, "a pod has just stopped") // the reconciliation reports any error
+			w.requestReconcile()
 		}
 	}
 }

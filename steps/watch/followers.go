@@ -12,7 +12,7 @@ var (
 func (s *sample) collectFollowers(gauge emitGauge) {
 	for _, v := range s.Followers() {
 		name := s.Units.Order.Name(v.Ordinal)
-		gauge(followerUp, one(s.Health(v).State != census.Down), name)
+		gauge(followerUp, boolValue(s.Health(v).State != census.Down), name)
 		if v.Node != nil {
 			gauge(followerLag, float64(max(0, s.Height-v.Node.Height)), name)
 		}

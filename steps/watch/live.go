@@ -20,7 +20,7 @@ type emitGauge func(d *prometheus.Desc, value float64, labels ...string)
 // It omits what is unknown, and the alerts then keep their state.
 type liveMetrics struct {
 	current  func() *reading                   // returns nil without a recent sample
-	lastRead func() *v1alpha1.ValidatorNetwork // by a reconciliation; returns nil before the first
+	lastRead func() *v1alpha1.ValidatorNetwork // the network as last read by a reconciliation; nil before the first
 }
 
 // Describe implements prometheus.Collector.
@@ -50,7 +50,8 @@ func (m *liveMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// reading has the series of a sample. It is kept in place of the census, whose pods and commits are much larger.
+// reading holds the metric series of a sample. It is cached instead of the sample, whose pods and commits are much
+// larger.
 type reading struct {
 	taken  time.Time
 	series []prometheus.Metric

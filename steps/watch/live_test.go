@@ -21,7 +21,7 @@ func leaderWith(s *sample) *metrics {
 	if s != nil {
 		m.live.current = s.reading
 	}
-	m.lead(true)
+	m.setLeader(true)
 	return m
 }
 
@@ -30,7 +30,7 @@ func sampleOf(scene fake.Scene) *sample { return newSample(scene.Build(time.Now(
 func TestAHaltDuringARunIsInTheMetrics(t *testing.T) {
 	t.Parallel()
 	m := leaderWith(sampleOf(fake.Scene{Roles: []fake.Role{fake.Signs, fake.Signs, fake.Stopped, fake.Stopped}, Halted: true}))
-	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
+	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
 	require.Subset(t, scrape(t, m), map[string]float64{
 		"rollcall_chain_halted": 1, "rollcall_consensus_faults_tolerated": 0, "rollcall_consensus_power live": 0, "rollcall_consensus_power total": 400,
 	})
@@ -44,7 +44,7 @@ func TestTheMetricsPresentTheVerdict(t *testing.T) {
 		values := scrape(t, leaderWith(newSample(n, c)))
 
 		want := map[string]float64{
-			"rollcall_chain_halted":               one(v.State == verdict.Halted),
+			"rollcall_chain_halted":               boolValue(v.State == verdict.Halted),
 			"rollcall_chain_height":               float64(v.Height),
 			"rollcall_consensus_faults_tolerated": float64(v.Faults),
 			"rollcall_consensus_power live":       float64(v.Power.Live),
@@ -54,14 +54,14 @@ func TestTheMetricsPresentTheVerdict(t *testing.T) {
 			"rollcall_validators jailed":          0,
 		}
 		for _, state := range verdict.States {
-			want[fmt.Sprint("rollcall_verdict ", state)] = one(state == v.State)
+			want[fmt.Sprint("rollcall_verdict ", state)] = boolValue(state == v.State)
 		}
 		for _, validator := range v.Validators {
 			signing := "rollcall_validator_signing " + validator.Name
 			if validator.Standing == verdict.Released || !validator.Stake.Staked() {
 				require.NotContains(t, values, signing, "seed %d", seed)
 			} else {
-				want[signing] = one(validator.Signs())
+				want[signing] = boolValue(validator.Signs())
 			}
 			if validator.Jailed() {
 				want["rollcall_validators jailed"]++
@@ -119,7 +119,7 @@ func TestARunIsASignOfLife(t *testing.T) {
 	t.Parallel()
 	const lastLook = "rollcall_watch_last_look_timestamp_seconds"
 	m := newMetrics()
-	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
+	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
 	require.Positive(t, scrape(t, m)[lastLook], "the run of another process")
 
 	m = newMetrics()

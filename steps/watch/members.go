@@ -14,14 +14,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// Other member clusters are polled: an informer would hide that its cluster has stopped responding.
+// The other Kubernetes clusters of a multi-cluster network (its members) are polled, because an informer would hide
+// that a cluster has stopped responding.
 const (
 	pollEvery = 5 * time.Second
 	// guardedPollEvery applies with the drain guard, which must notice an eviction before the next pod is ready.
 	guardedPollEvery = 2 * time.Second
 )
 
-// firstRead reads the network. In a member cluster it waits for a majority.
+// firstRead reads the ValidatorNetwork. In a multi-cluster network it waits until a majority of the clusters
+// responds.
 func (w *watcher) firstRead(ctx context.Context) (*v1alpha1.ValidatorNetwork, error) {
 	for {
 		n, err := w.s.Store.Get(ctx)
@@ -35,15 +37,15 @@ func (w *watcher) firstRead(ctx context.Context) (*v1alpha1.ValidatorNetwork, er
 	}
 }
 
-// polled is what one poll has found in the member clusters.
-type polled struct {
-	network []any // nil without a majority
+// memberState is the result of one poll of the member clusters.
+type memberState struct {
+	network []any // the fields whose change triggers a reconciliation; nil without a majority
 	units   map[int]workload.Unit
 }
 
-// pollOnce copies edits of the spec to a majority, also while a run holds the lock, and lists the validators
-// of the other members. Reconciliation reports what fails.
-func pollOnce(ctx context.Context, store *network.Store, clients *kube.Clients) (p polled) {
+// pollOnce replicates edits of the spec to a majority of the clusters, even while a run holds the lock. It also
+// lists the validators in the other clusters. It ignores errors, which reconciliation reports.
+func pollOnce(ctx context.Context, store *network.Store, clients *kube.Clients) (p memberState) {
 	n, err := store.Sync(ctx)
 	if err != nil {
 		return p
@@ -59,12 +61,12 @@ func pollOnce(ctx context.Context, store *network.Store, clients *kube.Clients) 
 	return p
 }
 
-func (p polled) essence() any {
+func (p memberState) relevantFields() any {
 	units := map[int]any{}
 	for o, u := range p.units {
 		var pod any
 		if u.Pod != nil {
-			pod = essence(u.Pod)
+			pod = relevantFields(u.Pod)
 		}
 		units[o] = []any{u.Asked, u.Next, u.Unknown != nil, pod}
 	}
@@ -72,23 +74,23 @@ func (p polled) essence() any {
 }
 
 // pollMembers turns changes in other member clusters into events. It makes no request for a network in one cluster.
-func (w *watcher) pollMembers(ctx context.Context, poll func(context.Context) polled) {
+func (w *watcher) pollMembers(ctx context.Context, poll func(context.Context) memberState) {
 	every := pollEvery
 	if len(w.c.Guard) > 0 {
 		every = guardedPollEvery
 	}
-	var before polled
+	var before memberState
 	for ok := true; ok; ok = pause(ctx, every) {
 		if n := w.network.Load(); n == nil || n.Spec.Clusters == nil {
 			continue
 		}
 		now := poll(ctx)
 		for o, was := range before.units {
-			if is := now.units[o].Pod; workload.Ready(was.Pod) && (!workload.Ready(is) || is.UID != was.Pod.UID) {
+			if pod := now.units[o].Pod; workload.Ready(was.Pod) && (!workload.Ready(pod) || pod.UID != was.Pod.UID) {
 				signal(w.stopped)
 			}
 		}
-		if !reflect.DeepEqual(before.essence(), now.essence()) {
+		if !reflect.DeepEqual(before.relevantFields(), now.relevantFields()) {
 			w.event()
 		}
 		before = now

@@ -34,13 +34,13 @@ func TestOnlyALeaderThatHasComparedExportsTheDrift(t *testing.T) {
 	m := newMetrics()
 	require.NotContains(t, scrape(t, m), differences, "a standby")
 	require.Contains(t, scrape(t, m), "rollcall_watch_leader")
-	m.lead(true)
+	m.setLeader(true)
 	require.NotContains(t, scrape(t, m), differences, "before the first reconciliation")
-	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
+	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.Busy}}, time.Second)
 	require.NotContains(t, scrape(t, m), differences, "a run was in progress")
-	m.seen(result{Outcome: reconciler.Outcome{Ending: reconciler.AsWanted}}, time.Second)
+	m.observe(result{Outcome: reconciler.Outcome{Ending: reconciler.AsWanted}}, time.Second)
 	require.Contains(t, scrape(t, m), differences)
-	m.lead(false)
+	m.setLeader(false)
 	require.NotContains(t, scrape(t, m), differences, "another replica leads")
 }
 
@@ -66,7 +66,7 @@ func TestADrainThatWaitsIsInTheMetrics(t *testing.T) {
 // gaugeAfter returns the value of a gauge after a reconciliation.
 func gaugeAfter(t *testing.T, m *metrics, r result, name string) int {
 	t.Helper()
-	m.seen(r, time.Second)
+	m.observe(r, time.Second)
 	values := scrape(t, m)
 	require.Contains(t, values, name)
 	return int(values[name])

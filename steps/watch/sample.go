@@ -38,8 +38,8 @@ func newSample(n *v1alpha1.ValidatorNetwork, c *census.Census) *sample {
 	return &sample{Census: c, network: n, verdict: network.Verdict(n, c, verdict.Options{})}
 }
 
-// sampler takes samples on demand. It is independent of reconciliation, which takes no census
-// while a run holds the lock, and that is when a validator is most likely to miss blocks.
+// sampler reads the network's state on demand, for /metrics. It is independent of reconciliation, which does not
+// read the chain while a run holds the lock, although a validator is most likely to miss blocks then.
 type sampler struct {
 	take func() (*reading, error)
 	log  *slog.Logger
@@ -131,7 +131,7 @@ func (s *sampler) current() *reading {
 	return s.last
 }
 
-// refresh starts an attempt if one is due, and returns the channel of the last attempt.
+// refresh starts a sample if one is due. It returns a channel that is closed when the latest attempt has ended.
 func (s *sampler) refresh() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,10 +15,11 @@ var (
 	lastRunDuration = describe("last_run_duration_seconds", "Duration of the last run; absent until it has ended.", "operation", "phase")
 )
 
-// collectStatus exports the ValidatorNetwork's status. It names the lock's holder, so the lock needs no request.
+// collectStatus exports the ValidatorNetwork's status. The status names the lock's holder, so the lock itself is not
+// read.
 func collectStatus(gauge emitGauge, n *v1alpha1.ValidatorNetwork) {
 	for _, c := range n.Status.Conditions {
-		gauge(conditionTrue, one(c.Status == metav1.ConditionTrue), c.Type, c.Reason)
+		gauge(conditionTrue, boolValue(c.Status == metav1.ConditionTrue), c.Type, c.Reason)
 	}
 
 	lock, op := cmp.Or(n.Spec.Lock.Name, n.Name), n.Status.LastOperation

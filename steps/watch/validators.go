@@ -15,7 +15,7 @@ var (
 	validatorStuck     = describe("validator_node_stuck", "1 while the validator's node is stuck and witnesses show that the chain continues, 0 otherwise.", "validator")
 )
 
-// collectValidators exports the verdict on each validator, and the counts.
+// collectValidators exports whether each validator signs or is jailed, and the counts by state.
 func (s *sample) collectValidators(gauge emitGauge) {
 	var bonded, jailed float64
 	for _, v := range s.verdict.Validators {
@@ -27,7 +27,7 @@ func (s *sample) collectValidators(gauge emitGauge) {
 			bonded++
 		}
 		if inSet || v.Stake.Staked() {
-			gauge(validatorSigning, one(v.Signs()), v.Name)
+			gauge(validatorSigning, boolValue(v.Signs()), v.Name)
 		}
 		if v.Jailed() {
 			jailed++
@@ -53,7 +53,7 @@ func (s *sample) collectNodes(gauge emitGauge) {
 		}
 		if v.Node != nil {
 			gauge(validatorLag, float64(max(0, s.Height-v.Node.Height)), name)
-			gauge(validatorStuck, one(s.Stuck(v)), name)
+			gauge(validatorStuck, boolValue(s.Stuck(v)), name)
 		}
 	}
 }

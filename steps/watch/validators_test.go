@@ -42,7 +42,7 @@ func TestAFrozenValidatorIsInTheMetricsWhileARunHoldsTheLock(t *testing.T) {
 	s.downtime = map[int]chain.Downtime{0: {Missed: 40, Allowed: 50}}
 	m.live.current = s.reading
 	require.NotContains(t, scrape(t, m), "rollcall_validator_signing validator-0", "a standby")
-	m.lead(true)
+	m.setLeader(true)
 	values := scrape(t, m)
 	require.Subset(t, values, map[string]float64{
 		"rollcall_validator_signing validator-0": 0, "rollcall_validator_missed_blocks validator-0": 40, "rollcall_validator_blocks_until_jail validator-0": 10,

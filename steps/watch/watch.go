@@ -84,19 +84,19 @@ func watch(ctx context.Context, s *step.Session, c Config) (step.Result, error) 
 	return step.Result{Message: "stopped"}, nil
 }
 
-// awaitEvery is how often to look for a network where there is none yet.
+// awaitEvery is how often to check for a ValidatorNetwork while none exists.
 const awaitEvery = 5 * time.Second
 
-// await returns when there is a network to watch, or ctx ends. The watcher is ready
-// meanwhile: an installation that is waited for must not hang on it.
+// await returns when there is a network to watch, or ctx ends. The watcher reports ready in the meantime, so that an
+// installation with --wait does not hang.
 func (w *watcher) await(ctx context.Context) error {
-	for said := false; ; said = true {
+	for logged := false; ; logged = true {
 		err := w.s.Find(ctx)
 		if !errors.Is(err, network.ErrNone) {
 			w.ready.Store(false)
 			return err
 		}
-		if !said {
+		if !logged {
 			w.ready.Store(true)
 			w.metrics.waiting.Set(1)
 			w.s.Log.Info("waiting: for a network", "for", "a ValidatorNetwork in namespace "+w.s.Clients.Namespace)
@@ -108,25 +108,25 @@ func (w *watcher) await(ctx context.Context) error {
 }
 
 type watcher struct {
-	c          Config
-	s          *step.Session
-	reconcile  func(context.Context, reconciler.Options) (reconciler.Outcome, error) // looks once
-	metrics    *metrics
-	trigger    chan struct{} // holds at most one: something has changed
-	stopped    chan struct{} // the same: a pod has stopped
-	ready      atomic.Bool
-	network    atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
-	recorded   reconciler.Recorded
-	errorPause time.Duration // after the last reconciliation, if that has failed
-	shown      string        // the last differences that were logged
-	lacks      string        // the last reason why node drains aren't guarded that was logged
+	c              Config
+	s              *step.Session
+	reconcile      func(context.Context, reconciler.Options) (reconciler.Outcome, error) // runs one reconciliation
+	metrics        *metrics
+	trigger        chan struct{} // signals that a reconciliation is due; capacity 1
+	stopped        chan struct{} // signals that a pod has stopped; capacity 1
+	ready          atomic.Bool
+	network        atomic.Pointer[v1alpha1.ValidatorNetwork] // as last read, for other goroutines
+	recorded       reconciler.Recorded
+	errorPause     time.Duration // after the last reconciliation, if that has failed
+	shown          string        // the last differences that were logged
+	lastGuardError string        // the last logged error of the drain guard
 }
 
-func newWatcher(s *step.Session, c Config, look func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
-	return &watcher{c: c, s: s, reconcile: look, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
+func newWatcher(s *step.Session, c Config, reconcileOnce func(context.Context, reconciler.Options) (reconciler.Outcome, error)) *watcher {
+	return &watcher{c: c, s: s, reconcile: reconcileOnce, metrics: newMetrics(), trigger: make(chan struct{}, 1), stopped: make(chan struct{}, 1)}
 }
 
-// show logs the differences, once.
+// show logs the differences, unless they are the same as last time.
 func (w *watcher) show(r drift.Report) error {
 	if now := r.Summary(); now != w.shown {
 		w.shown = now
@@ -137,8 +137,8 @@ func (w *watcher) show(r drift.Report) error {
 	return nil
 }
 
-// touch says that something has changed.
-func (w *watcher) touch() { signal(w.trigger) }
+// requestReconcile triggers a reconciliation. Requests that arrive before it starts are coalesced.
+func (w *watcher) requestReconcile() { signal(w.trigger) }
 
 func signal(c chan<- struct{}) {
 	select {
@@ -147,15 +147,15 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// Bounds of the leader election: a leader that lost the API server for
-// renewDeadline stops; another one begins leaseDuration after its last renewal.
+// The timeouts of the leader election. A leader stops after it has failed to reach the API server for renewDeadline.
+// Another process takes over leaseDuration after the last renewal.
 const (
 	leaseDuration = 15 * time.Second
 	renewDeadline = 10 * time.Second
 	retryPeriod   = 2 * time.Second
 )
 
-// lead works whenever this process is the leader, until ctx ends.
+// lead takes part in the leader election, and reconciles while this process is the leader, until ctx ends.
 func (w *watcher) lead(ctx context.Context) error {
 	config := rest.CopyConfig(w.s.Config)
 	config.Timeout = renewDeadline / 2
@@ -173,7 +173,7 @@ func (w *watcher) lead(ctx context.Context) error {
 	return nil
 }
 
-// term waits to be the leader, and works until it isn't any more.
+// term waits until this process is the leader, and reconciles until it loses the Lease.
 func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, name, id string) error {
 	term, resign := context.WithCancel(ctx)
 	defer resign()
@@ -184,19 +184,19 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 			LockConfig: resourcelock.ResourceLockConfig{Identity: id},
 		},
 		LeaseDuration: leaseDuration, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod,
-		// The next leader may begin while a repair of this one is ending: the network's lock
-		// keeps the two apart.
+		// The next leader may begin while a repair of this leader is still ending. The network's lock keeps their repairs
+		// from overlapping.
 		ReleaseOnCancel: true, Name: name,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(ctx context.Context) {
 				w.s.Log.Info("leading", "lease", name, "identity", id)
-				w.metrics.lead(true)
+				w.metrics.setLeader(true)
 				w.ready.Store(false)
 				err := w.work(ctx)
-				resign() // a leader that doesn't work keeps the others from it
+				resign() // release the Lease, so that another process can take over
 				ended <- err
 			},
-			OnStoppedLeading: func() { w.metrics.lead(false) },
+			OnStoppedLeading: func() { w.metrics.setLeader(false) },
 			OnNewLeader: func(other string) {
 				if other != id {
 					w.ready.Store(true)
@@ -212,26 +212,26 @@ func (w *watcher) term(ctx context.Context, client coordinationv1.LeasesGetter, 
 	if ctx.Err() != nil {
 		return nil
 	}
-	return <-ended // it has led: Run ends before that only with ctx
+	return <-ended // unless ctx has ended, Run returns only after this process was the leader
 }
 
-// work looks and repairs as the leader.
+// work does the leader's work until ctx ends: it watches for changes, and reconciles.
 func (w *watcher) work(ctx context.Context) error {
-	if err := w.inform(ctx); err != nil {
+	if err := w.startInformers(ctx); err != nil {
 		return err
 	}
 	if len(w.c.Guard) > 0 {
-		go w.holdDrains(ctx, pdb.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
+		go w.blockDrains(ctx, pdb.Guard{Clients: w.s.Clients, Budgets: w.c.Guard, Log: w.s.Log, Now: w.s.Now})
 	}
 	store, clients := w.s.Store, w.s.Clients
-	go w.pollMembers(ctx, func(ctx context.Context) polled { return pollOnce(ctx, store, clients) })
-	w.react(ctx)
+	go w.pollMembers(ctx, func(ctx context.Context) memberState { return pollOnce(ctx, store, clients) })
+	w.reconcileLoop(ctx)
 	return nil
 }
 
-// react looks at once, after each event and, without one, every so often, until ctx ends.
-func (w *watcher) react(ctx context.Context) {
-	w.touch()
+// reconcileLoop reconciles immediately, after each event, and periodically without an event, until ctx ends.
+func (w *watcher) reconcileLoop(ctx context.Context) {
+	w.requestReconcile()
 	timer := time.NewTimer(w.c.Resync)
 	defer timer.Stop()
 	for {
@@ -244,7 +244,7 @@ func (w *watcher) react(ctx context.Context) {
 			}
 		case <-timer.C:
 		}
-		select { // events that came with the first
+		select { // coalesce the events that arrived during the debounce
 		case <-w.trigger:
 		default:
 		}
@@ -266,7 +266,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// result is one look.
+// result is the result of one reconciliation.
 type result struct {
 	reconciler.Outcome
 	err        error
@@ -283,15 +283,15 @@ func (w *watcher) once(ctx context.Context) (r result) {
 		r.returned = network.KeyReturned(n) != ""
 		r.unprepared = meta.IsStatusConditionTrue(n.Status.Conditions, v1alpha1.ConditionUpgradeUnprepared)
 	}
-	w.metrics.seen(r, time.Since(start))
+	w.metrics.observe(r, time.Since(start))
 	return r
 }
 
-// busyPause is how soon to look again after a run was met at work; its end is an
-// event, too.
+// busyPause is the delay of the next reconciliation while a run is in progress. The end of the run also causes an
+// event.
 const busyPause = 5 * time.Second
 
-// reportedPause is how soon to look again at what is only told: no event says
+// reportedPause is the delay of the next reconciliation after drift that is only reported. No Kubernetes event shows
 // that a validator signs again, or may be unjailed.
 const reportedPause = 10 * time.Second
 
@@ -327,32 +327,32 @@ func (w *watcher) done(ctx context.Context, r result) time.Duration {
 		w.shown = ""
 		log.Debug(r.Message)
 	case r.Ending == reconciler.Repaired:
-		w.touch() // is it as wanted now?
+		w.requestReconcile() // verify the result of the repair
 		log.Info(r.Message)
 	default:
 		next = min(next, reportedPause)
 		log.Debug(r.Message)
 	}
-	w.unguarded(r.Unguarded)
+	w.logGuardError(r.Unguarded)
 	if !r.Waits.IsZero() {
 		next = min(next, reportedPause)
 	}
 	return next
 }
 
-// unguarded logs why node drains aren't guarded as they should be, once.
-func (w *watcher) unguarded(err error) {
+// logGuardError logs why node drains are not guarded, unless the reason is the same as last time.
+func (w *watcher) logGuardError(err error) {
 	now := ""
 	if err != nil {
 		now = step.Line(err)
 	}
-	if now != "" && now != w.lacks {
+	if now != "" && now != w.lastGuardError {
 		w.s.Log.Warn("node drains are not guarded", "error", now)
 	}
-	w.lacks = now
+	w.lastGuardError = now
 }
 
-// serve answers /metrics, /healthz and /readyz until stop is called.
+// serve serves /metrics, /healthz and /readyz until stop is called.
 func (w *watcher) serve(ctx context.Context) (stop func(), err error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(w.metrics.registry, promhttp.HandlerOpts{}))

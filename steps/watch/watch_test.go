@@ -15,9 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// looks runs the watcher for a time of the test's own clock. Each look takes what answer
+// reconciliations runs the watcher for a time of the test's own clock. Each look takes what answer
 // says, and events tells the watcher of changes.
-func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Outcome, error), events ...time.Duration) []time.Duration {
+func reconciliations(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Outcome, error), events ...time.Duration) []time.Duration {
 	t.Helper()
 	var all []time.Duration
 	synctest.Test(t, func(t *testing.T) {
@@ -30,9 +30,9 @@ func looks(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Out
 				return answer(len(all))
 			})
 		for _, at := range events {
-			time.AfterFunc(at, w.touch)
+			time.AfterFunc(at, w.requestReconcile)
 		}
-		w.react(ctx)
+		w.reconcileLoop(ctx)
 	})
 	return all
 }
@@ -86,7 +86,7 @@ func TestWhenTheWatcherLooks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, looks(t, c.lasts, c.answer, c.events...))
+			require.Equal(t, c.want, reconciliations(t, c.lasts, c.answer, c.events...))
 		})
 	}
 }
@@ -99,6 +99,6 @@ func TestTheWatcherReconcilesWhenABackoffEnds(t *testing.T) {
 		{Ending: reconciler.Reported, Report: drift.Report{Backoff: 3 * time.Second}},
 		{Ending: reconciler.AsWanted},
 	}
-	got := looks(t, 30*time.Second, func(n int) (reconciler.Outcome, error) { return outcomes[n-1], nil })
+	got := reconciliations(t, 30*time.Second, func(n int) (reconciler.Outcome, error) { return outcomes[n-1], nil })
 	require.Equal(t, []time.Duration{200 * ms, 2200 * ms, 12_200 * ms, 15_200 * ms}, got)
 }

@@ -36,7 +36,7 @@ func informerSelectors(t *testing.T, s *step.Session) map[string]string {
 	defer server.Close()
 	defer cancel()
 	s.Config = &rest.Config{Host: server.URL}
-	require.NoError(t, newWatcher(s, Config{}, nil).inform(ctx))
+	require.NoError(t, newWatcher(s, Config{}, nil).startInformers(ctx))
 	return selectors
 }
 

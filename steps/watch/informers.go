@@ -22,8 +22,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// inform starts the informers and waits until they have seen everything once.
-func (w *watcher) inform(ctx context.Context) error {
+// startInformers starts the informers and waits until their caches have synced.
+func (w *watcher) startInformers(ctx context.Context) error {
 	n, err := w.firstRead(ctx)
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (w *watcher) inform(ctx context.Context) error {
 			return err
 		}
 	}
-	config := rest.CopyConfig(w.s.Config) // without the time-out of a request: a watch has none
+	config := rest.CopyConfig(w.s.Config) // a watch must not have the request timeout
 	config.Timeout = 0
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -51,16 +51,16 @@ func (w *watcher) inform(ctx context.Context) error {
 			o.FieldSelector = fields.OneTermEqualSelector("metadata.name", name).String()
 		}
 	}
-	// Workloads of their own have nothing in common that could be asked for: an event too many
-	// costs one reconciliation. A Deployment needs no informer, because each change of its template or
-	// its replicas changes a pod.
-	theSet, itsPods := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
+	// Separate workloads share no name or label to filter by, so the whole namespace is watched. An extra event only
+	// costs one reconciliation. A Deployment needs no informer, because each change of its template or its replicas
+	// changes a pod.
+	setFilter, podFilter := func(*metav1.ListOptions) {}, func(*metav1.ListOptions) {}
 	if set := units.Set; set != nil && len(units.Order.Further()) == 0 {
-		theSet = only(set.Name)
-		itsPods = func(o *metav1.ListOptions) { o.LabelSelector = metav1.FormatLabelSelector(set.Spec.Selector) }
+		setFilter = only(set.Name)
+		podFilter = func(o *metav1.ListOptions) { o.LabelSelector = metav1.FormatLabelSelector(set.Spec.Selector) }
 	}
-	sets := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(ns), informers.WithTweakListOptions(theSet))
-	pods := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(ns), informers.WithTweakListOptions(itsPods))
+	sets := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(ns), informers.WithTweakListOptions(setFilter))
+	pods := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithNamespace(ns), informers.WithTweakListOptions(podFilter))
 	nets := dynamicinformer.NewFilteredDynamicSharedInformerFactory(objects, 0, ns, only(n.Name))
 
 	var synced []cache.InformerSynced
@@ -76,11 +76,11 @@ func (w *watcher) inform(ctx context.Context) error {
 				w.event()
 			},
 			UpdateFunc: func(before, after any) {
-				is, _ := after.(*corev1.Pod)
-				if was, _ := before.(*corev1.Pod); workload.Ready(was) && !workload.Ready(is) {
-					w.podStopped(is)
+				current, _ := after.(*corev1.Pod)
+				if was, _ := before.(*corev1.Pod); workload.Ready(was) && !workload.Ready(current) {
+					w.podStopped(current)
 				}
-				if !reflect.DeepEqual(essence(before), essence(after)) {
+				if !reflect.DeepEqual(relevantFields(before), relevantFields(after)) {
 					w.event()
 				}
 			},
@@ -101,11 +101,11 @@ func (w *watcher) inform(ctx context.Context) error {
 
 func (w *watcher) event() {
 	w.metrics.events.Inc()
-	w.touch()
+	w.requestReconcile()
 }
 
-// essence is what of an object can mean drift, or the end of a run.
-func essence(o any) any {
+// relevantFields returns the fields of an object whose change can indicate drift, or the end of a run.
+func relevantFields(o any) any {
 	switch o := o.(type) {
 	case *appsv1.StatefulSet:
 		return []any{workload.Replicas(o), o.Status.UpdateRevision}
