@@ -1,4 +1,22 @@
-// Package steps lists every step, for the binary that holds them all.
+// Package steps lists every step of the rollcall binary. A step is one command, such as "rollcall stake", and each
+// has its own package in this directory. An operation is a sequence of steps; internal/operation/table.go defines
+// them all.
+//
+// The main operation, a scale-up, has nine steps:
+//
+//  1. acquirelock acquires the network's lock.
+//  2. loadkeys validates the validators' keys.
+//  3. plan prints the changes, and refuses unsafe ones.
+//  4. scale starts the new pods.
+//  5. waitready waits until the new nodes are synced.
+//  6. stake stakes the new validators, in batches that keep the quorum.
+//  7. verifyconsensus verifies from block signatures that they sign.
+//  8. savestate records the result in the ValidatorNetwork's status.
+//  9. releaselock releases the lock.
+//
+// The other operations also use unstake, roll, awaitheight, handover, rotate, unjail, resync and restartchain.
+// Package run runs a whole operation in one process, and reconcile and watch repair drift. The remaining steps are
+// findmachines, makegenesis, backupstate, restorestate and forceunlock. Shared code is in steps/internal.
 package steps
 
 import (
