@@ -43,18 +43,18 @@ func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 // Target is the image of an upgrade, and its expected height.
 type Target = upgrade.Target
 
-// Next is the upgrade that a run is for.
+// Next identifies the upgrade that a run carries out.
 type Next = upgrade.Next
 
-// ErrHaltHeightUnset is in the error of a run whose nodes lack its halt height. A roll sets it.
+// ErrHaltHeightUnset reports that the nodes do not have the upgrade's halt height yet. A rolling restart sets it.
 var ErrHaltHeightUnset = upgrade.ErrHaltHeightUnset
 
-// Find returns the upgrade that a run is for. height, unless it is 0, must be that upgrade's.
+// Find returns the upgrade that a run carries out. If height is not 0, it must be that upgrade's height.
 func Find(ctx context.Context, s *step.Session, height int64) (Next, error) {
 	return upgrade.Find(ctx, s, height)
 }
 
-// Plan plans the upgrade from the current facts.
+// Plan plans the upgrade from the current state of the chain and the cluster.
 func Plan(ctx context.Context, s *step.Session, t Target) (*plan.Plan, error) {
 	return upgrade.Draft(ctx, s, t)
 }

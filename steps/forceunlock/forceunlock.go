@@ -33,7 +33,7 @@ func forceUnlock(ctx context.Context, s *step.Session, c Config) (step.Result, e
 	if c.DryRun {
 		return step.Result{Message: "dry run: the lock is not released"}, nil
 	}
-	if s.Common.RunUID == "" { // a person's, outside of any run
+	if s.Common.RunUID == "" { // a user runs the step outside a Workflow or Job
 		s.Common.RunUID = string(uuid.NewUUID())
 	}
 	n, err := s.Store.Get(ctx)

@@ -53,8 +53,8 @@ var Step = step.New("plan", "print the operation's plan, and refuse the operatio
 // planner plans one operation, and records the plan if the run holds the lock.
 type planner func(context.Context, *step.Session, Config) (step.Result, error)
 
-// planners has an entry for each operation in the table. Those without afterPending handle pending
-// transitions themselves.
+// planners has an entry for each operation of internal/operation. The planners without afterPending finish the work
+// of earlier runs themselves.
 var planners = map[operation.Name]planner{
 	operation.ScaleUp:   afterPending(planScale),
 	operation.ScaleDown: afterPending(planScale),
@@ -77,8 +77,8 @@ func dispatch(ctx context.Context, s *step.Session, cfg Config) (step.Result, er
 	return planOperation(ctx, s, cfg)
 }
 
-// afterPending runs a planner once no transition is pending. A run that only resumes a restart has
-// nothing left to do then.
+// afterPending runs a planner after finishing the restarts and key changes that earlier runs have left. A run that
+// only resumes a restart has nothing left to plan then.
 func afterPending(next planner) planner {
 	return func(ctx context.Context, s *step.Session, cfg Config) (step.Result, error) {
 		if s.Common.Resume && operation.Of(s.Common.Operation).Restarts {
@@ -123,8 +123,8 @@ func planRecovery(ctx context.Context, s *step.Session, c Config) (step.Result, 
 	return recovery.Plan(ctx, s, c.options(), c.Image)
 }
 
-// MayArrive refuses a validator whose operator has no stake under another consensus key. id has the
-// temporary key of its node in this network.
+// MayArrive checks a validator that is being moved here from another network. It returns an error unless the
+// operator account has a stake under another consensus key. id holds the temporary key of its node in this network.
 func MayArrive(s *step.Session, ordinal int, id chain.Identity, r chain.Record) error {
 	return handover.MayArrive(s, ordinal, id, r)
 }

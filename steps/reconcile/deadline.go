@@ -19,9 +19,10 @@ import (
 // extendAfter is longer than a reconciliation without drift, which must not write.
 const extendAfter = 10 * time.Second
 
-// extendDeadline gives the step's own Job a new deadline, unless stop is called within extendAfter.
-// A Job has no deadline for its start alone. A failure does not end the step: if the Job's
-// deadline interrupts a repair, the next reconciliation finishes that repair.
+// extendDeadline extends activeDeadlineSeconds of the step's own Job, unless stop is called within extendAfter.
+// Kubernetes has no separate deadline for a Job's start, so the Job begins with a short deadline that ends pods that
+// cannot start. A failure does not end the step: if the deadline interrupts a repair, the next reconciliation
+// finishes that repair.
 func extendDeadline(ctx context.Context, log *slog.Logger, jobs batchclient.JobInterface, name string, deadline time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	patch := fmt.Appendf(nil, `{"spec":{"activeDeadlineSeconds":%d}}`, int64(deadline.Seconds()))

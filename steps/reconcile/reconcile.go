@@ -73,7 +73,7 @@ type (
 	Ending = reconciler.Ending
 )
 
-// The endings.
+// The possible values of Ending.
 const (
 	AsWanted = reconciler.AsWanted
 	Busy     = reconciler.Busy

@@ -44,11 +44,10 @@ func restore(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	return Restore(ctx, s, c, s.Out, func() (bool, error) { return true, nil })
 }
 
-// operation is how a restore is called in the lock and in the history.
+// operation is the name of a restore in the lock and in the status history.
 const operation = step.Operation("restore-state")
 
-// Restore is the step that shows the difference on out and goes on only if confirm
-// says so.
+// Restore runs the step. It writes the diff to out, and continues only if confirm returns true.
 func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, confirm func() (bool, error)) (step.Result, error) {
 	text, err := c.From.Read(ctx, s.Clients)
 	if err != nil {
@@ -74,18 +73,18 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	if err != nil {
 		return step.Result{}, err
 	}
-	reachable, err := sameChain(ctx, s, target)
+	reachable, err := checkSameChain(ctx, s, target)
 	if err != nil {
 		return step.Result{}, err
 	}
-	now := backup.Present{Live: existing}
+	present := backup.Present{Live: existing}
 	if reachable && c.IdentityFile != "" {
-		now.Replaced = replacedKeys(ctx, s, target)
+		present.Replaced = replacedKeys(ctx, s, target)
 	}
 	if c.IdentityFile == "" && doc.Keys != nil {
 		s.Log.Info("the backup's keys are not restored, because no identity file was specified")
 	}
-	keys, err := openKeys(ctx, c, s, doc, now)
+	keys, err := openKeys(ctx, c, s, doc, present)
 	if err != nil {
 		return step.Result{}, err
 	}
@@ -107,7 +106,7 @@ func Restore(ctx context.Context, s *step.Session, c Config, out io.Writer, conf
 	if ok, err := confirm(); err != nil || !ok {
 		return step.Result{Message: "nothing was restored"}, err
 	}
-	return write(ctx, c, s, doc, target, now)
+	return write(ctx, c, s, doc, target, present)
 }
 
 // readExisting returns the present network; nil if there is none. If this cluster has no copy, the member
@@ -123,9 +122,9 @@ func readExisting(ctx context.Context, s *step.Session, doc *backup.Document) (*
 	return n, err
 }
 
-// sameChain refuses to restore beside nodes of another chain, as far as they
-// can be asked from here. It reports whether any node has answered.
-func sameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (reachable bool, err error) {
+// checkSameChain refuses the restore if the reachable nodes belong to another chain. It reports whether any node
+// responded.
+func checkSameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (reachable bool, err error) {
 	if err := s.Use(target); err != nil {
 		return false, err
 	}
@@ -142,7 +141,7 @@ func sameChain(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorN
 	return len(nodes) > 0, nil
 }
 
-// replacedKeys returns the roster's consensus addresses whose stake record names another key.
+// replacedKeys returns the consensus addresses in the backup that the chain has since replaced with other keys.
 func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) (addresses []string) {
 	for _, e := range target.Status.Roster {
 		if e.Address == "" || e.Operator == "" {
@@ -160,7 +159,7 @@ func replacedKeys(ctx context.Context, s *step.Session, target *v1alpha1.Validat
 	return addresses
 }
 
-// leaving names the validators that the restored spec would have unstaked; empty if there are none.
+// leaving returns a message that lists the validators that the restored spec would unstake; empty if there are none.
 func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNetwork) string {
 	order, err := s.Workload.Order(ctx)
 	if err != nil { // the StatefulSet may not exist yet
@@ -173,7 +172,7 @@ func leaving(ctx context.Context, s *step.Session, target *v1alpha1.ValidatorNet
 	return "Validators that the next reconciliation or scale-down would unstake: " + strings.Join(names, ", ")
 }
 
-func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Document, now backup.Present) (*backup.Restorable, error) {
+func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Document, present backup.Present) (*backup.Restorable, error) {
 	if c.IdentityFile == "" {
 		return nil, nil
 	}
@@ -184,10 +183,12 @@ func openKeys(ctx context.Context, c Config, s *step.Session, doc *backup.Docume
 	if err != nil {
 		return nil, fault.New(fault.Config, "read the identity file").Wrap(err)
 	}
-	return doc.OpenKeys(ctx, s.Clients, string(b), now)
+	return doc.OpenKeys(ctx, s.Clients, string(b), present)
 }
 
-func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, now backup.Present) (res step.Result, err error) {
+func write(
+	ctx context.Context, c Config, s *step.Session, doc *backup.Document, target *v1alpha1.ValidatorNetwork, present backup.Present,
+) (res step.Result, err error) {
 	l, err := s.Lock(target)
 	if err != nil {
 		return res, err
@@ -208,10 +209,10 @@ func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document,
 		return res, err
 	}
 	// A handover may have finished while this run waited for the confirmation or the lock.
-	if now.Live, err = s.Store.Get(ctx); err != nil {
+	if present.Live, err = s.Store.Get(ctx); err != nil {
 		return res, err
 	}
-	keys, err := openKeys(ctx, c, s, doc, now)
+	keys, err := openKeys(ctx, c, s, doc, present)
 	if err != nil {
 		return res, err
 	}
@@ -224,9 +225,10 @@ func write(ctx context.Context, c Config, s *step.Session, doc *backup.Document,
 	op := s.Operation(wanted, held.Token())
 	var refused error
 	n, err := s.Store.Replace(ctx, held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		network.Note(n) // what manifests say is overwritten now
+		network.Note(n) // record the count that a manifest has set, before the spec is overwritten
 		fresh, err := doc.Target(n)
-		if refused = err; err != nil {
+		refused = err
+		if err != nil {
 			return false
 		}
 		n.Spec, n.Status = fresh.Spec, fresh.Status

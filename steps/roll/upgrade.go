@@ -11,7 +11,7 @@ import (
 // MigrationLimit is the default of an upgrade's readyTimeout: a migration may take long.
 const MigrationLimit = upgrade.MigrationLimit
 
-// WithReadyTimeout returns the step with another ReadyTimeout than that of the environment.
+// WithReadyTimeout returns the roll step with a ReadyTimeout that overrides the environment's.
 func WithReadyTimeout(d time.Duration) step.Step {
 	return step.New(Step.Name(), summary, func(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 		c.ReadyTimeout = d

@@ -31,10 +31,12 @@ var Steps = []step.Step{
 	awaitheight.Step, roll.Step, handover.Step, rotate.Step, unjail.Step, resync.Step, restartchain.Step, savestate.Step, releaselock.Step,
 }
 
-// Chains are the steps of each operation, in the order of the table in internal/operation.
+// Chains maps each operation to its sequence of steps, as defined in internal/operation. The name does not refer to
+// a blockchain.
 var Chains = resolve(operation.All)
 
-// resolve panics if the table names an unknown step, so that no binary runs an incomplete chain.
+// resolve looks up the steps of each operation. It panics on an unknown step, so that no binary runs an incomplete
+// operation.
 func resolve(operations []operation.Operation) map[step.Operation][]step.Step {
 	chains := map[step.Operation][]step.Step{}
 	for _, o := range operations {

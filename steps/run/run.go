@@ -27,7 +27,7 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/roll"
 )
 
-// Config of the step: the steps of the chain read their own variables, too.
+// Config of the step. Each step of the operation also reads its own variables.
 type Config struct{ step.Common }
 
 // Step is run.
@@ -60,7 +60,7 @@ func earlierSuccess(ctx context.Context, s *step.Session) (*v1alpha1.Operation, 
 	return runs.Succeeded(n, s.Common.RunUID, string(s.Common.Operation)), nil
 }
 
-// Decision is an operation that a caller has decided upon itself.
+// Decision describes an operation that the caller has chosen, and that runs without a Workflow or Job.
 type Decision = reconciler.Decision
 
 // Operate runs an operation's steps in this process.
@@ -80,12 +80,12 @@ func Operate(ctx context.Context, s *step.Session, d Decision) (step.Result, err
 // haltHeightRolls bounds the rolls of one upgrade, in case another tool keeps removing the halt height.
 const haltHeightRolls = 3
 
-// operate runs the steps, and again for as long as the chain postpones an upgrade, or after the roll
-// that sets an upgrade's halt height.
+// operate runs the steps in order. It repeats them whenever the chain postpones an upgrade, and after the rolling
+// restart that sets an upgrade's halt height.
 func operate(ctx context.Context, run *step.Session, steps []step.Step) (step.Result, error) {
 	if run.Common.Resume {
-		// An unrelated Secret must not keep a rollback from finishing. The gate checks the keys
-		// of the validators that it restarts.
+		// A resumed run skips load-keys, so that an unrelated Secret cannot keep a rollback from finishing. Package gate
+		// still checks the key of each validator that it restarts.
 		steps = slices.DeleteFunc(slices.Clone(steps), func(s step.Step) bool { return s.Name() == loadkeys.Step.Name() })
 	}
 	for rolls := 0; ; {
@@ -131,7 +131,7 @@ func inOrder(ctx context.Context, run *step.Session, steps []step.Step) (total s
 // releaseTimeout bounds the release after a failure or a signal.
 const releaseTimeout = 20 * time.Second
 
-// release ends a chain that failed, also when ctx has ended.
+// release releases the lock after a step has failed, even if ctx is canceled.
 func release(ctx context.Context, run *step.Session) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()

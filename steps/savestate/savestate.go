@@ -62,8 +62,8 @@ func save(ctx context.Context, s *step.Session, _ Config) (step.Result, error) {
 	return step.Result{Message: msg}, nil
 }
 
-// refuseSurplus returns an error if a user's scale-up leaves more validators staked than it was
-// asked for. Reconcile follows its own scale-up with a scale-down.
+// refuseSurplus returns an error if a user's scale-up leaves more validators staked than requested. A scale-up that
+// reconcile has started is exempt, because reconcile follows it with a scale-down.
 func refuseSurplus(s *step.Session, c *census.Census) error {
 	if !operation.Of(s.Common.Operation).OnlyStakes() || s.Common.Repair || control.Disabled("surplus-stake") {
 		return nil
@@ -81,7 +81,7 @@ func refuseSurplus(s *step.Session, c *census.Census) error {
 		Hint("%s to unstake the surplus, or run: %s", remedy.Wait.As("wait for reconcile"), remedy.Remove(names...))
 }
 
-// refuseShortfall returns an error if a user's scale-down leaves fewer validators staked than it was asked for.
+// refuseShortfall returns an error if a user's scale-down leaves fewer validators staked than requested.
 func refuseShortfall(s *step.Session, c *census.Census) error {
 	if op := operation.Of(s.Common.Operation); !op.ScalesDown() || op.Retires || s.Common.Repair {
 		return nil

@@ -63,7 +63,7 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 		},
 		Note: func(e *v1alpha1.RosterEntry, r chain.Receipt) {
 			withdrawn[int(e.Ordinal)] = max(height, r.Height)
-			note(e, r)
+			noteLeft(e, r)
 		},
 	}
 	left, sent := 0, 0
@@ -88,12 +88,12 @@ func unstake(ctx context.Context, s *step.Session, c Config) (step.Result, error
 	return step.Result{Message: msg, Outputs: map[string]string{"transactions": strconv.Itoa(sent)}}, nil
 }
 
-// told is after how many blocks every node's records show a withdrawal.
-const told = 3
+// withdrawalDelay is the number of blocks after which every node's staking record shows a withdrawal.
+const withdrawalDelay = 3
 
-// pick returns who is to be unstaked, and how many of them may be at once. withdrawn has
-// the heights at which this step did that: a tombstoned validator stays one for ever, and
-// one that others' stake keeps in the set would be withdrawn again and again.
+// pick returns the validators to unstake, and how many of them fit in one batch. withdrawn holds the heights at
+// which this step has withdrawn each stake. It prevents endless withdrawals for a tombstoned validator, whose status
+// never changes, and for a validator that other delegations keep in the set.
 func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals, withdrawn map[int]int64) (staking.Pick, error) {
 	leaving := slices.DeleteFunc(plan.Leaving(c, wanted), func(v census.Validator) bool {
 		return v.Record.Status == chain.Tombstoned && withdrawn[v.Ordinal] > 0
@@ -101,14 +101,15 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals
 	for _, v := range leaving {
 		switch at := withdrawn[v.Ordinal]; {
 		case at == 0:
-		case c.Height < at+told:
+		case c.Height < at+withdrawalDelay:
 			return staking.Pick{Left: leaving, WaitFor: fmt.Sprintf("the chain to show that %s has left", c.Title(v.Ordinal))}, nil
 		default:
 			return staking.Pick{}, fault.New(fault.Refused, "%s is still %s, with voting power %d, %d blocks after its self-delegation was withdrawn", c.Title(v.Ordinal), v.Record.Status, v.Power(), c.Height-at).
 				Hint("if other delegations keep the validator in the set, ask the delegators to undelegate; if the chain updates its set later, run scale-down again then; keep the pod running until the validator has left")
 		}
 	}
-	if leaving = staking.OneIfOffline(n, leaving); len(leaving) == 0 {
+	leaving = staking.OneIfOffline(n, leaving)
+	if len(leaving) == 0 {
 		return staking.Pick{}, nil
 	}
 	if len(plan.Remaining(c, leaving)) == 0 {
@@ -123,7 +124,7 @@ func pick(n *v1alpha1.ValidatorNetwork, c *census.Census, wanted roster.Ordinals
 	return p, nil
 }
 
-func note(e *v1alpha1.RosterEntry, r chain.Receipt) {
+func noteLeft(e *v1alpha1.RosterEntry, r chain.Receipt) {
 	e.State = v1alpha1.BondState(chain.Unstaking)
 	if r.Sent {
 		e.Tx, e.LeftHeight = r.Hash, r.Effective

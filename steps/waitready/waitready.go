@@ -30,7 +30,7 @@ type Config struct {
 	Patience
 }
 
-// Patience bounds the waits for pods and their nodes.
+// Patience holds the timeouts of the waits for pods and their nodes.
 type Patience = readiness.Patience
 
 // Step is wait-ready.
@@ -40,8 +40,8 @@ func run(ctx context.Context, s *step.Session, c Config) (step.Result, error) {
 	return membership.AwaitScale(ctx, s, c.Patience)
 }
 
-// Await waits until the desired validators' pods are ready and their nodes are synced. Of the joining
-// validators, one is enough. It returns those that are late.
+// Await waits until the desired validators' pods are ready and their nodes are synced. Of the joining validators,
+// only one must be ready. It returns the joining validators that are not ready yet.
 func Await(ctx context.Context, s *step.Session, p Patience, joining []int) (late []int, err error) {
 	return membership.Await(ctx, s, p, joining)
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/readiness"
 )
 
-// Watcher remembers why pods do not start.
+// Watcher tracks why pods do not start.
 type Watcher struct{ pods *readiness.Watcher }
 
 // NewWatcher returns a watcher for the pods of the session's network.
 func NewWatcher(s *step.Session, p Patience) *Watcher { return &Watcher{readiness.NewWatcher(s, p)} }
 
-// Look observes the validators' pods, and returns the error of a pod that cannot start without a user.
+// Look checks the validators' pods, and returns an error for a pod that cannot start without intervention.
 func (w *Watcher) Look(ctx context.Context, u *workload.Units, of roster.Ordinals) error {
 	return w.pods.Check(ctx, u, of)
 }
