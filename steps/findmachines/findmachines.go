@@ -8,7 +8,7 @@
 // It does not guarantee that every node pulls the image. A trial pod tolerates a cordon, but
 // runs on a fallback node if its node is full, newly tainted or gone.
 //
-// A trial pod runs the new image once to test it. The name `find-machines` is kept for compatibility: it refers to
+// A trial pod runs the new image once to test it. The name find-machines is kept for compatibility: it refers to
 // Kubernetes nodes, not to chain nodes.
 package findmachines
 

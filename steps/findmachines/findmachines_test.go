@@ -25,11 +25,11 @@ func TestEachMachineTriesEachImageOnce(t *testing.T) {
 	seconds := int64(300)
 	unreachable := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, TolerationSeconds: &seconds}
 	registry := corev1.LocalObjectReference{Name: "registry"}
-	on := func(trialNode string) corev1.PodSpec {
+	on := func(nodeName string) corev1.PodSpec {
 		again := seconds // each pod has a copy of its own
 		also := unreachable
 		also.TolerationSeconds = &again
-		return corev1.PodSpec{NodeName: trialNode, Tolerations: []corev1.Toleration{reserved, also}, ImagePullSecrets: []corev1.LocalObjectReference{registry}}
+		return corev1.PodSpec{NodeName: nodeName, Tolerations: []corev1.Toleration{reserved, also}, ImagePullSecrets: []corev1.LocalObjectReference{registry}}
 	}
 	pods := map[int]corev1.PodSpec{0: on("a"), 1: on("b"), 2: on("a"), 3: on("")}
 	w := templates{images: map[int]string{0: "chain:v2", 1: "chain:v2", 2: "chain:v2-debug"}}
