@@ -408,11 +408,11 @@ type RosterEntry struct {
 	// holds only the public key.
 	// +optional
 	RemoteSigner bool `json:"remoteSigner,omitempty"`
-	// SecretKey is set while the validator's Secret does not hold its key. It is the consensus address
+	// KeyMismatch is set while the validator's Secret does not hold its key. It is the consensus address
 	// of the other key, PublicOnly if the private key is missing, or Unusable.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
-	SecretKey string `json:"secretKey,omitempty"`
+	KeyMismatch string `json:"keyMismatch,omitempty"`
 	// Tx is the hash of the last transaction that Rollcall submitted for the validator. It is
 	// cleared once its effect is verified, and remains in the Events.
 	// +kubebuilder:validation:MaxLength=128

@@ -39,7 +39,7 @@ func TestASilentValidatorIsNoRiskBesideAStrongExternalOne(t *testing.T) {
 func TestARecordedForeignKeyIsShownWithoutAFullCensus(t *testing.T) {
 	t.Parallel()
 	f := facts(many(5))
-	f.Network.Status.Roster[2].SecretKey = "OTHER"
+	f.Network.Status.Roster[2].KeyMismatch = "OTHER"
 	p := Render(f)
 	require.Equal(t, "All 5 validators are signing, but 1 needs attention", p.Headline)
 	require.Contains(t, p.Advice[0].Why, "holds consensus key OTHER")

@@ -72,9 +72,9 @@ type Validator struct {
 	// KeySupplied is true if the validator's move to another cluster has stalled for lack of the private key, and
 	// its Secret now holds that key.
 	KeySupplied bool
-	// SecretKey is empty if the validator's Secret holds the right key; see RosterEntry.SecretKey. It is copied
+	// KeyMismatch is empty if the validator's Secret holds the right key; see RosterEntry.KeyMismatch. It is copied
 	// from the roster, and ReadSecretKeys updates it.
-	SecretKey string
+	KeyMismatch string
 }
 
 // Power returns the validator's voting power; 0 outside the consensus set.

@@ -14,7 +14,7 @@ const ReasonKeyMismatch Reason = v1alpha1.ReasonKeyMismatch
 
 // KeyFinding returns the finding for a validator whose next pod would get another key than the staked one.
 func (c *Census) KeyFinding(n *v1alpha1.ValidatorNetwork, v Validator) (_ Finding, found bool) {
-	if v.SecretKey == "" {
+	if v.KeyMismatch == "" {
 		return Finding{}, false
 	}
 	return c.Subject(n, v).KeyFinding(entryOf(n, v))
@@ -62,10 +62,10 @@ func restoreKey(s Subject) Fix {
 	case awaitsArrival(s.entry):
 		undo = remedy.UseTemporaryKey.As("restore the temporary key in the Secret")
 		finish = remedy.Handover(s.name()).With(operation.ParamSide, "in").With(operation.ParamFloor, "HEIGHT")
-	case s.entry.SecretKey == SecretPublicOnly:
+	case s.entry.KeyMismatch == SecretPublicOnly:
 		finish = remedy.Handover(s.name())
 	}
-	if s.Halted || s.entry.SecretKey == SecretUnusable {
+	if s.Halted || s.entry.KeyMismatch == SecretUnusable {
 		return Fix{Remedy: undo.Advice()}
 	}
 	return Fix{remedy.New("%s, or finish the change", undo), finish}

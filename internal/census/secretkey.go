@@ -19,10 +19,10 @@ import (
 )
 
 // This file checks which consensus key a validator's next pod would get from its Secret. The result is stored as
-// SecretKey in the validator's entry of status.roster: empty for the right key, and otherwise the other key's
+// KeyMismatch in the validator's entry of status.roster: empty for the right key, and otherwise the other key's
 // address or a constant below.
 
-// The values of RosterEntry.SecretKey that are not addresses.
+// The values of RosterEntry.KeyMismatch that are not addresses.
 const (
 	// SecretPublicOnly means that the Secret has only the public key, although the validator has no remote signer.
 	SecretPublicOnly = "PublicOnly"
@@ -33,30 +33,30 @@ const (
 // secretsTimeout bounds the reads of Secrets, which must not delay a repair.
 const secretsTimeout = 5 * time.Second
 
-// SecretKeyOf returns the value of RosterEntry.SecretKey for the keys in a validator's Secret.
+// SecretKeyOf returns the value of RosterEntry.KeyMismatch for the keys in a validator's Secret.
 func SecretKeyOf(n *v1alpha1.ValidatorNetwork, e v1alpha1.RosterEntry, k keys.Validator) string {
 	if k.Remote && e.RemoteSigner { // the signer has the key, whichever public key the Secret names
 		return ""
 	}
-	e.SecretKey = keys.Address(k.Consensus)
-	if e.SecretKey == e.Address && k.Remote && signersRecorded(n) {
-		e.SecretKey = SecretPublicOnly
+	e.KeyMismatch = keys.Address(k.Consensus)
+	if e.KeyMismatch == e.Address && k.Remote && signersRecorded(n) {
+		e.KeyMismatch = SecretPublicOnly
 	}
 	return differingKey(e)
 }
 
-// differingKey returns an entry's SecretKey, unless a rotation, a handover or an unstake has made it harmless.
+// differingKey returns an entry's KeyMismatch, unless a rotation, a handover or an unstake has made it harmless.
 func differingKey(e v1alpha1.RosterEntry) string {
 	needsPrivateKey := !e.RemoteSigner && e.Power > 0
 	switch {
-	case !dependsOnSecret(e), e.SecretKey == e.Address:
+	case !dependsOnSecret(e), e.KeyMismatch == e.Address:
 		return ""
-	case e.SecretKey == SecretPublicOnly && !needsPrivateKey:
+	case e.KeyMismatch == SecretPublicOnly && !needsPrivateKey:
 		return ""
-	case e.SecretKey == SecretUnusable && awaitsArrival(e):
+	case e.KeyMismatch == SecretUnusable && awaitsArrival(e):
 		return "" // its pod signs nothing yet
 	}
-	return e.SecretKey
+	return e.KeyMismatch
 }
 
 // dependsOnSecret reports whether another key in a validator's Secret can cost signatures, or cause a second signer.
@@ -88,20 +88,20 @@ func entryOf(n *v1alpha1.ValidatorNetwork, v Validator) v1alpha1.RosterEntry {
 	if i := slices.IndexFunc(n.Status.Roster, func(r v1alpha1.RosterEntry) bool { return r.Ordinal == e.Ordinal }); i >= 0 {
 		e = n.Status.Roster[i]
 	}
-	e.Address, e.SecretKey = v.Identity.Address, v.SecretKey
+	e.Address, e.KeyMismatch = v.Identity.Address, v.KeyMismatch
 	e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
 	return e
 }
 
-// addRecordedKeys sets Validator.SecretKey from the roster, so that a census needs no permission for Secrets.
+// addRecordedKeys sets Validator.KeyMismatch from the roster, so that a census needs no permission for Secrets.
 func (c *Census) addRecordedKeys(n *v1alpha1.ValidatorNetwork) {
 	for _, e := range n.Status.Roster {
-		if e.SecretKey == "" {
+		if e.KeyMismatch == "" {
 			continue
 		}
 		if v := c.Get(int(e.Ordinal)); v != nil {
-			v.SecretKey = e.SecretKey
-			v.SecretKey = differingKey(entryOf(n, *v))
+			v.KeyMismatch = e.KeyMismatch
+			v.KeyMismatch = differingKey(entryOf(n, *v))
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (c *Census) Ordinals() (all roster.Ordinals) {
 	return all
 }
 
-// ReadSecretKeys updates Validator.SecretKey for the given validators. If a Secret cannot be read, the recorded
+// ReadSecretKeys updates Validator.KeyMismatch for the given validators. If a Secret cannot be read, the recorded
 // value stays.
 func (t *Taker) ReadSecretKeys(ctx context.Context, c *Census, ordinals roster.Ordinals) {
 	var selected []v1alpha1.RosterEntry
@@ -124,14 +124,14 @@ func (t *Taker) ReadSecretKeys(ctx context.Context, c *Census, ordinals roster.O
 		}
 	}
 	for ordinal, key := range t.SecretKeys(ctx, c.Units, selected) {
-		c.Get(ordinal).SecretKey = key
+		c.Get(ordinal).KeyMismatch = key
 	}
 }
 
 // secretRef identifies a Secret, which several validators may share.
 type secretRef struct{ cluster, name string }
 
-// SecretKeys returns the current value of SecretKey for roster entries, by ordinal. It omits those whose
+// SecretKeys returns the current value of KeyMismatch for roster entries, by ordinal. It omits those whose
 // Secret cannot be read. It makes one request for each Secret, and needs no chain node.
 func (t *Taker) SecretKeys(ctx context.Context, units *workload.Units, selected []v1alpha1.RosterEntry) map[int]string {
 	order, found := roster.OrderOf(t.Network), map[int]string{}
@@ -164,7 +164,7 @@ func (t *Taker) SecretKeys(ctx context.Context, units *workload.Units, selected 
 	return found
 }
 
-// keysIn returns the value of SecretKey for each validator of one Secret; nil if the Secret cannot be read.
+// keysIn returns the value of KeyMismatch for each validator of one Secret; nil if the Secret cannot be read.
 func (t *Taker) keysIn(ctx context.Context, ref secretRef, users []v1alpha1.RosterEntry) (observed []string) {
 	var data map[string][]byte
 	secret, err := t.Clients.In(ref.cluster).Kube.CoreV1().Secrets(t.Clients.Namespace).Get(ctx, ref.name, metav1.GetOptions{})
@@ -179,7 +179,7 @@ func (t *Taker) keysIn(ctx context.Context, ref secretRef, users []v1alpha1.Rost
 		if k, err := keys.Load(data, ref.name, int(e.Ordinal), names); err == nil {
 			observed = append(observed, SecretKeyOf(t.Network, e, k))
 		} else {
-			e.SecretKey = SecretUnusable
+			e.KeyMismatch = SecretUnusable
 			observed = append(observed, differingKey(e))
 		}
 	}

@@ -54,6 +54,6 @@ func TestStatusShowsAKeyMismatch(t *testing.T) {
 	t.Parallel()
 	n := recorded()
 	c := inZones(n, "a", "b")
-	c.Validators[1].Record.Status, c.Validators[1].SecretKey = chain.Bonded, "OTHER"
+	c.Validators[1].Record.Status, c.Validators[1].KeyMismatch = chain.Bonded, "OTHER"
 	require.Regexp(t, "Key +validator-1: its Secret holds consensus key OTHER.*\\n +restore the staked key", statusText(t, statusView{Network: n, census: c}))
 }

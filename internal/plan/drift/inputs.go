@@ -44,7 +44,7 @@ func (f *finder) digestFacts() []byte {
 func (f *finder) describeNode(w io.Writer, ordinal int, unit workload.Unit) {
 	fmt.Fprintln(w, ordinal, unit.Asked, unit.Unknown == nil, unit.Pod != nil, workload.Ready(unit.Pod), unit.Revision, unit.Template)
 	if e := network.Entry(f.n, ordinal); e != nil {
-		fmt.Fprintln(w, e.SecretKey)
+		fmt.Fprintln(w, e.KeyMismatch)
 	}
 	if t := network.Transition(f.n, ordinal); t != nil {
 		fmt.Fprintln(w, t.Kind, t.ToRevision, t.Stalled == "")

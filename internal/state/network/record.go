@@ -32,7 +32,7 @@ func Record(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		e.Address, e.Operator = v.Identity.Address, v.Identity.Operator
 		e.State, e.Power = v1alpha1.BondState(v.Record.Status), v.Power()
 		e.Signing = judged.Get(v.Ordinal).Signs()
-		e.SecretKey = v.SecretKey
+		e.KeyMismatch = v.KeyMismatch
 		recordPlacement(e, c, v)
 		expirePrepared(n, v)
 		switch {
@@ -66,7 +66,7 @@ func Recheck(n *v1alpha1.ValidatorNetwork, c *census.Census) {
 		v := judged.Get(int(e.Ordinal))
 		e.Signing = v.Address == e.Address && v.Signs()
 		if seen := c.Get(int(e.Ordinal)); seen != nil && v.Address == e.Address {
-			e.SecretKey = seen.SecretKey
+			e.KeyMismatch = seen.KeyMismatch
 		}
 	}
 	recordFollowers(n, c)
@@ -135,7 +135,7 @@ func Changes(n *v1alpha1.ValidatorNetwork, c *census.Census) bool {
 	for _, e := range was.Roster {
 		now := Entry(after, int(e.Ordinal))
 		if now.State != e.State || now.Signing != e.Signing ||
-			now.Cluster != e.Cluster || now.SecretKey != e.SecretKey {
+			now.Cluster != e.Cluster || now.KeyMismatch != e.KeyMismatch {
 			return true
 		}
 	}

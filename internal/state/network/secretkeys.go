@@ -12,8 +12,8 @@ import (
 // NoteSecretKeys records what the validators' Secrets hold, and reports whether that has changed.
 func NoteSecretKeys(n *v1alpha1.ValidatorNetwork, observed map[int]string) (changed bool) {
 	for ordinal, key := range observed {
-		if e := Entry(n, ordinal); e != nil && e.SecretKey != key {
-			e.SecretKey = key
+		if e := Entry(n, ordinal); e != nil && e.KeyMismatch != key {
+			e.KeyMismatch = key
 			changed = true
 		}
 	}

@@ -1930,6 +1930,12 @@ spec:
                         is known to be in the consensus set.
                       format: int64
                       type: integer
+                    keyMismatch:
+                      description: |-
+                        KeyMismatch is set while the validator's Secret does not hold its key. It is the consensus address
+                        of the other key, PublicOnly if the private key is missing, or Unusable.
+                      maxLength: 128
+                      type: string
                     leftHeight:
                       description: LeftHeight is the first height at which the validator
                         is known to have left the consensus set.
@@ -2046,12 +2052,6 @@ spec:
                         RemoteSigner is true if a remote signer holds the consensus key and the validator's Secret
                         holds only the public key.
                       type: boolean
-                    secretKey:
-                      description: |-
-                        SecretKey is set while the validator's Secret does not hold its key. It is the consensus address
-                        of the other key, PublicOnly if the private key is missing, or Unusable.
-                      maxLength: 128
-                      type: string
                     signing:
                       description: Signing is true if the validator signed the most
                         recently checked commits.

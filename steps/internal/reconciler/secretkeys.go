@@ -23,7 +23,7 @@ func (c Options) secretsToRead(n *v1alpha1.ValidatorNetwork, units *workload.Uni
 		all = append(all, ordinal)
 		down := !e.Signing || !workload.Ready(units.Each[ordinal].Pod)
 		switch {
-		case e.SecretKey != "":
+		case e.KeyMismatch != "":
 			recorded = append(recorded, ordinal)
 		case e.Transition != nil, e.Power > 0 && down:
 			suspected = append(suspected, ordinal)

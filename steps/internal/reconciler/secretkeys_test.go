@@ -126,7 +126,7 @@ func TestAWatcherReadsOnlyTheSecretsThatNeedIt(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, observeKeys(t, s, watcher))
 		require.Empty(t, stalledBy(s))
-		require.Empty(t, network.Entry(s.Network, 2).SecretKey)
+		require.Empty(t, network.Entry(s.Network, 2).KeyMismatch)
 	})
 	steptest.Run(t, "no census", func(t *testing.T, f *steptest.Fake) {
 		f.Validators[2].Key, f.Validators[2].Pod = steptest.SpareKey, nil
@@ -145,7 +145,7 @@ func TestAWatcherReadsFewSecretsOfALargeHaltedNetwork(t *testing.T) {
 	for i := range f.Network.Status.Roster {
 		f.Network.Status.Roster[i].Signing = false
 	}
-	network.Entry(f.Network, 90).SecretKey = census.SecretUnusable
+	network.Entry(f.Network, 90).KeyMismatch = census.SecretUnusable
 	selected := Options{Watching: true}.secretsToRead(f.Network, &workload.Units{})
 	require.Len(t, selected, maxWatchedSecrets)
 	require.Contains(t, selected, 90)

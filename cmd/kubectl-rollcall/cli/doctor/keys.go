@@ -87,7 +87,7 @@ func (x *examination) checkStakedKeys(loaded []keys.Validator) {
 			continue
 		}
 		e := *recorded
-		e.SecretKey = census.SecretKeyOf(x.network, e, k)
+		e.KeyMismatch = census.SecretKeyOf(x.network, e, k)
 		subject := census.Subject{Network: x.network, Order: x.order, Ordinal: k.Ordinal, Halted: halted}
 		if f, found := subject.KeyFinding(e); found {
 			x.add("staked keys", Failed, x.fix(f), "%s: %s", f.Node, f.Message)
