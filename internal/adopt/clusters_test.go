@@ -33,7 +33,8 @@ func inTwoClusters(east, west *namespace) *adoption {
 		}
 		for i := range ns.pods {
 			v := &node{cluster: cluster, pod: &ns.pods[i], port: defaultRPCPort, key: bytes.Repeat([]byte{byte(len(a.nodes))}, 32)}
-			if v.status.Address = keys.Address(v.key); ns.staked[v.pod.Name] {
+			v.status.Address = keys.Address(v.key)
+			if ns.staked[v.pod.Name] {
 				v.record.Status = chain.Bonded
 			}
 			a.nodes = append(a.nodes, v)

@@ -123,7 +123,8 @@ func (s *site) try(o Options) (*Proposal, error) {
 	if err := a.findNetwork(ctx); err != nil {
 		return nil, err
 	}
-	if a.network = a.existing.DeepCopy(); a.network == nil {
+	a.network = a.existing.DeepCopy()
+	if a.network == nil {
 		a.network = newNetwork("ns", "net", "net")
 	}
 	if err := inOrder(ctx, a.assignRoles, a.describeAll, a.listUnits, a.findHazards, a.predictOperations); err != nil {

@@ -55,7 +55,8 @@ func TestTheCauseOfAHalt(t *testing.T) {
 		"missing pods":        {2, withoutPod, 400, CauseTooLittlePower, "on validator-0, validator-1 (power 200 of 400)"},
 		"no peers":            {4, func(r *nodeReport) { r.node.Peers = 0 }, 400, CauseNoPeers, "no peer"},
 		"no peers, and a crash that alone prevents a quorum": {4, func(r *nodeReport) {
-			if r.node.Peers = 0; r.name == "validator-0" {
+			r.node.Peers = 0
+			if r.name == "validator-0" {
 				r.power = 150
 				crashedWith("panic: nil map")(r)
 			}

@@ -30,7 +30,8 @@ func newModelVotes(members, blocks int, signs func(member, block int) bool) *mod
 	for block := range blocks {
 		k := chain.Commit{Height: int64(block + 1), Time: time.Unix(int64(block), 0), Votes: map[string]chain.Vote{}}
 		for i, member := range m.set.Members {
-			if k.Votes[member.Address] = chain.Absent; signs(i, block) {
+			k.Votes[member.Address] = chain.Absent
+			if signs(i, block) {
 				k.Votes[member.Address] = chain.ForBlock
 			}
 		}
@@ -50,7 +51,8 @@ func (m *modelVotes) censusAt(ctx context.Context, t *Taker, height int) *Census
 	c := &Census{Set: m.set, Commits: m.commits[height-Window : height]}
 	t.readHistory(ctx, c, "node")
 	for _, member := range m.set.Members {
-		if c.Power.Total++; c.Alive(member.Address) {
+		c.Power.Total++
+		if c.Alive(member.Address) {
 			c.Power.Live++
 		}
 	}

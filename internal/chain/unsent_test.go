@@ -65,7 +65,8 @@ func TestARepeatedBroadcastWaitsForItsRecheck(t *testing.T) {
 					},
 					Find: func(chain.Endpoint, int64) (*chain.TxResult, error) { return nil, nil },
 				}, chain.Origin{Recheck: func(context.Context) error {
-					if c.refusals--; c.refusals >= 0 {
+					c.refusals--
+					if c.refusals >= 0 {
 						return refusal
 					}
 					return nil

@@ -144,7 +144,8 @@ func TestBlocksCountOnceWhenTheNodesTakeTurns(t *testing.T) {
 		// Every fourth proposer is absent, and its turn takes six seconds.
 		a := &beating{begin: time.Now()}
 		for i, at := 0, time.Duration(0); i < 1000; i++ {
-			if at += time.Second; i%4 == 3 {
+			at += time.Second
+			if i%4 == 3 {
 				at += 5 * time.Second
 			}
 			a.times = append(a.times, at)

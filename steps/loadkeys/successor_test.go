@@ -40,7 +40,8 @@ func TestOnlyANewValidatorPassesTheFenceOfAReleasedKey(t *testing.T) {
 			f.Spread()
 			v, e := f.Validators[0], network.Entry(f.Network, 0)
 			f.Network.Spec.Clusters, e.State, e.RemoteSigner = nil, v1alpha1.BondElsewhere, true
-			if v.Pod, v.Asked, v.Remote = nil, false, !c.newKeys; c.newKeys {
+			v.Pod, v.Asked, v.Remote = nil, false, !c.newKeys
+			if c.newKeys {
 				v.Status, e.Operator, e.Address = chain.Unstaked, "previous", steptest.Address(steptest.SpareKey)
 			}
 			s := f.Session(t)

@@ -27,7 +27,8 @@ func look(height int64, synced ...bool) *census.Census {
 	for o := range 4 + len(synced) {
 		v := census.Validator{Ordinal: o, Identity: chain.Identity{Address: fmt.Sprint(o)}, Pod: &corev1.Pod{}}
 		v.Node = &chain.Node{Address: v.Identity.Address, Height: height, Peers: 3}
-		if v.Record.Status = chain.Unstaked; o < 4 {
+		v.Record.Status = chain.Unstaked
+		if o < 4 {
 			v.Record.Status, v.Member = chain.Bonded, &chain.Member{Address: v.Identity.Address, Power: 100}
 		} else if !synced[o-4] {
 			v.Node.CatchingUp = true

@@ -223,7 +223,8 @@ func (d *demo) seek(t *testing.T, w workflow, step string) (pid int, pod string)
 	tick := time.NewTicker(seekEvery)
 	defer tick.Stop()
 	for looked := time.Now(); ; <-tick.C {
-		if pid, pod = process(w, step); pid != 0 && atWork(pid, step) {
+		pid, pod = process(w, step)
+		if pid != 0 && atWork(pid, step) {
 			return pid, pod
 		}
 		if time.Since(looked) < time.Second {

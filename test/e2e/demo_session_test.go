@@ -40,7 +40,8 @@ func quickStart(t *testing.T, d *demo) *session {
 	s := &session{}
 	for line := range strings.Lines(block) {
 		command, _, _ := strings.Cut(line, "  #")
-		if command = strings.TrimSpace(command); command != "" && command != "make down" {
+		command = strings.TrimSpace(command)
+		if command != "" && command != "make down" {
 			s.left = append(s.left, command)
 		}
 	}

@@ -191,7 +191,8 @@ func (s *gitOpsSite) mistypedImage(t *testing.T) {
 // commitUpgrade commits the entry and the image of the next release together.
 func (s *gitOpsSite) commitUpgrade(t *testing.T) {
 	t.Helper()
-	if s.tag = map[string]string{"v1": "v2", "v2": "v3"}[s.tag]; s.tag == "v3" {
+	s.tag = map[string]string{"v1": "v2", "v2": "v3"}[s.tag]
+	if s.tag == "v3" {
 		archive := buildImage(t, exampleImage+s.tag, binary(t, "demo-chain"), withBusybox(t), "--env", "DEMO_CHAIN_UPGRADES=v2 v3")
 		execute(t, "", "cluster", clusterArgs("load", archive)...)
 	}

@@ -86,7 +86,8 @@ func killedResync(t *testing.T, n *network) {
 	p := n.submit(t, "resync", validator(broken), "--yes")
 	var syncing *corev1.Pod
 	n.during(t, p, "the state sync", func() bool {
-		if syncing = n.findPod(t, broken); syncing == nil || syncing.UID == damaged || len(processesOf(t, syncing)) == 0 {
+		syncing = n.findPod(t, broken)
+		if syncing == nil || syncing.UID == damaged || len(processesOf(t, syncing)) == 0 {
 			return false
 		}
 		report := recoveryReports(t, n, broken).Sync

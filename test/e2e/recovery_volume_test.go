@@ -124,7 +124,8 @@ func recoveryRepack(t *testing.T, archive []byte, rename func(string) string, mo
 	}
 	for h, err := r.Next(); !errors.Is(err, io.EOF); h, err = r.Next() {
 		require.NoError(t, err)
-		if h.Name = rename(h.Name); h.Name != "" && h.Typeflag == tar.TypeReg {
+		h.Name = rename(h.Name)
+		if h.Name != "" && h.Typeflag == tar.TypeReg {
 			require.NoError(t, w.WriteHeader(h))
 			_, err = io.Copy(w, r)
 			require.NoError(t, err)

@@ -55,7 +55,8 @@ func (s *sentrySite) start(t *testing.T, image string, sets []sentrySet, adoptFl
 	for _, set := range sets {
 		for i := range set.Replicas {
 			pod, files := fmt.Sprint(set.Name, "-", i), map[string][]byte{nodeEntry: newKey(t, nodeEntry)}
-			if pods++; set.Power > 0 {
+			pods++
+			if set.Power > 0 {
 				files, keys = keys[0].files(), keys[1:]
 			}
 			s.createSecret(t, pod+"-keys", files)

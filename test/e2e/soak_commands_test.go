@@ -48,7 +48,8 @@ func (s *soak) startCommand(t *testing.T, a history.Action) {
 	s.tasks = append(s.tasks, func() bool {
 		if c.exited() {
 			t.Logf("height %d: %s (%s): %s%s", s.audit.height, c.reason, a.Kind, c.cmd.ProcessState, c.failure())
-			if c.ended = true; c.cmd.ProcessState.Success() {
+			c.ended = true
+			if c.cmd.ProcessState.Success() {
 				s.checkSuccess(t, c)
 			}
 			return true

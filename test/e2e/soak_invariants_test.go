@@ -82,7 +82,8 @@ func (s *soak) quorum(up func(ordinal int) bool) bool {
 	var total, live int64
 	for ordinal := range soakCandidates {
 		if v := s.stakes[validator(ordinal)]; v.bonded() {
-			if total += v.Tokens; up(ordinal) {
+			total += v.Tokens
+			if up(ordinal) {
 				live += v.Tokens
 			}
 		}

@@ -74,10 +74,12 @@ func (s *soak) settle(t *testing.T) {
 		calm, before := s.calm(t), s.resource(t).Status.LastOperation
 		s.reconcile(t)
 		after := s.resource(t).Status.LastOperation
-		if stalls++; s.condition(t, v1alpha1.ConditionStalled) != metav1.ConditionTrue {
+		stalls++
+		if s.condition(t, v1alpha1.ConditionStalled) != metav1.ConditionTrue {
 			stalls = 0
 		}
-		if idle++; after.Token != before.Token || after.Phase != before.Phase || !calm {
+		idle++
+		if after.Token != before.Token || after.Phase != before.Phase || !calm {
 			idle = 0
 		}
 		done := idle >= driftChecks || idle > 0 && s.condition(t, v1alpha1.ConditionDrifted) != metav1.ConditionTrue

@@ -135,7 +135,8 @@ func (p *progress) Write(data []byte) (int, error) {
 	for sc := bufio.NewScanner(strings.NewReader(text[:end])); sc.Scan(); {
 		line := sc.Text()
 		if strings.ContainsAny(line, " :#") { // a message, not a package
-			if p.lines = append(p.lines, line); len(p.lines) > tailLines {
+			p.lines = append(p.lines, line)
+			if len(p.lines) > tailLines {
 				p.lines = p.lines[1:]
 			}
 			if strings.HasPrefix(line, "go: downloading ") {

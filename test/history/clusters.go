@@ -115,7 +115,8 @@ func (d dice) clusterWork(s Setup, focus int) []Action {
 	}
 	switch a.Kind {
 	case Scale, ScaleNetwork:
-		if a.N = len(s.Powers()) + 1; a.N > InitialValidators && d.oneIn(2) {
+		a.N = len(s.Powers()) + 1
+		if a.N > InitialValidators && d.oneIn(2) {
 			a.N -= 2
 		}
 	case Remove:

@@ -79,7 +79,8 @@ func withSignatures(actions []Action, r *rand.Rand) (all []Action) {
 		if r.IntN(3) == 0 {
 			submit.Interruption, submit.At = pick(r, interruptions), 1+r.IntN(12)
 		}
-		if all = append(all, submit); a.Kind == Replace || a.Kind == Scale {
+		all = append(all, submit)
+		if a.Kind == Replace || a.Kind == Scale {
 			all = append(all, Action{Kind: SubmitSigned})
 		}
 	}

@@ -26,7 +26,8 @@ func Pending(seed uint64) History {
 	if len(actions) > 0 { // the roll for a halt height takes about a minute
 		actions[0].During, actions[0].Delay = 0, time.Duration(pick(d.Rand, []int{20, 90, 90, 90}))*time.Second
 	}
-	if h.Actions = slices.Insert(actions, 0, declare); d.oneIn(4) {
+	h.Actions = slices.Insert(actions, 0, declare)
+	if d.oneIn(4) {
 		h.Actions = append(h.Actions, withdraw)
 	}
 	return h

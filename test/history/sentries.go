@@ -48,7 +48,8 @@ func SharedSigner(seed uint64) History {
 		} else if oneIn(3) {
 			h.Actions = append(h.Actions, fault())
 		}
-		if h.Actions = append(h.Actions, command); oneIn(2) {
+		h.Actions = append(h.Actions, command)
+		if oneIn(2) {
 			h.Actions = append(h.Actions, fault())
 		}
 	}

@@ -67,7 +67,8 @@ func (h *History) fit() {
 	}
 	for i := range h.Actions {
 		a := &h.Actions[i]
-		if a.Validator %= validators; a.Kind == Scale || a.Kind == ScaleNetwork || a.Kind == ScaleSet {
+		a.Validator %= validators
+		if a.Kind == Scale || a.Kind == ScaleNetwork || a.Kind == ScaleSet {
 			a.N = max(1, a.N+validators-InitialValidators)
 		}
 	}

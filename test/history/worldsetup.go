@@ -14,7 +14,8 @@ func (d dice) chooseSetup(s *Setup) {
 	s.Survive = d.oneIn(12) || s.Zones > 0 && d.oneIn(2)
 	s.Offline, s.Protected = d.oneIn(12), d.oneIn(16)
 	s.Keyless, s.Arriving = s.Offline, len(s.Powers()) >= InitialValidators && !s.Offline && d.oneIn(8)
-	if s.SlowStop = d.oneIn(16); s.SlowStop {
+	s.SlowStop = d.oneIn(16)
+	if s.SlowStop {
 		s.Window = max(s.Window, pick(d.Rand, []int{120, 900, 900})/max(1, s.BlockSeconds), 120)
 	}
 	if s.Topology == PodNames {
@@ -48,13 +49,15 @@ func (d dice) stakes() (stakes Stakes) {
 	n := pick(d.Rand, []int{1, 2, 3, 4, 4, 4, 4, 4, 4, 5, 5, 5, 5, 5, 5, 5, 6, 6, 7, 8 + d.IntN(MaxValidators-7)})
 	equal, others := d.oneIn(3), int64(0)
 	for i := range n {
-		if stakes[i] = 100; !equal {
+		stakes[i] = 100
+		if !equal {
 			stakes[i] = 60 + 2*d.Int64N(40)
 		}
 		others += stakes[i]
 	}
 	largest := d.IntN(min(n, InitialValidators))
-	if others -= stakes[largest]; n > 1 && d.oneIn(3) {
+	others -= stakes[largest]
+	if n > 1 && d.oneIn(3) {
 		// Exactly a third, just below a third, and exactly two thirds.
 		stakes[largest] = pick(d.Rand, []int64{others / 2, others/2 - 1, others/2 - 1, 2 * others})
 	}

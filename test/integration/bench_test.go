@@ -148,7 +148,8 @@ func benchLock(t *testing.T) {
 					asked := time.Now()
 					held, err := contender(fmt.Sprintf("contender-%d-%d", i, turn), v1alpha1.RunReference{}, nil).Acquire(t.Context(), 3*time.Minute)
 					mu.Lock()
-					if waits = append(waits, time.Since(asked)); err != nil {
+					waits = append(waits, time.Since(asked))
+					if err != nil {
 						starved++
 					}
 					mu.Unlock()

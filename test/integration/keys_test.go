@@ -63,7 +63,8 @@ func (w *world) changeSecret(t *testing.T, ordinal int, change func(data map[str
 func (w *world) setEntry(t *testing.T, ordinal int, entry string, content []byte) {
 	t.Helper()
 	w.changeSecret(t, ordinal, func(data map[string][]byte) {
-		if data[entry] = content; content == nil {
+		data[entry] = content
+		if content == nil {
 			delete(data, entry)
 		}
 	})

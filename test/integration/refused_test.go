@@ -43,7 +43,8 @@ func (w *world) limitTo(t *testing.T, name corev1.ResourceName, amount string) {
 func (u user) until(t *testing.T, command, text string) (out string) {
 	t.Helper()
 	observe.Until(t, time.Minute, 200*time.Millisecond, text, func(context.Context) error {
-		if out, _ = u.try(t, command); !strings.Contains(out, text) {
+		out, _ = u.try(t, command)
+		if !strings.Contains(out, text) {
 			return fmt.Errorf("%s prints: %s", command, out)
 		}
 		return nil

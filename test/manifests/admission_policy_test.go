@@ -39,7 +39,8 @@ func TestOnlyRollcallLowersTheNumberOfValidators(t *testing.T) {
 	// change goes through and is taken back.
 	var refusal error
 	require.Eventually(t, func() bool {
-		if refusal = scale(t, admin, ns, "validator", 4); refusal != nil {
+		refusal = scale(t, admin, ns, "validator", 4)
+		if refusal != nil {
 			return true
 		}
 		require.NoError(t, scale(t, admin, ns, "validator", 5))

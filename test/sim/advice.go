@@ -79,7 +79,8 @@ func (w *world) followAdvice() {
 			received = slices.Insert(received, 0, message{step.Advice(j.err), j.request})
 		}
 		tried.reconsider(w.lastTyped)
-		switch w.lastTyped = nil; {
+		w.lastTyped = nil
+		switch {
 		case len(stalled.Commands()) == 0:
 			w.violate(NoDeadEnd, "Stalled names no remedy: %s", stalled)
 		case round == maxAdvice || !w.followAny(received, tried, round):
@@ -88,7 +89,8 @@ func (w *world) followAdvice() {
 			w.settle()
 		}
 	}
-	if w.advised = true; w.Violation == nil && w.halted() {
+	w.advised = true
+	if w.Violation == nil && w.halted() {
 		w.checkHalt()
 	}
 }

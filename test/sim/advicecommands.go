@@ -104,7 +104,8 @@ func (w *world) applies(r request) bool {
 
 // requestOf fills in the placeholders of a command.
 func (w *world) requestOf(c remedy.Command) (r request) {
-	if r.Kind = verbs[c.Name]; r.Kind == history.SubmitSigned {
+	r.Kind = verbs[c.Name]
+	if r.Kind == history.SubmitSigned {
 		return r
 	}
 	if r.Kind == history.Upgrade { // the user knows its image and its height
@@ -114,7 +115,8 @@ func (w *world) requestOf(c remedy.Command) (r request) {
 	names := strings.Fields(c.Args + " " + strings.ReplaceAll(c.Values[operation.ParamNames], ",", " "))
 	if len(names) > 0 {
 		last := names[len(names)-1]
-		if r.further, r.Validator = names[:len(names)-1], w.firstUnavailable(); last != "NAME" {
+		r.further, r.Validator = names[:len(names)-1], w.firstUnavailable()
+		if last != "NAME" {
 			r.Validator = w.named(last).index
 		}
 		if r.Kind == history.Roll {
@@ -209,10 +211,12 @@ func (w *world) typeCommand(r request) (j *job) {
 		w.installSpares(r.Action)
 		w.furtherNames = r.further
 		j = w.command(r.Action, w.validators[r.Validator])
-		if j.request, w.furtherNames = &r, nil; r.resyncs() {
+		j.request, w.furtherNames = &r, nil
+		if r.resyncs() {
 			j.variables["From"], j.variables["RunAs"], j.variables["KeepOld"] = r.from, r.runAs, r.keepOld
 		}
-		if j.variables["OldIsStopped"] = r.oldIsStopped; r.abandons {
+		j.variables["OldIsStopped"] = r.oldIsStopped
+		if r.abandons {
 			j.variables["AbandonDelegations"], w.confirmed = true, true
 		}
 	})

@@ -258,7 +258,8 @@ func (w *world) stopSigner(v *validator) bool {
 	}
 	w.stoppedByFault(v, 0, visibleOnChain)
 	v.recordWhile(editedSecret, w.awaitsKey)
-	if v.signerKey = ""; v.container.running() {
+	v.signerKey = ""
+	if v.container.running() {
 		w.chain.Stop(&v.container.node)
 		v.container.waiting, v.container.node.Synced = true, false
 	}
@@ -341,7 +342,8 @@ func (w *world) raiseWindow() bool {
 // correct corrects the settings and the template.
 func (w *world) correct() bool {
 	mistaken := w.badSettings || w.hasMistake()
-	if w.badSettings = false; w.hasMistake() {
+	w.badSettings = false
+	if w.hasMistake() {
 		w.setSoundTemplate()
 	}
 	return mistaken

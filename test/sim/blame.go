@@ -84,7 +84,8 @@ func (w *world) quorum(records []chainmodel.Validator, up func(v *validator, key
 		if r.Status != chain.Bonded {
 			continue
 		}
-		if total += r.Power; up(w.operatedBy(r.Operator), r.Key) {
+		total += r.Power
+		if up(w.operatedBy(r.Operator), r.Key) {
 			live += r.Power
 		}
 	}
@@ -224,7 +225,8 @@ func (w *world) account(produced bool) {
 			if r.Status == chain.Bonded {
 				w.noteMiss(v, r.Key)
 			}
-			if v.missed++; !attended || w.outOfReach(v) {
+			v.missed++
+			if !attended || w.outOfReach(v) {
 				v.unattended, v.unattendedAt = v.unattended+1, time.Now()
 			}
 		}

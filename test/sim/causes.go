@@ -85,7 +85,8 @@ func (w *world) reviewCauses() {
 		}
 		for i := range v.findings {
 			if f := &v.findings[i]; f.lasts != nil {
-				if f.until = time.Now(); !f.lasts(v) {
+				f.until = time.Now()
+				if !f.lasts(v) {
 					f.lasts = nil
 				}
 			}
@@ -124,7 +125,8 @@ func longest(findings []finding) (best finding) {
 // explain returns why a validator does not vote. With several nodes, each needs a cause.
 func (w *world) explain(v *validator) (f finding) {
 	for _, node := range w.nodesOf(v) {
-		if f = longest(node.findings); f.cause == "" {
+		f = longest(node.findings)
+		if f.cause == "" {
 			f = w.inherited(node)
 		}
 		if f.cause == "" {

@@ -68,7 +68,8 @@ func (w *world) storedHolder() string {
 	for _, m := range w.clusters {
 		if lock, ok := m.Get(cluster.Locks, networkName).(*unstructured.Unstructured); ok {
 			uid, _, _ := unstructured.NestedString(lock.Object, "spec", "holder", "run", "uid")
-			if votes[uid]++; 2*votes[uid] > len(w.clusters) {
+			votes[uid]++
+			if 2*votes[uid] > len(w.clusters) {
 				return uid
 			}
 		}

@@ -71,7 +71,8 @@ func (w *world) survives() bool {
 		if r.Status != chain.Bonded {
 			continue
 		}
-		if total += r.Power; w.operatedBy(r.Operator).elsewhere == nil {
+		total += r.Power
+		if w.operatedBy(r.Operator).elsewhere == nil {
 			held[w.domainOf(w.operatedBy(r.Operator))] += r.Power
 		}
 	}

@@ -84,7 +84,8 @@ func checkFollowerCases(t *testing.T, cases map[string]followerCase) {
 
 			c.Actions = slices.Clone(c.Actions)
 			if last := &c.Actions[len(c.Actions)-1]; last.Kind.IsCommand() {
-				if last.DryRun = true; c.code == fault.TimedOut {
+				last.DryRun = true
+				if c.code == fault.TimedOut {
 					c.code = fault.OK
 				}
 				err := playWith(t, c.History, Options{Unsettled: true}).LastErr

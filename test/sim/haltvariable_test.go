@@ -30,7 +30,8 @@ const (
 func init() {
 	change := func(d daemon, validators ...*validator) {
 		for _, v := range validators {
-			if v.daemon = d; v.container != nil {
+			v.daemon = d
+			if v.container != nil {
 				d.configure(&v.container.node)
 			}
 		}

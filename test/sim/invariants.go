@@ -281,7 +281,8 @@ func (w *world) checkCreated(p *corev1.Pod) {
 	v, upgrade := w.owner(p.Name), w.chain.Upgraded().Height
 	r := v.restart
 	v.restartedWithoutRollback = r != nil && r.job.variables["NoRollback"] == true
-	if v.restart = nil; r == nil {
+	v.restart = nil
+	if r == nil {
 		w.blameLostPod(v, p)
 		return
 	}

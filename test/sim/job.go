@@ -148,7 +148,8 @@ func (w *world) startPod(j *job) {
 			time.Sleep(d)
 		}
 		w.clock.Submit(j.name, func() { //nolint:contextcheck // a retry is a new process
-			if p.returned = true; !p.killed {
+			p.returned = true
+			if !p.killed {
 				p.end(err)
 			}
 		})
@@ -239,7 +240,8 @@ func (p *process) request(ctx context.Context, serve func() error) error {
 	if !time.Now().Equal(p.readAt) {
 		p.readAt, p.reads = time.Now(), 0
 	}
-	if p.reads++; p.reads > busyLoop {
+	p.reads++
+	if p.reads > busyLoop {
 		p.w.violate(Finished, "%s is in a loop without a pause", p.job.name)
 		p.killed = true
 		p.terminate()

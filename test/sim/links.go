@@ -32,7 +32,8 @@ func (p *process) connect() (own *kube.Clients, config *rest.Config) {
 		p.transports = append(p.transports, link{p, m}.failingFast())
 		clients, c, err := m.Connect(link{p, m})
 		p.w.must(err)
-		if members[m.name] = clients; m == p.job.cluster {
+		members[m.name] = clients
+		if m == p.job.cluster {
 			own, config = clients, c
 		}
 	}
@@ -122,7 +123,8 @@ func (p *process) route(ctx context.Context, order roster.Order, e chain.Endpoin
 		return e, nil
 	}
 	to := p.w.memberNamed(order.Cluster(ordinal))
-	if e = chain.Endpoint(to.host(string(e))); to == p.job.cluster {
+	e = chain.Endpoint(to.host(string(e)))
+	if to == p.job.cluster {
 		return e, nil
 	}
 	return e, link{p, to}.cross(ctx, "/proxy")

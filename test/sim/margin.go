@@ -33,7 +33,8 @@ func (w *world) checkMargin(tx chainmodel.Tx, v *validator, after []chainmodel.V
 		if r.Status != chain.Bonded {
 			continue
 		}
-		if total += r.Power; w.lately(r.Key) {
+		total += r.Power
+		if w.lately(r.Key) {
 			live, strongest = live+r.Power, max(strongest, r.Power)
 		}
 	}

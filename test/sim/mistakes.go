@@ -81,7 +81,8 @@ func (w *world) loseEphemeralData(v *validator) {
 	v.disk = chainmodel.Disk{}
 	w.tracef("%s starts without its data", v.name)
 	if v.byRollcall {
-		if w.erased = cmp.Or(w.erased, v); w.erased != v || w.Storage == history.WrongMount {
+		w.erased = cmp.Or(w.erased, v)
+		if w.erased != v || w.Storage == history.WrongMount {
 			w.violate(DataKept, "Rollcall has erased the data of %s", v.name)
 		}
 	}

@@ -26,7 +26,8 @@ func (w *world) prepareMove(a history.Action, v *validator) (prepared bool) {
 		if v.signerKey == "" {
 			entry, content = privateEntry, consensusKeys()[len(consensusKeys())-1-len(w.counterparts)].private
 		}
-		if c = w.installCounterpart(v, w.clusters[a.Other], 1, entry, content); c != nil {
+		c = w.installCounterpart(v, w.clusters[a.Other], 1, entry, content)
+		if c != nil {
 			c.signerKey = v.signerKey
 		}
 	})

@@ -109,7 +109,8 @@ func (p *casePod) arrangePod(s nodecases.Start) (*corev1.Pod, map[string]*corev1
 	}
 	w.cluster.Remove(cluster.ConfigMaps, settingsName)
 	w.cluster.Put(cluster.ConfigMaps, settings)
-	if w.badSettings = s.BadSettings; s.NewPod {
+	w.badSettings = s.BadSettings
+	if s.NewPod {
 		p.pods++
 	}
 	if s.Signer {

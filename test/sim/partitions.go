@@ -111,7 +111,8 @@ func (w *world) endPartition(p *partition) {
 		return
 	}
 	w.tracef("the fault of cluster %s ends", p.cluster.name)
-	if w.partitions = slices.DeleteFunc(w.partitions, func(other *partition) bool { return other == p }); p.kind == history.LoseCluster {
+	w.partitions = slices.DeleteFunc(w.partitions, func(other *partition) bool { return other == p })
+	if p.kind == history.LoseCluster {
 		p.cluster.PowerOn()
 	}
 	if len(w.partitions) == 0 {
@@ -139,7 +140,8 @@ func (w *world) endPartitions() {
 func (w *world) checkRestartsFinished() {
 	var left *validator
 	for range failedRepairs + 1 {
-		if left = w.finishableRestart(); left == nil || w.Violation != nil {
+		left = w.finishableRestart()
+		if left == nil || w.Violation != nil {
 			return
 		}
 		w.sleep(comeback)

@@ -61,7 +61,8 @@ func (w *world) startWatcher(m *member) {
 func (w *world) reconcile() *job {
 	j := &job{work: runStep(reconcile.Step)}
 	w.do(func() {
-		if j.ended = !w.useContext(w.cluster.index + 1); !j.ended {
+		j.ended = !w.useContext(w.cluster.index + 1)
+		if !j.ended {
 			w.start("reconcile", j)
 		}
 	})

@@ -75,7 +75,8 @@ func (j *restoreJob) download(elapsed time.Duration) {
 		j.end(nodeapi.Refused, archiveFlaw(j.Resync))
 	case isRestored(j.Resync, elapsed):
 		j.w.setData(v, j.Resync, j.archived)
-		if v.replacedAt, v.restoredHeight = time.Now(), v.disk.Executed; j.Snapshot == largeArchive {
+		v.replacedAt, v.restoredHeight = time.Now(), v.disk.Executed
+		if j.Snapshot == largeArchive {
 			v.current = nodeapi.Resync{}
 		}
 		j.end(nodeapi.Replaced, "")

@@ -40,7 +40,8 @@ func (w *world) sentryPlace(i int) (set string, replica int) {
 	if w.isFollower(i) {
 		return w.followerPlace(i)
 	}
-	switch i -= history.FirstSentry; w.Sentries {
+	i -= history.FirstSentry
+	switch w.Sentries {
 	case history.SentriesAsReplicas:
 		return w.setName(0), i + 1
 	case history.SentriesApart:

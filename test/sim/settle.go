@@ -43,10 +43,12 @@ func (w *world) settle() {
 		w.repeatStalledMoves()
 		calm := w.calm()
 		j := w.reconcile()
-		if failures++; !j.locked || j.err == nil {
+		failures++
+		if !j.locked || j.err == nil {
 			failures = 0
 		}
-		if timeouts = w.countTimeouts(timeouts, j); timeouts == 0 && calm && w.calm() && w.lockHolder() == "" && (!j.locked || failures >= failedRepairs) {
+		timeouts = w.countTimeouts(timeouts, j)
+		if timeouts == 0 && calm && w.calm() && w.lockHolder() == "" && (!j.locked || failures >= failedRepairs) {
 			w.checkSettled()
 			return
 		}
@@ -55,7 +57,10 @@ func (w *world) settle() {
 		}
 		if !j.locked || j.err != nil {
 			w.sleep(pause)
-		} else if repairs++; repairs > maxRepairs {
+			continue
+		}
+		repairs++
+		if repairs > maxRepairs {
 			w.violate(Finished, "reconcile reports %d successful repairs, and starts another one", maxRepairs)
 		}
 	}

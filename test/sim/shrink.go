@@ -11,7 +11,8 @@ import (
 func Shrink(h history.History, fails func(history.History) bool) history.History {
 	candidates := simpler(h)
 	for i, refuted := 0, 0; refuted < len(candidates); {
-		if i %= len(candidates); fails(candidates[i]) {
+		i %= len(candidates)
+		if fails(candidates[i]) {
 			h, refuted = candidates[i], 0
 			candidates = simpler(h)
 		} else {

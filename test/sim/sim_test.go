@@ -100,10 +100,12 @@ type suite struct {
 
 func (s *suite) check(name string, h history.History) {
 	s.t.Helper()
-	if s.offered++; s.offered%*every != 0 || (s.offered / *every)%*shards != *shard {
+	s.offered++
+	if s.offered%*every != 0 || (s.offered / *every)%*shards != *shard {
 		return
 	}
-	if s.played++; s.played%100 == 0 {
+	s.played++
+	if s.played%100 == 0 {
 		fmt.Printf("%s: %d histories so far\n", s.t.Name(), s.played)
 	}
 	r := judge(s.t, h)
@@ -112,7 +114,8 @@ func (s *suite) check(name string, h history.History) {
 		checkScenario(s.t, name, r)
 	}
 	r.Statistics.Add(s.statistics)
-	if s.statistics = r.Statistics; s.isExpected(name, r.Violation) || r.Violation == nil {
+	s.statistics = r.Statistics
+	if s.isExpected(name, r.Violation) || r.Violation == nil {
 		return
 	}
 	v := r.Violation
@@ -121,7 +124,8 @@ func (s *suite) check(name string, h history.History) {
 		v = judge(s.t, h).Violation
 	}
 	fmt.Printf("SEED=%s violates %s\n%s\n", name, v, h)
-	if s.violations++; s.violations >= *failures {
+	s.violations++
+	if s.violations >= *failures {
 		s.finish()
 	}
 }
@@ -191,7 +195,8 @@ func TestPairs(t *testing.T) {
 			for effect := range alone.Commands[0].Effects {
 				for second := range history.Operations() {
 					// The offset varies the second operation, whatever the sample's size.
-					if n++; (n+effect)%*sample == 0 {
+					n++
+					if (n+effect)%*sample == 0 {
 						s.check(fmt.Sprintf(pairName, shape, first, effect, second), pair{shape, first, effect, second}.history())
 					}
 				}

@@ -309,7 +309,8 @@ func (w *world) command(a history.Action, v *validator) *job {
 	}
 	switch a.Kind {
 	case history.Scale:
-		if c.Operation, c.Wanted = operation.ScaleUp, step.Validators(a.N); w.scalesDown(a.N) {
+		c.Operation, c.Wanted = operation.ScaleUp, step.Validators(a.N)
+		if w.scalesDown(a.N) {
 			c.Operation = operation.ScaleDown
 		}
 		w.RequestCount(a.N)
@@ -346,7 +347,8 @@ func (w *world) command(a history.Action, v *validator) *job {
 	case history.Backup, history.Restore:
 		w.backupCommand(j, a)
 	case history.Handover, history.HandoverOut:
-		if c.Operation, v.handover = operation.Handover, true; a.Kind == history.HandoverOut {
+		c.Operation, v.handover = operation.Handover, true
+		if a.Kind == history.HandoverOut {
 			c.Side = step.Out
 		}
 	default:
@@ -411,7 +413,8 @@ func (w *world) startCommand(j *job) *job {
 			w.count(commandTable, string(a.Kind), j.outcome())
 		}
 		w.checkRefusal(j)
-		if w.Commands[index] = (Command{len(j.sent), j.err}); j.err == nil {
+		w.Commands[index] = (Command{len(j.sent), j.err})
+		if j.err == nil {
 			w.backups.written = w.backups.written || a.Kind == history.Backup
 			w.checkSuccess(j, a, began, w.undisturbed(a.Kind, edits))
 		}

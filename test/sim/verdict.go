@@ -84,7 +84,8 @@ func (v *validator) tally() (t tally) {
 	for _, m := range v.misses {
 		switch {
 		case m.cause != "":
-			if t.recorded++; v.unforeseen(m.faultBegan) {
+			t.recorded++
+			if v.unforeseen(m.faultBegan) {
 				t.afterStop++
 			}
 		case m.planned:
@@ -115,7 +116,8 @@ func (w *world) jailed(r chainmodel.Validator) {
 	if f.cause == "" && w.available(v, r.Key) && !v.starves() {
 		f.cause = lateVote
 	}
-	switch v.misses = nil; {
+	v.misses = nil
+	switch {
 	case w.suffices(f, t.recorded):
 		w.attribute("jailing", f.cause)
 	case t.unknown == 0 && t.recorded > 0 && (v.unforeseen(f.since) || t.afterStop > w.chain.MaxMissed()/2):

@@ -122,7 +122,8 @@ type world struct {
 func newWorld(h history.History, verbose bool) *world {
 	w := &world{Setup: h.Setup, clock: clock.New(), random: rand.New(rand.NewPCG(h.Seed, 1)), began: time.Now(), verbose: verbose}
 	w.Statistics, w.Missed, w.hidden = Statistics{}, map[string]int{}, map[chainmodel.Method]outage{}
-	if w.log = slog.New(slog.DiscardHandler); verbose {
+	w.log = slog.New(slog.DiscardHandler)
+	if verbose {
 		w.log = slog.New(slog.NewTextHandler(traceWriter{w}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
 	}
 	return w

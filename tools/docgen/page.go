@@ -11,14 +11,16 @@ func (p *page) String() string { return strings.Join(p.blocks, "\n\n") + "\n" }
 
 // paragraph adds Markdown, unless it is empty.
 func (p *page) paragraph(text string) {
-	if text = strings.TrimSpace(text); text != "" {
+	text = strings.TrimSpace(text)
+	if text != "" {
 		p.blocks = append(p.blocks, text)
 	}
 }
 
 // verbatim adds a code block, unless it is empty.
 func (p *page) verbatim(language, text string) {
-	if text = strings.Trim(text, "\n"); text != "" {
+	text = strings.Trim(text, "\n")
+	if text != "" {
 		p.paragraph("```" + language + "\n" + text + "\n```")
 	}
 }

@@ -11,7 +11,8 @@ import (
 func (t *trial) count(matches func(*mutant) bool) (noticed, total int) {
 	for _, m := range t.mutants {
 		if matches(m) {
-			if total++; t.noticed(m) {
+			total++
+			if t.noticed(m) {
 				noticed++
 			}
 		}

@@ -155,7 +155,8 @@ func (p *casePod) arrange(t *testing.T, s nodecases.Start) {
 		level = fatalText
 	}
 	write(t, p.Settings+"/config.toml", fmt.Sprintf("log_level = %q\n", level))
-	if p.HaltHeight = s.HaltHeight; s.NewPod {
+	p.HaltHeight = s.HaltHeight
+	if s.NewPod {
 		p.Memory = t.TempDir()
 	}
 }

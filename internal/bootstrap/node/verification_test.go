@@ -107,7 +107,8 @@ func TestAHealthyNodeSparesPublicNodes(t *testing.T) {
 			var last time.Time
 			m.followPeers(day, func(host string) (peer, error) {
 				require.GreaterOrEqual(t, time.Since(last), peerEvery, "no burst follows an error")
-				if requests, last = requests+1, time.Now(); host == failing {
+				requests, last = requests+1, time.Now()
+				if host == failing {
 					return peer{}, errors.New("HTTP 429")
 				}
 				return peer{Node: chains.Node{Height: 1000}}, nil

@@ -19,7 +19,8 @@ import (
 func inZones(letters string) (s domains.Set) {
 	for i, l := range letters {
 		signs := l != '-' && (l < 'A' || l > 'Z')
-		if s.Power.Total += 100; signs {
+		s.Power.Total += 100
+		if signs {
 			s.Power.Live += 100
 		}
 		if l != '+' && l != '-' {
@@ -105,7 +106,8 @@ func TestEverySuggestionSurvives(t *testing.T) {
 		require.Equal(t, len(moves) == 0, s.By(v1alpha1.DomainZone).IfLost == domains.Continues)
 		for _, m := range moves {
 			h := &s.Holders[slices.IndexFunc(s.Holders, func(h domains.Holder) bool { return h.Name == m.Validator })]
-			if h.Zone = m.To; m.To == "" {
+			h.Zone = m.To
+			if m.To == "" {
 				h.Zone = fmt.Sprint("new-", m.New)
 			}
 		}

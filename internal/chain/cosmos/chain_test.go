@@ -329,7 +329,8 @@ func TestAccountThatManyUseAtOnce(t *testing.T) {
 			require.NoError(t, err)
 			wg.Go(func() {
 				r, err := send(a, fmt.Sprint("run ", i))
-				if errs[i] = err; r.Sent {
+				errs[i] = err
+				if r.Sent {
 					sent.Add(1)
 				}
 			})
@@ -517,7 +518,8 @@ func TestTwoForTheLastPlace(t *testing.T) {
 	for i := range errs {
 		wg.Go(func() {
 			request := l.stakeRequest(2 + i)
-			if errs[i] = l.Preflight(t.Context(), request); errs[i] == nil {
+			errs[i] = l.Preflight(t.Context(), request)
+			if errs[i] == nil {
 				_, errs[i] = l.Stake(t.Context(), request)
 			}
 		})

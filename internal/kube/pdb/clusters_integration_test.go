@@ -81,7 +81,8 @@ func TestWatchersInTwoClustersNeverOpenTooMany(t *testing.T) {
 		slices.Reverse(second.Clusters) // it chooses another budget
 		reconcile(t, m.process(t, "a", "", func() {
 			check()
-			if writes++; writes == at {
+			writes++
+			if writes == at {
 				reconcile(t, second, tolerating(1))
 			}
 		}), tolerating(1))

@@ -122,7 +122,8 @@ func TestTwoProcessesNeverOpenTooMany(t *testing.T) {
 		second := f.process(t, check)
 		first := f.process(t, func() {
 			check()
-			if writes++; writes == at {
+			writes++
+			if writes == at {
 				reconcile(t, second, tolerating(1, "alice")) // it chooses another budget
 			}
 		})

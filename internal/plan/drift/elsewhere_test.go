@@ -14,7 +14,8 @@ func TestAValidatorThatAnotherNetworkHasIsNoDrift(t *testing.T) {
 	s := settled(5)
 	for _, pod := range []bool{true, false} {
 		v := s.c.Get(4)
-		if v.Record.Status, v.Member = chain.Moved, nil; !pod {
+		v.Record.Status, v.Member = chain.Moved, nil
+		if !pod {
 			v.Pod = nil
 		}
 		r := drift.Find(s.n, s.c, s.o)

@@ -74,7 +74,8 @@ func (w world) facts() *Facts {
 
 func (w world) unit(node int) workload.Unit {
 	u := workload.Unit{Asked: true, Image: "v1", Revision: w.name(node, w.pods[node]), Template: w.name(node, 't'), Current: w.name(node, 'a'), Paused: w.strategy != rolling}
-	switch u.Next = u.Template; cmp.Or(w.strategy, partition) {
+	u.Next = u.Template
+	switch cmp.Or(w.strategy, partition) {
 	case partition:
 		u.Next = u.Current
 	case onDelete:
@@ -85,7 +86,8 @@ func (w world) unit(node int) workload.Unit {
 		u.Override = workload.OverridePinned
 	}
 	if u.Revision != "" {
-		if u.Pod, u.Old = runningPod, u.Revision != u.Template; w.crashes && node == 2 {
+		u.Pod, u.Old = runningPod, u.Revision != u.Template
+		if w.crashes && node == 2 {
 			u.Pod = crashingPod
 		}
 	}
@@ -113,7 +115,8 @@ func applied(f *Facts, plans []workload.SetPlan) *Facts {
 			continue
 		}
 		p := plans[i]
-		if unit.Template = cmp.Or(p.Base, unit.Template); p.Image != "" {
+		unit.Template = cmp.Or(p.Base, unit.Template)
+		if p.Image != "" {
 			unit.Template, unit.Image = unit.Template+"+"+p.Image, p.Image
 		}
 		if p.Strategy == workload.Pin && unit.Current != "" {
@@ -121,7 +124,8 @@ func applied(f *Facts, plans []workload.SetPlan) *Facts {
 		} else if p.Strategy == workload.Pause && unit.OverrideEnded() {
 			unit.Override = ""
 		}
-		if unit.Paused, unit.Next, unit.Old = true, unit.Current, unit.Revision != unit.Template; unit.Current == "" || unit.Override != "" {
+		unit.Paused, unit.Next, unit.Old = true, unit.Current, unit.Revision != unit.Template
+		if unit.Current == "" || unit.Override != "" {
 			unit.Next = unit.Template
 		}
 		u.Each[o] = unit

@@ -130,7 +130,8 @@ func oneByOne(t *testing.T, crowd int, contender func(uid string) run) (tokens [
 			if err == nil && !inside.TryLock() {
 				err = errors.New("two hold the lock")
 			}
-			if errs[i] = err; err != nil {
+			errs[i] = err
+			if err != nil {
 				return
 			}
 			tokens = append(tokens, h.Token())

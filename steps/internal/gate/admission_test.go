@@ -96,7 +96,8 @@ func TestTheJailDeadlineOfATrial(t *testing.T) {
 		"no external validator":               {change: unobserved(0), mayMiss: 179, deadline: true},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			if f.MayMiss = c.mayMiss; c.change != nil {
+			f.MayMiss = c.mayMiss
+			if c.change != nil {
 				c.change(f)
 			}
 			g, trial := gateOn(t, f), &v1alpha1.Transition{Kind: v1alpha1.TransitionRestart, ToRevision: "next"}

@@ -59,7 +59,8 @@ func TestAKeyReturnsToItsOwnSecret(t *testing.T) {
 		},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			if f.Network.Spec.Workload.StatefulSet = "alice"; !c.shared {
+			f.Network.Spec.Workload.StatefulSet = "alice"
+			if !c.shared {
 				f.Spread()
 				f.Network.Spec.Clusters = nil
 			}

@@ -172,7 +172,8 @@ func TestOnlyASecretWithoutThePrivateKeyMakesAPodKeyless(t *testing.T) {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			f.Restarted(0)
 			v := f.Validators[0]
-			if v.Remote = c.remote; !c.ready {
+			v.Remote = c.remote
+			if !c.ready {
 				v.Unready()
 			}
 			require.Equal(t, c.want, (&prover{Runner: runnerOn(t, f)}).keyless(t.Context(), 0, v.Pod))

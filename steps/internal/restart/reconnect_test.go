@@ -34,7 +34,8 @@ func TestWhenACutOffNodeIsRestarted(t *testing.T) {
 		"its pod would get another revision": {change: func(f *steptest.Fake) { f.Validators[0].Revision = "lost" }, after: dialTime, note: "another revision"},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			if f.Validators[0].Isolated, f.Validators[0].Signs = true, steptest.Never; c.change != nil {
+			f.Validators[0].Isolated, f.Validators[0].Signs = true, steptest.Never
+			if c.change != nil {
 				c.change(f)
 			}
 			g := runnerOn(t, f)

@@ -23,7 +23,8 @@ func silentTemplate(f *steptest.Fake) {
 		v.Template = "bad"
 	}
 	f.Recreated = func(v *steptest.Validator) {
-		if v.Signs = nil; v.Revision == "bad" {
+		v.Signs = nil
+		if v.Revision == "bad" {
 			v.Signs = steptest.Never
 		}
 	}

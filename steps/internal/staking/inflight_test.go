@@ -183,7 +183,8 @@ func TestOnlyTheSameChangeRepeatsATransaction(t *testing.T) {
 		}
 		var got []step.Operation
 		for _, op := range operations {
-			if s.Common.Operation = op; repeats(s, 0) {
+			s.Common.Operation = op
+			if repeats(s, 0) {
 				got = append(got, op)
 			}
 		}

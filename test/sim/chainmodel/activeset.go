@@ -35,7 +35,8 @@ func (c *Chain) seat(s *state) {
 		return
 	}
 	for place, v := range s.rank() {
-		if v.Status = chain.Bonded; place >= c.MaxValidators {
+		v.Status = chain.Bonded
+		if place >= c.MaxValidators {
 			v.Status = chain.Waiting
 		}
 	}

@@ -259,7 +259,8 @@ func (a *Adapter) send(ctx context.Context, tx Tx, k keys.Validator, origin chai
 	// The sequence makes two concurrent requests for the same change one transaction.
 	tx.Hash = fmt.Sprintf("%.8X", sha256.Sum256(fmt.Append(nil, tx, before.Sequence)))
 	until := before.Node.Height + txBlocks
-	if tx.Sequence, tx.Displaces = before.Sequence, before.Loser; origin.Offline == nil {
+	tx.Sequence, tx.Displaces = before.Sequence, before.Loser
+	if origin.Offline == nil {
 		tx.Timeout = until
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
@@ -302,7 +303,8 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (o chain.Outco
 			}
 			answers = append(answers, r)
 		}
-		switch o = (chain.Outcome{State: chain.TxPending, Height: answers[0].Record.Height}); {
+		o = (chain.Outcome{State: chain.TxPending, Height: answers[0].Record.Height})
+		switch {
 		case answers[1].Result.Height > 0:
 			o.State = chain.TxIncluded
 		case uint64(answers[2].Sequence) > tx.Sequence:

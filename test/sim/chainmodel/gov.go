@@ -107,7 +107,8 @@ func (a *Adapter) VoteRules(ctx context.Context) (chain.VoteRules, error) {
 func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (all []chain.ProposalRecord, err error) {
 	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) error {
 		r, err := a.query(ctx, e, Query{Method: MethodProposals})
-		if all = r.Submitted; err == nil && r.Record.Height < minHeight {
+		all = r.Submitted
+		if err == nil && r.Record.Height < minHeight {
 			return fault.New(fault.Transient, "%s is at height %d", e, r.Record.Height)
 		}
 		return err

@@ -74,12 +74,14 @@ type Node struct {
 
 // Start starts a node. A binary that cannot execute the node's next block exits at once.
 func (c *Chain) Start(n *Node) {
-	if n.Failure = n.Disk.Damage; c.Panics(n) {
+	n.Failure = n.Disk.Damage
+	if c.Panics(n) {
 		n.Failure = c.panicMessage()
 	} else if n.Disk.Stored > n.Disk.Executed && n.halts(n.Disk.Stored) {
 		n.Failure = n.haltMessage()
 	}
-	if n.Exited = n.Failure != ""; n.Exited {
+	n.Exited = n.Failure != ""
+	if n.Exited {
 		return
 	}
 	if d := n.Disk; d.Executed > 0 && (n.Version > c.Version(d.Executed+1) || n.Version < c.Version(d.Stored)) {
@@ -159,7 +161,8 @@ func (c *Chain) Follow(now time.Time) {
 		n.Synced = true
 	}
 	running := len(c.nodes)
-	if c.nodes = slices.DeleteFunc(c.nodes, func(n *Node) bool { return n.Exited }); len(c.nodes) < running {
+	c.nodes = slices.DeleteFunc(c.nodes, func(n *Node) bool { return n.Exited })
+	if len(c.nodes) < running {
 		c.partition() // a node that has exited relays no vote for the next block
 	}
 }
@@ -178,7 +181,8 @@ func (c *Chain) executeNext(n *Node) {
 		n.Failure = d.Damage
 		return
 	}
-	switch d.Stored = d.Executed + 1; {
+	d.Stored = d.Executed + 1
+	switch {
 	case c.Version(d.Stored) != n.Version:
 		n.Failure, n.Exited = c.mismatch(n), exits || n.Version > c.Version(d.Stored)
 	case n.halts(d.Stored):

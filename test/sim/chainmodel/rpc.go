@@ -93,11 +93,13 @@ func (c *Chain) answer(n *Node, q Query) Answer {
 		if q.From == 0 {
 			q.From = d.Stored
 		}
-		if a.Missing = q.From < a.Node.Earliest || q.From > d.Stored+1; !a.Missing {
+		a.Missing = q.From < a.Node.Earliest || q.From > d.Stored+1
+		if !a.Missing {
 			a.Set, a.AppHash = c.Set(q.From), c.headerHash(d, q.From)
 		}
 	case methodCommits:
-		if a.Missing = q.From < a.Node.Earliest || q.To >= d.Stored; !a.Missing {
+		a.Missing = q.From < a.Node.Earliest || q.To >= d.Stored
+		if !a.Missing {
 			a.Commits = make([]chain.Commit, 0, max(0, q.To-q.From+1))
 			for h := q.From; h <= q.To; h++ {
 				a.Commits = append(a.Commits, c.blocks[h].Commit)

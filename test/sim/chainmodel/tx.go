@@ -97,7 +97,8 @@ func (s *state) apply(tx Tx, height int64, now time.Time) error {
 	case Stake:
 		v.Status, v.Key, v.Power, v.Missed, v.countedFrom = chain.Bonded, tx.Key, tx.Power, 0, height
 	case Unstake:
-		if v.Power, v.unstakedAt = 0, height; v.Status != chain.Tombstoned {
+		v.Power, v.unstakedAt = 0, height
+		if v.Status != chain.Tombstoned {
 			v.Status = chain.Unstaking
 		}
 	case Unjail:

@@ -99,7 +99,8 @@ func (d *definition) admit(old, o *unstructured.Unstructured, opts Options) erro
 	var before any
 	if old != nil {
 		previous := maps.Clone(old.Object)
-		if before = previous; d.hasStatus {
+		before = previous
+		if d.hasStatus {
 			// The part that the request cannot change was checked when it was written.
 			kept := "status"
 			if opts.Subresource == "status" {

@@ -127,7 +127,8 @@ func (k *kubelet) schedule(p *corev1.Pod) {
 	if wait := time.Until(k.cordoned[node]); wait > 0 {
 		w.unscheduled, node, delay = true, "", delay+wait
 	}
-	if w.gated = len(p.Spec.SchedulingGates) > 0; w.gated {
+	w.gated = len(p.Spec.SchedulingGates) > 0
+	if w.gated {
 		w.unscheduled, node = true, ""
 	}
 	p.Spec.NodeName, p.Status = node, k.podStatus(w)
@@ -169,7 +170,8 @@ func (k *kubelet) podStatus(w *podWorker) corev1.PodStatus {
 
 func (k *kubelet) report(w *podWorker) {
 	p := *k.c.Pod(w.name)
-	if p.Status = k.podStatus(w); !w.unscheduled {
+	p.Status = k.podStatus(w)
+	if !w.unscheduled {
 		p.Spec.NodeName = w.node
 	}
 	k.c.Put(Pods, &p)
@@ -221,7 +223,8 @@ func (k *kubelet) secrets(p *corev1.Pod) map[string]*corev1.Secret {
 		if s == nil {
 			s = k.c.Secret(name)
 		}
-		if secrets[name] = s; s != nil && s.Immutable != nil && *s.Immutable {
+		secrets[name] = s
+		if s != nil && s.Immutable != nil && *s.Immutable {
 			cached[name] = s
 		}
 	}
@@ -241,7 +244,8 @@ func (k *kubelet) start(w *podWorker) {
 		k.report(w)
 	}
 	p := k.c.Pod(w.name)
-	if w.running = k.runtime.Run(p, k.secrets(p)); w.running == nil {
+	w.running = k.runtime.Run(p, k.secrets(p))
+	if w.running == nil {
 		w.status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{
 			Reason: "ErrImagePull", Message: fmt.Sprintf("failed to pull image %q: not found", w.status.Image),
 		}}
@@ -263,7 +267,8 @@ func (k *kubelet) Probe() {
 			k.restart(w, code)
 			continue
 		}
-		if w.failures++; w.running.Ready() {
+		w.failures++
+		if w.running.Ready() {
 			w.failures = 0
 		}
 		if ready := w.failures == 0 || w.status.Ready && w.failures < probeFailures; ready != w.status.Ready {
@@ -280,7 +285,8 @@ func (k *kubelet) restart(w *podWorker, code int32) {
 	ended := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
 		ExitCode: code, Reason: "Error", Message: w.previousLog, StartedAt: w.status.State.Running.StartedAt, FinishedAt: now(),
 	}}
-	if w.status.State = ended; w.backoff > 0 {
+	w.status.State = ended
+	if w.backoff > 0 {
 		w.status.LastTerminationState = ended
 		w.status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff", Message: "back-off restarting failed container"}}
 	}

@@ -104,7 +104,8 @@ func recordManager(old, o Object, opts Options) error {
 	for _, e := range entries {
 		set := owned(e).Difference(lost)
 		if opts.wrote(e) {
-			if set = set.Union(written); opts.applied != nil {
+			set = set.Union(written)
+			if opts.applied != nil {
 				set = leaves(opts.applied, nil)
 			}
 			if !written.Empty() {
@@ -115,7 +116,8 @@ func recordManager(old, o Object, opts Options) error {
 		if err != nil {
 			return err
 		}
-		if e.FieldsV1 = metav1.NewFieldsV1(string(raw)); !set.Empty() {
+		e.FieldsV1 = metav1.NewFieldsV1(string(raw))
+		if !set.Empty() {
 			kept = append(kept, e)
 		}
 	}

@@ -95,7 +95,8 @@ func withoutRepeats(all []point) (kept []point) {
 		if !alone || !slices.ContainsFunc(seen, func(earlier []point) bool { return sameKinds(earlier, round) }) {
 			kept = append(kept, round...)
 		}
-		if all = all[next:]; alone {
+		all = all[next:]
+		if alone {
 			seen = append(seen, round)
 		}
 	}

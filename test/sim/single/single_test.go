@@ -24,7 +24,8 @@ func effectsOf(text string) (all []Effect) {
 		default:
 			e.Kind, e.Cluster = kind, 0
 		}
-		if all = append(all, e); e.Kind == Restart {
+		all = append(all, e)
+		if e.Kind == Restart {
 			e.Node++
 		}
 	}

@@ -37,7 +37,8 @@ func (r *reporter) note(id string) {
 		r.offset = offset
 		clear(r.counts)
 	}
-	if r.counts[id]++; bits.OnesCount(r.counts[id]) == 1 {
+	r.counts[id]++
+	if bits.OnesCount(r.counts[id]) == 1 {
 		n, _ := fmt.Fprintf(r.out, Report, id, (r.counts[id]+1)/2) // a lost line can only make a mutant survive
 		r.offset += int64(n)
 	}

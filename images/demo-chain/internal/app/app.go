@@ -136,7 +136,8 @@ func lacking(home string) (lacks []string, authority string) {
 	if err != nil || json.Unmarshal(raw, &genesis) != nil || genesis.State.Gov != nil {
 		return nil, "" // the node itself tells what is wrong with the file
 	}
-	if authority = genesis.State.Authority.Address; authority != "" {
+	authority = genesis.State.Authority.Address
+	if authority != "" {
 		return stakeModules, authority
 	}
 	return []string{"gov", "upgrade"}, ""

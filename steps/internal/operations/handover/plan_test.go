@@ -27,7 +27,8 @@ func (f fakeCommits) Commits(_ context.Context, _ chain.Endpoint, from, to int64
 		return nil, chain.Pruned{Lowest: f.lowest}
 	}
 	for h := from; h <= to; h++ {
-		if all = append(all, chain.Commit{Height: h}); h == f.voted {
+		all = append(all, chain.Commit{Height: h})
+		if h == f.voted {
 			all[len(all)-1].Votes = map[string]chain.Vote{"A": chain.ForNil}
 		}
 	}

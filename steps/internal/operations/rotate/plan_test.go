@@ -26,7 +26,8 @@ func TestAnUnfinishedRotationContinuesOnlyWithItsKey(t *testing.T) {
 		"a restart is no rotation": {pending: v1alpha1.TransitionRestart, secret: steptest.SpareKey, height: steptest.Height},
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
-			if f.Validators[0].Key = c.secret; c.pending != "" {
+			f.Validators[0].Key = c.secret
+			if c.pending != "" {
 				network.Ensure(f.Network, 0).Transition = &v1alpha1.Transition{Kind: c.pending, Height: 7, ToKey: steptest.Address(steptest.SpareKey)}
 			}
 			s := f.Session(t, "validator-0")

@@ -23,7 +23,8 @@ func TestOnlyARunWaitsForTheNodeOfAReadyPod(t *testing.T) {
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			v := f.Validators[0]
-			if v.Status, v.CatchingUp = chain.Jailed, c.behind; c.unready {
+			v.Status, v.CatchingUp = chain.Jailed, c.behind
+			if c.unready {
 				v.Unready()
 			}
 			s := f.Session(t, "validator-0")

@@ -29,7 +29,8 @@ func TestWhichNodePassesAHaltHeight(t *testing.T) {
 	} {
 		steptest.Run(t, name, func(t *testing.T, f *steptest.Fake) {
 			entry, v := plan.HaltUpgrade(height, "chain:v2"), f.Validators[0]
-			if v.StuckAt = c.stored; c.configured {
+			v.StuckAt = c.stored
+			if c.configured {
 				v.Pod.Spec.Containers[0].Env = []corev1.EnvVar{{Name: nodeapi.HaltHeightVariable, Value: "1000"}}
 			}
 			if c.noPod {

@@ -32,7 +32,8 @@ func TestAPlannedUpgradeUnderCosmovisor(t *testing.T) {
 			for _, v := range f.Validators {
 				node := &v.Pod.Spec.Containers[0]
 				node.Env = []corev1.EnvVar{{Name: "DAEMON_NAME", Value: "simd"}}
-				if v.Switches, v.SuggestsCosmovisor = c.cosmovisor, !c.cosmovisor; v.Switches {
+				v.Switches, v.SuggestsCosmovisor = c.cosmovisor, !c.cosmovisor
+				if v.Switches {
 					node.Command = []string{"cosmovisor", "run", "start"}
 				}
 			}

@@ -24,7 +24,8 @@ func TestAtTheNextHaltALateNodeGetsThePreviousUpgradeWithoutAProof(t *testing.T)
 			}
 			exitWith(f.Validators[0], `UPGRADE "v2" NEEDED at height: 500`)
 			for _, v := range f.Validators[1:] {
-				if v.Revision = "second"; exited {
+				v.Revision = "second"
+				if exited {
 					exitWith(v, `UPGRADE "v3" NEEDED at height: 900`)
 				}
 			}

@@ -56,7 +56,8 @@ its pods 20 seconds later.`,
 
 // parseCount reads the value of --nodes or --zones; 0 if it is empty.
 func parseCount(flag, s string) (int, error) {
-	if s = strings.TrimSpace(s); s == "" {
+	s = strings.TrimSpace(s)
+	if s == "" {
 		return 0, nil
 	}
 	n, err := strconv.Atoi(s)

@@ -17,7 +17,8 @@ func TestWaitFor(t *testing.T) {
 		t.Parallel()
 		looks := 0
 		require.NoError(t, WaitFor(t.Context(), "it", time.Minute, func(context.Context) error {
-			if looks++; looks < 3 {
+			looks++
+			if looks < 3 {
 				return errors.New("not yet")
 			}
 			return nil

@@ -54,7 +54,8 @@ func (c *Cluster) prepareNode(ctx context.Context, source string, r release.Rele
 	if spec.ProxyMode, err = proxyMode(c.opts.ProxyMode, r); err != nil {
 		return err
 	}
-	if spec.CgroupVersion = c.opts.CgroupVersion; spec.CgroupVersion == 0 {
+	spec.CgroupVersion = c.opts.CgroupVersion
+	if spec.CgroupVersion == 0 {
 		if spec.CgroupVersion, err = sandbox.CgroupVersion(); err != nil {
 			return err
 		}

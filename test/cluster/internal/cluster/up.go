@@ -171,7 +171,8 @@ func (c *Cluster) prepare(ctx context.Context, r release.Release) (state.Spec, *
 	if err == nil && spec.Port == 0 {
 		spec.Port = old.Port
 	}
-	if spec.Workers, spec.Zones = c.opts.topology(); err == nil {
+	spec.Workers, spec.Zones = c.opts.topology()
+	if err == nil {
 		spec.Workers, spec.Zones, spec.Member = old.Workers, old.Zones, old.Member
 	}
 	source, err := c.source()

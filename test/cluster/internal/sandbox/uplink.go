@@ -135,7 +135,8 @@ func deliver(ctx context.Context, path string, queue <-chan packet) {
 		case p := <-queue:
 			time.Sleep(time.Until(p.due))
 			if peer == nil {
-				if peer, _ = (&net.Dialer{}).DialContext(ctx, "unixgram", path); peer == nil {
+				peer, _ = (&net.Dialer{}).DialContext(ctx, "unixgram", path)
+				if peer == nil {
 					continue
 				}
 			}

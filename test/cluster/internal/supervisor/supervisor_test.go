@@ -52,7 +52,8 @@ func inState(t *testing.T, s *Supervisor, state string) Status {
 	t.Helper()
 	var got Status
 	eventually(t, func() error {
-		if got = s.Statuses()[0]; got.State != state {
+		got = s.Statuses()[0]
+		if got.State != state {
 			return errors.New("is " + got.State + ", not " + state)
 		}
 		return nil

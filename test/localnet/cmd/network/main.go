@@ -97,7 +97,8 @@ func objects(made *network, hosts ...string) (all []metav1.Object, err error) {
 	const name = "demo"
 	host := map[string]string{}
 	for i, v := range made.summary.Nodes {
-		if host[v.Name] = v.Name + ".validator"; i < len(hosts) {
+		host[v.Name] = v.Name + ".validator"
+		if i < len(hosts) {
 			host[v.Name] = hosts[i]
 		}
 		all = append(all, makegenesis.Secret(v.Name+"-keys", name, v, made.keys[i]))
