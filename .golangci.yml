@@ -133,6 +133,9 @@ linters:
       errorf-multi: true
     gocritic:
       enabled-tags: [diagnostic, performance]
+      enabled-checks: [ruleguard]
+      settings:
+        ruleguard: {rules: "${config-path}/tools/lintrules/rules.go", failOn: all}
       disabled-checks:
         - hugeParam      # configurations are values on purpose: a step can't change its caller's
         - rangeValCopy

@@ -137,6 +137,7 @@ replace (
 
 require (
 	github.com/go-logr/logr v1.4.4
+	github.com/quasilyte/go-ruleguard/dsl v0.3.23
 	github.com/rollcall-dev/rollcall v0.0.0
 	github.com/stretchr/testify v1.12.1
 	k8s.io/api v0.37.2
