@@ -161,6 +161,9 @@ func (o options) adapt(t *testing.T, object *unstructured.Unstructured) {
 // close deletes the namespace. After a failure it first logs the network's state.
 func (n *network) close(t *testing.T) {
 	t.Helper()
+	// An interruption removes the cluster and its kubeconfig first. kubectl would then try its default server.
+	kubeconfig, _, _ := strings.Cut(os.Getenv("KUBECONFIG"), string(os.PathListSeparator))
+	require.FileExists(t, kubeconfig)
 	if t.Failed() {
 		n.logState(t)
 		recoveryLogNodes(t, n)
