@@ -120,9 +120,9 @@ func TestOnlyTheWatcherBacksOff(t *testing.T) {
 	t.Parallel()
 	s := unstaked()
 	s.o.Watching = true
-	for _, seconds := range []time.Duration{2, 4, 8, 16, 32, 64, 128, 256, 300, 300} {
+	for _, seconds := range []int{2, 4, 8, 16, 32, 64, 128, 256, 300, 300} {
 		s.reconciles(t, fault.Refused, time.Second)
-		require.Equal(t, seconds*time.Second, drift.Find(s.n, s.c, s.o).Backoff)
+		require.Equal(t, time.Duration(seconds)*time.Second, drift.Find(s.n, s.c, s.o).Backoff)
 	}
 	s.o.Watching = false
 	require.Zero(t, drift.Find(s.n, s.c, s.o).Backoff)

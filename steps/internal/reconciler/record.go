@@ -2,6 +2,7 @@ package reconciler
 
 import (
 	"context"
+	"time"
 	"errors"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -23,23 +24,13 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 	drifted := len(r.Differences) > 0
 	facts := network.Facts{Runs: int32(found.Running()), Token: lock}
 	driftChanged := network.SetDrifted(s.Network.DeepCopy(), drifted, r.Reason(), r.Message())
-	review := func(n *v1alpha1.ValidatorNetwork) bool { // updates the conditions Reconciling and Stalled
-		gaveUp := network.GiveUpRetry(n, s.Now())
-		withdrawn := upgrade.ClearWithdrawn(n, found)
-		reviewed := network.ReviewAttempts(n, r.Needed, r.Stalled)
-		if r.Repair != nil && r.Backoff == 0 { // this saves the write of recordAttempt
-			network.BeginAttempt(n, r.Work)
-		}
-		findings := found.KeyFindings(n)
-		if len(findings) > 0 && len(findings) == len(r.Differences) {
-			network.SupersedeFailure(n)
-		}
-		keys := network.SetKeyMismatch(n, findings)
-		return network.SetRollout(n, r.Rollout) ||
-			withdrawn || gaveUp || keys || reviewed
-	}
-	if !driftChanged && !review(s.Network.DeepCopy()) && s.Network.Status.ObservedGeneration == s.Network.Generation &&
-		!network.Unsettled(s.Network, facts) && !network.Changes(s.Network, found) {
+	review := func(n *v1alpha1.ValidatorNetwork) bool { return reviewProgress(n, found, r, s.Now()) }
+	outdated := driftChanged ||
+		review(s.Network.DeepCopy()) ||
+		s.Network.Status.ObservedGeneration != s.Network.Generation ||
+		network.Unsettled(s.Network, facts) ||
+		network.Changes(s.Network, found)
+	if !outdated {
 		return nil
 	}
 	wasOverridden := meta.IsStatusConditionTrue(s.Network.Status.Conditions, v1alpha1.ConditionOverridden)
@@ -68,6 +59,23 @@ func recordDrift(ctx context.Context, s *step.Session, found *census.Census, r d
 		s.Event(ctx, network.Normal, "AsWanted", r.Summary())
 	}
 	return nil
+}
+
+// reviewProgress updates the attempts, and the conditions Reconciling and Stalled. It reports whether they have changed.
+func reviewProgress(n *v1alpha1.ValidatorNetwork, found *census.Census, r drift.Report, now time.Time) bool {
+	gaveUp := network.GiveUpRetry(n, now)
+	withdrawn := upgrade.ClearWithdrawn(n, found)
+	reviewed := network.ReviewAttempts(n, r.Needed, r.Stalled)
+	if r.Repair != nil && r.Backoff == 0 { // this saves the write of recordAttempt
+		network.BeginAttempt(n, r.Work)
+	}
+	findings := found.KeyFindings(n)
+	if len(findings) > 0 && len(findings) == len(r.Differences) {
+		network.SupersedeFailure(n)
+	}
+	keysChanged := network.SetKeyMismatch(n, findings)
+	rolloutChanged := network.SetRollout(n, r.Rollout)
+	return gaveUp || withdrawn || reviewed || keysChanged || rolloutChanged
 }
 
 // recordAttempt stores the inputs of a repair that repeats an operation. A failed write must not delay the repair.
