@@ -107,7 +107,8 @@ groups:
           rollcall:state{metric="rollcall_consensus_faults_tolerated"} < 1
           and on (namespace, network) rollcall:producing
           unless on (namespace, network) rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0
-          or rollcall:active{alert="RollcallQuorumMarginLow"} unless on (namespace, network) rollcall:state{metric="rollcall_consensus_faults_tolerated"} >= 1)
+          or rollcall:active{alert="RollcallQuorumMarginLow"}
+            unless on (namespace, network) rollcall:state{metric="rollcall_consensus_faults_tolerated"} >= 1)
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -141,7 +142,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} will be jailed {{ if ge $value 0.0 }}if it misses {{ $value }} more blocks{{ else }}unless it signs again{{ end }}."
+          summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} will be jailed
+            {{ if ge $value 0.0 }}if it misses {{ $value }} more blocks{{ else }}unless it signs again{{ end }}."
           runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
           runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
 
@@ -153,7 +155,8 @@ groups:
           or rollcall:active{alert="RollcallValidatorJailed"} unless on (namespace, network) rollcall:jailed)
         labels: {severity: critical}
         annotations:
-          summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has {{ if gt $value 1.0 }}{{ $value }} jailed validators{{ else }}a jailed validator{{ end }}."
+          summary: "Network {{ $labels.namespace }}/{{ $labels.network }} has {{ if gt $value 1.0 }}{{ $value }} jailed
+            validators{{ else }}a jailed validator{{ end }}."
           runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
           runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
 
@@ -166,7 +169,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} has missed over half of the blocks that the chain allows. Postpone its restarts."
+          summary: "Validator {{ $labels.validator }} of network {{ $labels.namespace }}/{{ $labels.network }} has missed over half of the
+            blocks that the chain allows. Postpone its restarts."
           runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
           runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
 
@@ -191,7 +195,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The node of {{ $labels.validator }} in network {{ $labels.namespace }}/{{ $labels.network }} is over 10 blocks behind the chain. Check its peers, CPU and disk."
+          summary: "The node of {{ $labels.validator }} in network {{ $labels.namespace }}/{{ $labels.network }} is over 10 blocks behind
+            the chain. Check its peers, CPU and disk."
           runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
           runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
 
@@ -229,7 +234,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} may halt if one {{ $labels.kind }} is lost, contrary to spec.safety.survive."
+          summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} may halt if one {{ $labels.kind }} is lost, contrary
+            to spec.safety.survive."
           runbook: "kubectl rollcall doctor -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
           runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/failure-domains.md
 
@@ -239,7 +245,8 @@ groups:
           max by (namespace, network) (
           rollcall:condition{type="KeyReturned"} == 1
           or on (namespace) rollcall:state{metric="rollcall_key_returned"} == 1
-          or rollcall:active{alert="RollcallKeyReturned"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_key_returned"}))
+          or rollcall:active{alert="RollcallKeyReturned"}
+            unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_key_returned"}))
         labels: {severity: critical}
         annotations:
           summary: "A Secret of network {{ $labels.namespace }}/{{ $labels.network }} holds a consensus key that has moved, so a validator could double-sign."
@@ -251,11 +258,13 @@ groups:
           max by (namespace, network) (
           rollcall:condition{type="UpgradeUnprepared"} == 1
           or on (namespace) rollcall:state{metric="rollcall_upgrade_unprepared"} == 1
-          or rollcall:active{alert="RollcallUpgradeUnprepared"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_upgrade_unprepared"}))
+          or rollcall:active{alert="RollcallUpgradeUnprepared"}
+            unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_upgrade_unprepared"}))
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height."
+          summary: "The chain of network {{ $labels.namespace }}/{{ $labels.network }} plans or votes on an upgrade that Rollcall cannot
+            carry out, and would halt at its height."
           runbook: "kubectl rollcall status -n {{ $labels.namespace }}{{ with $labels.network }} --network {{ . }}{{ end }}"
           runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/chain-upgrade.md
 
@@ -290,8 +299,10 @@ groups:
         expr: >-
           max by (namespace, network, lock) (
           time() - (rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0) > 3600
-          or on (namespace, lock) label_replace(time() - rollcall:state{metric="rollcall_lock_acquired_timestamp_seconds"} > 3600, "network", "$1", "lock", "(.+)")
-          or rollcall:active{alert="RollcallLockHeldTooLong"} unless on (namespace, lock) rollcall:state{metric=~"rollcall_run_start_timestamp_seconds|rollcall_lock_token"})
+          or on (namespace, lock) label_replace(time() - rollcall:state{metric="rollcall_lock_acquired_timestamp_seconds"} > 3600,
+            "network", "$1", "lock", "(.+)")
+          or rollcall:active{alert="RollcallLockHeldTooLong"}
+            unless on (namespace, lock) rollcall:state{metric=~"rollcall_run_start_timestamp_seconds|rollcall_lock_token"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -330,7 +341,8 @@ groups:
           and on (namespace, instance) rollcall_watch_leader == 1)
           * on (namespace, instance) group_left (network) rollcall:watcher
           or rollcall:state{metric="rollcall_watch_leader"} == 1 unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"}
-          or rollcall:active{alert="RollcallBlind"} unless on (namespace) (rollcall_watch_last_look_timestamp_seconds > 0 and on (namespace, instance) rollcall_watch_leader == 1))
+          or rollcall:active{alert="RollcallBlind"}
+            unless on (namespace) (rollcall_watch_last_look_timestamp_seconds > 0 and on (namespace, instance) rollcall_watch_leader == 1))
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -5,5 +5,5 @@ cd "$(dirname "$0")"
 {
 	printf '# Generated from ../monitoring/alerts.yaml by make generate.\n'
 	printf 'apiVersion: monitoring.coreos.com/v1\nkind: PrometheusRule\nmetadata:\n  name: rollcall\n  labels: {app.kubernetes.io/name: rollcall}\nspec:\n'
-	sed '/^#/d; s/^/  /' alerts.yaml
+	sed '/^#/d; s/^./  &/' alerts.yaml
 } >../prometheus-operator/rules.yaml

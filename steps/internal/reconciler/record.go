@@ -2,8 +2,8 @@ package reconciler
 
 import (
 	"context"
-	"time"
 	"errors"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"

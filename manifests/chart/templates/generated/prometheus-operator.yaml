@@ -71,7 +71,10 @@ spec:
         runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
         runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/jailed-validator.md
         summary: The chain of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} cannot tolerate the failure of another validator.
-      expr: max by (namespace, network) ( rollcall:state{metric="rollcall_consensus_faults_tolerated"} < 1 and on (namespace, network) rollcall:producing unless on (namespace, network) rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0 or rollcall:active{alert="RollcallQuorumMarginLow"} unless on (namespace, network) rollcall:state{metric="rollcall_consensus_faults_tolerated"} >= 1)
+      expr: |-
+        max by (namespace, network) ( rollcall:state{metric="rollcall_consensus_faults_tolerated"} < 1 and on (namespace, network) rollcall:producing unless on (namespace, network) rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0 or rollcall:active{alert="RollcallQuorumMarginLow"}
+
+          unless on (namespace, network) rollcall:state{metric="rollcall_consensus_faults_tolerated"} >= 1)
       for: 2m
       labels:
         severity: critical
@@ -160,7 +163,10 @@ spec:
         runbook: kubectl rollcall doctor -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
         runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/move-a-key.md#if-the-key-returns
         summary: A Secret of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} holds a consensus key that has moved, so a validator could double-sign.
-      expr: max by (namespace, network) ( rollcall:condition{type="KeyReturned"} == 1 or on (namespace) rollcall:state{metric="rollcall_key_returned"} == 1 or rollcall:active{alert="RollcallKeyReturned"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_key_returned"}))
+      expr: |-
+        max by (namespace, network) ( rollcall:condition{type="KeyReturned"} == 1 or on (namespace) rollcall:state{metric="rollcall_key_returned"} == 1 or rollcall:active{alert="RollcallKeyReturned"}
+
+          unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_key_returned"}))
       labels:
         severity: critical
     - alert: RollcallUpgradeUnprepared
@@ -168,7 +174,10 @@ spec:
         runbook: kubectl rollcall status -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
         runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/chain-upgrade.md
         summary: The chain of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} plans or votes on an upgrade that Rollcall cannot carry out, and would halt at its height.
-      expr: max by (namespace, network) ( rollcall:condition{type="UpgradeUnprepared"} == 1 or on (namespace) rollcall:state{metric="rollcall_upgrade_unprepared"} == 1 or rollcall:active{alert="RollcallUpgradeUnprepared"} unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_upgrade_unprepared"}))
+      expr: |-
+        max by (namespace, network) ( rollcall:condition{type="UpgradeUnprepared"} == 1 or on (namespace) rollcall:state{metric="rollcall_upgrade_unprepared"} == 1 or rollcall:active{alert="RollcallUpgradeUnprepared"}
+
+          unless on (namespace, network) (rollcall:condition or rollcall:state{metric="rollcall_upgrade_unprepared"}))
       for: 5m
       labels:
         severity: warning
@@ -195,7 +204,13 @@ spec:
         runbook: kubectl rollcall lock -n {{"{{"}} $labels.namespace }}{{"{{"}} with $labels.network }} --network {{"{{"}} . }}{{"{{"}} end }}
         runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/runbooks/stuck-run.md
         summary: A run has held the lock of network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }} for over an hour.
-      expr: max by (namespace, network, lock) ( time() - (rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0) > 3600 or on (namespace, lock) label_replace(time() - rollcall:state{metric="rollcall_lock_acquired_timestamp_seconds"} > 3600, "network", "$1", "lock", "(.+)") or rollcall:active{alert="RollcallLockHeldTooLong"} unless on (namespace, lock) rollcall:state{metric=~"rollcall_run_start_timestamp_seconds|rollcall_lock_token"})
+      expr: |-
+        max by (namespace, network, lock) ( time() - (rollcall:state{metric="rollcall_run_start_timestamp_seconds"} > 0) > 3600 or on (namespace, lock) label_replace(time() - rollcall:state{metric="rollcall_lock_acquired_timestamp_seconds"} > 3600,
+
+          "network", "$1", "lock", "(.+)")
+        or rollcall:active{alert="RollcallLockHeldTooLong"}
+
+          unless on (namespace, lock) rollcall:state{metric=~"rollcall_run_start_timestamp_seconds|rollcall_lock_token"})
       for: 5m
       labels:
         severity: warning
@@ -220,7 +235,10 @@ spec:
         runbook: kubectl logs -n {{"{{"}} $labels.namespace }} -l rollcall.dev/component=watch --tail=50
         runbook_url: https://github.com/rollcall-dev/rollcall/blob/main/docs/guides/monitoring.md#if-the-watcher-fails
         summary: The watcher is unable to check network {{"{{"}} $labels.namespace }}/{{"{{"}} $labels.network }}.
-      expr: max by (namespace, network) ( (time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900 and on (namespace, instance) rollcall_watch_leader == 1) * on (namespace, instance) group_left (network) rollcall:watcher or rollcall:state{metric="rollcall_watch_leader"} == 1 unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"} or rollcall:active{alert="RollcallBlind"} unless on (namespace) (rollcall_watch_last_look_timestamp_seconds > 0 and on (namespace, instance) rollcall_watch_leader == 1))
+      expr: |-
+        max by (namespace, network) ( (time() - (rollcall_watch_last_look_timestamp_seconds > 0 or process_start_time_seconds) > 900 and on (namespace, instance) rollcall_watch_leader == 1) * on (namespace, instance) group_left (network) rollcall:watcher or rollcall:state{metric="rollcall_watch_leader"} == 1 unless on (namespace, network) rollcall:state{metric="rollcall_chain_halted"} or rollcall:active{alert="RollcallBlind"}
+
+          unless on (namespace) (rollcall_watch_last_look_timestamp_seconds > 0 and on (namespace, instance) rollcall_watch_leader == 1))
       for: 5m
       labels:
         severity: warning
