@@ -15,8 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/reconciler"
 )
 
-// reconciliations runs the watcher for a time of the test's own clock. Each look takes what answer
-// says, and events tells the watcher of changes.
+// reconciliations runs the watcher in virtual time. answer supplies the result of each reconciliation,
+// and events are the times at which the watcher is notified of a change.
 func reconciliations(t *testing.T, lasts time.Duration, answer func(n int) (reconciler.Outcome, error), events ...time.Duration) []time.Duration {
 	t.Helper()
 	var all []time.Duration

@@ -28,7 +28,7 @@ func (f *finder) digestFacts() []byte {
 	// run.
 	spec := f.n.Spec
 	spec.Token = 0
-	encoded, _ := json.Marshal(spec) //nolint:errchkjson // it was decoded from JSON
+	encoded, _ := json.Marshal(spec) // cannot fail: the spec was decoded from JSON
 	fmt.Fprintln(digest, string(encoded), f.o.Upgrades.Height, f.o.Upgrades.Due, f.c == nil)
 	if f.halted() {
 		fmt.Fprintln(digest, "halted", f.c.Height)
