@@ -9,11 +9,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file has the loop that polls a chain until a condition holds, and that gives up when the chain halts.
+
 const (
-	// NoLimit makes AwaitBlock wait for any number of blocks.
+	// NoBlockLimit makes AwaitBlock wait for any number of blocks.
 	NoLimit = 1 << 40
-	// idleAfter is how long a wait goes without a block before it checks whether the chain is idle. A chain
-	// with create_empty_blocks = false is idle until it receives a transaction.
+	// idleCheckInterval is the time without a new block after which a wait checks whether the chain is idle. A chain
+	// with create_empty_blocks = false is idle, and produces no block, until it receives a transaction.
 	idleAfter = 5 * time.Second
 )
 
@@ -22,12 +24,12 @@ type Nodes interface {
 	Observer
 	ChainID() string
 	Endpoints() []Endpoint
-	// Ask calls f with each node's endpoint and status, until a call succeeds or fails with an error
-	// that is not Retryable. f must be safe to repeat.
-	Ask(ctx context.Context, f func(e Endpoint, n Node) error) error
+	// TryNodes calls query with each node's endpoint and status, until a call succeeds or fails with an error for
+	// which IsRetryable is false. query must be safe to repeat.
+	Ask(ctx context.Context, query func(endpoint Endpoint, node Node) error) error
 	// WaitTimings returns the poll interval, and the minimum time without a block after which a wait
 	// fails. A slow chain gets more time; see HaltDetector.
-	WaitTimings() (poll, haltAfter time.Duration)
+	WaitTimings() (pollInterval, haltAfter time.Duration)
 }
 
 // waiter holds the state of a loop that polls a chain.
@@ -39,13 +41,13 @@ type waiter struct {
 	waitWhileIdle  bool      // an idle chain does not end the wait
 }
 
-// ask calls Nodes.Ask, and passes the node's height to the halt detector. It takes the time after f
-// returns, so that a slow f does not count as time without a block.
-func (w *waiter) ask(ctx context.Context, f func(e Endpoint, n Node) error) error {
+// queryAndObserve runs query through Nodes.TryNodes, and passes the node's height to the halt detector. It reads the
+// clock after query returns, so that a slow query does not count as time without a block.
+func (w *waiter) ask(ctx context.Context, query func(endpoint Endpoint, node Node) error) error {
 	var height int64
-	err := w.nodes.Ask(ctx, func(e Endpoint, n Node) error {
-		w.lastNode, height = e, n.Height
-		return f(e, n)
+	err := w.nodes.Ask(ctx, func(endpoint Endpoint, node Node) error {
+		w.lastNode, height = endpoint, node.Height
+		return query(endpoint, node)
 	})
 	if err == nil {
 		w.Observe(height, time.Now())
@@ -54,33 +56,33 @@ func (w *waiter) ask(ctx context.Context, f func(e Endpoint, n Node) error) erro
 }
 
 // isIdle reports whether the chain has had time for a block, but waits for a transaction instead.
-// It queries a node at most once in idleAfter, and returns false in between.
+// It queries a node at most once in idleCheckInterval, and returns false in between.
 func (w *waiter) isIdle(ctx context.Context) bool {
-	phased, reportsPhase := w.nodes.(Phased)
+	phaseReporter, reportsPhase := w.nodes.(Phased)
 	if !reportsPhase || min(w.Waited(time.Now()), time.Since(w.phaseCheckedAt)) < idleAfter {
 		return false
 	}
 	w.phaseCheckedAt = time.Now()
-	phase, err := phased.Phase(ctx, w.lastNode)
+	phase, err := phaseReporter.Phase(ctx, w.lastNode)
 	return err == nil && phase == Idle
 }
 
-// await calls poll until it returns done. The wait fails if ctx ends, if the chain halts, or if poll
-// returns an error that is not Retryable.
-func await(ctx context.Context, nodes Nodes, poll func(w *waiter) (done bool, err error)) error {
+// pollChain calls poll until it returns done. The wait fails if ctx ends, if the chain halts, or if poll returns an
+// error that is not retryable.
+func await(ctx context.Context, nodes Nodes, poll func(wait *waiter) (done bool, err error)) error {
 	interval, haltAfter := nodes.WaitTimings()
-	w := &waiter{HaltDetector: NewHaltDetector(time.Now()), nodes: nodes}
+	wait := &waiter{HaltDetector: NewHaltDetector(time.Now()), nodes: nodes}
 	for {
-		done, err := poll(w)
+		done, err := poll(wait)
 		switch {
 		case done:
 			return err
 		case ctx.Err() != nil:
-			return fmt.Errorf("after block %d of chain %s: %w", w.Height(), nodes.ChainID(), context.Cause(ctx))
+			return fmt.Errorf("after block %d of chain %s: %w", wait.Height(), nodes.ChainID(), context.Cause(ctx))
 		case err != nil && !Retryable(err):
 			return err
-		case w.Halted(ctx, nodes, w.lastNode, haltAfter) && !(w.waitWhileIdle && w.Idle()):
-			return w.haltError(err)
+		case wait.Halted(ctx, nodes, wait.lastNode, haltAfter) && !(wait.waitWhileIdle && wait.Idle()):
+			return wait.haltError(err)
 		}
 		select {
 		case <-ctx.Done(): // the next poll fails
@@ -99,24 +101,26 @@ func (w *waiter) haltError(pollErr error) error {
 		Hint("find the cause with: %s", remedy.Doctor())
 }
 
-// AwaitBlock waits until the chain has produced a number of blocks, or until done, which may be nil, returns true.
-// Unless blocks is NoLimit, it also returns when the chain is idle, because no transaction is pending then.
-func AwaitBlock(ctx context.Context, nodes Nodes, blocks int64, done func(ctx context.Context, e Endpoint) (bool, error)) error {
-	return await(ctx, nodes, func(w *waiter) (bool, error) {
+// AwaitBlock waits until the chain has produced a number of blocks, or until isDone returns true. isDone may be nil.
+//
+// Unless blocks is NoBlockLimit, AwaitBlock also returns when the chain is idle. An idle chain has no pending
+// transaction, so the blocks might never come.
+func AwaitBlock(ctx context.Context, nodes Nodes, blocks int64, isDone func(ctx context.Context, endpoint Endpoint) (bool, error)) error {
+	return await(ctx, nodes, func(wait *waiter) (bool, error) {
 		finished := false
-		w.waitWhileIdle = blocks == NoLimit
-		err := w.ask(ctx, func(e Endpoint, _ Node) (err error) {
-			if done != nil {
-				finished, err = done(ctx, e)
+		wait.waitWhileIdle = blocks == NoLimit
+		err := wait.ask(ctx, func(endpoint Endpoint, _ Node) (err error) {
+			if isDone != nil {
+				finished, err = isDone(ctx, endpoint)
 			}
 			return err
 		})
 		if err != nil {
 			return false, err
 		}
-		if finished || w.Blocks() >= blocks {
+		if finished || wait.Blocks() >= blocks {
 			return true, nil
 		}
-		return !w.waitWhileIdle && w.isIdle(ctx), nil
+		return !wait.waitWhileIdle && wait.isIdle(ctx), nil
 	})
 }

@@ -36,22 +36,22 @@ type Node struct {
 	ChainID     string
 	Version     string
 	NodeID      string
-	Height      int64     // latest block the node has
-	Earliest    int64     // earliest block the node has; 0 if not reported
+	Height      int64     // height of the node's latest block
+	Earliest    int64     // height of the node's earliest block; 0 if not reported
 	BlockTime   time.Time // header time of the latest block
 	AppHash     string    // uppercase hex, of the latest block's header
 	CatchingUp  bool      // false does not prove that the node has caught up: compare Height
-	Peers       int
-	Address     string // consensus address of the node's own key, uppercase hex; empty if not reported
+	Peers       int       // number of connected peers
+	Address     string    // consensus address of the node's own key, uppercase hex; empty if not reported
 	VotingPower int64
 	Links       *Links `json:"-"` // nil unless the response also identified every peer
 }
 
-// Runs reports whether the node runs with the key of a consensus address. It is also true if the node
-// does not report its address.
+// MayUseKey reports whether the node signs with the key of a consensus address, or might do so. It is also true if the
+// node does not report its address.
 func (n Node) Runs(address string) bool { return n.Address == "" || n.Address == address }
 
-// Member is one validator of a consensus set.
+// SetMember is one validator of a consensus set.
 type Member struct {
 	Address string // consensus address, uppercase hex
 	PubKey  []byte
@@ -64,7 +64,7 @@ type Set struct {
 	Members []Member
 }
 
-// Power returns the total voting power of the set.
+// TotalPower returns the total voting power of the set.
 func (s Set) Power() (total int64) {
 	for _, m := range s.Members {
 		total += m.Power
@@ -120,18 +120,18 @@ const (
 	Unstaking  Status = "Unstaking"  // left voluntarily; funds are still locked
 	Jailed     Status = "Jailed"     // removed for misbehavior or downtime; it can be unjailed
 	Tombstoned Status = "Tombstoned" // removed permanently; the key must never be used again
-	// Moved is not reported by a chain. The validator's key was handed over to another ValidatorNetwork,
-	// which now manages its stake.
+	// Moved is never reported by a chain. It means that the validator's key was moved to another ValidatorNetwork
+	// (Rollcall's custom resource for a group of validators), which now manages its stake.
 	Moved Status = "Elsewhere"
 )
 
-// Staked reports whether a validator has a stake that it has not begun to withdraw.
+// IsStaked reports whether a validator has a stake that it has not begun to withdraw.
 func (s Status) Staked() bool { return s.Eligible() || s == Tombstoned }
 
-// Eligible reports whether a validator is in the consensus set, or can return to it with its stake and its key.
+// IsEligible reports whether a validator is in the consensus set, or can return to it with its stake and its key.
 func (s Status) Eligible() bool { return s == Bonded || s == Waiting || s == Jailed }
 
-// Record is a validator's staking state on the chain.
+// StakingRecord is a validator's staking state on the chain.
 type Record struct {
 	Status      Status
 	Tokens      string // amount staked, in the smallest unit, decimal digits
@@ -145,10 +145,12 @@ type Record struct {
 	// Operator is the record's operator address; empty without a record, and where a chain does not
 	// report it.
 	Operator string
-	// Foreign is true if Address differs from the address of the requested Identity.
+	// Foreign is true if the record has another consensus key than the Identity that was queried, that is, if Address
+	// differs from Identity.Address.
 	Foreign bool
-	// Stakeless is true on a chain whose consensus set does not depend on stake. Status is then Bonded for a
-	// member of the set and Unstaked for any other key, and no transaction of Rollcall changes it.
+	// Stakeless is true on a chain whose consensus set does not depend on stake, such as a proof-of-authority chain.
+	// Status is then Bonded for a validator in the set and Unstaked for any other key, and no transaction of Rollcall
+	// changes it.
 	Stakeless bool
 }
 
@@ -175,11 +177,11 @@ type Receipt struct {
 	Detail    string // one line for logs and events
 }
 
-// ErrPruned means that a node doesn't have a height: it prunes, was state-synced above
-// it, or the chain began later. Another node may have it.
+// ErrPruned means that a node doesn't have a height. The node may have pruned the height, or may have been
+// state-synced to a later height, or the chain may have begun later. Another node may have the height.
 var ErrPruned = errors.New("the height is pruned or otherwise unavailable on the node")
 
-// Pruned is an ErrPruned that includes the node's lowest available height.
+// PrunedError is an ErrPruned that includes the node's lowest available height.
 type Pruned struct{ Lowest int64 }
 
 func (Pruned) Error() string { return ErrPruned.Error() }
@@ -187,23 +189,25 @@ func (Pruned) Error() string { return ErrPruned.Error() }
 // Is makes errors.Is match ErrPruned.
 func (Pruned) Is(target error) bool { return target == ErrPruned }
 
-// Origin identifies the workflow run that sends a transaction, and holds that run's callbacks.
-// Token and Run become public in the transaction's memo.
+// Origin identifies the run that sends a transaction, and holds that run's callbacks. A run is one execution of an
+// operation, such as a scale-up, and holds a lock so that no other run changes the same validators. Token and Run
+// become public in the transaction's memo.
 type Origin struct {
 	Token int64  // fencing token of the network's lock
 	Run   string // run UID
-	// Check verifies that the run still holds the lock. It is called right before each broadcast, and an
-	// error prevents the broadcast.
+	// CheckLock verifies that the run still holds the lock. It is called right before each broadcast, and an error
+	// prevents the broadcast.
 	Check func(context.Context) error
-	// Recheck, if set, is called before a rebroadcast at a later height, and before a delayed first broadcast.
-	// An error postpones the broadcast by a block.
+	// RecheckSafety, if set, repeats the checks that allowed the transaction. It is called before a rebroadcast at a
+	// later height, and before a delayed first broadcast. An error postpones the broadcast by a block.
 	Recheck func(context.Context) error
-	// Record, if set, stores a transaction before its first broadcast; an error stops it.
+	// RecordTx, if set, stores a transaction before its first broadcast. An error prevents the broadcast.
 	Record func(context.Context, InFlight) error
-	// Settled, if set, is called when the recorded transaction no longer needs to be tracked. final is
-	// true if a block holds it or its sequence is used, and false if no node has it or it has expired.
+	// OnSettled, if set, is called when the recorded transaction no longer needs to be tracked. final is true if a
+	// block includes the transaction or its sequence is used. It is false if no node has the transaction or it has
+	// expired.
 	Settled func(final bool)
-	// Sending, if set, receives a transaction's hash before its first broadcast.
+	// OnSending, if set, receives a transaction's hash before its first broadcast.
 	Sending func(hash string)
 	// Offline, if set, has the transaction signed outside the cluster instead of with the operator key.
 	Offline *Offline
@@ -236,13 +240,13 @@ type UnstakeRequest struct {
 
 // Observer reads consensus facts from one node.
 type Observer interface {
-	Node(ctx context.Context, e Endpoint) (Node, error)
+	Node(ctx context.Context, endpoint Endpoint) (Node, error)
 	// Set returns the consensus set at height; 0 means the node's latest height.
-	Set(ctx context.Context, e Endpoint, height int64) (Set, error)
+	Set(ctx context.Context, endpoint Endpoint, height int64) (Set, error)
 	// Commits returns the canonical commits of the heights [from, to]. to must be below the node's
 	// latest height, whose commit is not canonical yet. If the node lacks a height, the error is
-	// ErrPruned, or a Pruned with the node's lowest height. Request fewer heights then, or use another node.
-	Commits(ctx context.Context, e Endpoint, from, to int64) ([]Commit, error)
+	// ErrPruned, or a PrunedError with the node's lowest height. Request fewer heights then, or use another node.
+	Commits(ctx context.Context, endpoint Endpoint, from, to int64) ([]Commit, error)
 }
 
 // Adapter implements the queries and transactions of one kind of chain. Methods that take no endpoint try the
@@ -256,34 +260,36 @@ type Adapter interface {
 	// why this chain's validators cannot be managed at all. If no node responds, the error is a
 	// fault.Transient. The diagnosis is more precise if Identity was called with the keys before.
 	Check(ctx context.Context, validators []Identity) error
-	// Identity queries no node. It uses the operator key if k has one, and otherwise k.OperatorAddress.
-	Identity(k keys.Validator) (Identity, error)
+	// Identity derives a validator's addresses from its keys, without a query. It uses the operator key if
+	// validatorKeys has one, and otherwise validatorKeys.OperatorAddress.
+	Identity(validatorKeys keys.Validator) (Identity, error)
 	// Power converts a stake amount to voting power, without a query.
 	Power(amount string) (int64, error)
+	// Record returns a validator's staking state.
 	Record(ctx context.Context, id Identity) (Record, error)
 	// Preflight finds everything that would make a stake fail, without sending:
 	// funds, denomination, minimum, a used or tombstoned key, a full set.
-	Preflight(ctx context.Context, r StakeRequest) error
-	Stake(ctx context.Context, r StakeRequest) (Receipt, error)
-	Unstake(ctx context.Context, r UnstakeRequest) (Receipt, error)
-	Unjail(ctx context.Context, r UnstakeRequest) (Receipt, error)
-	// Outcome reports whether a transaction that was passed to Origin.Record can still
+	Preflight(ctx context.Context, request StakeRequest) error
+	Stake(ctx context.Context, request StakeRequest) (Receipt, error)
+	Unstake(ctx context.Context, request UnstakeRequest) (Receipt, error)
+	Unjail(ctx context.Context, request UnstakeRequest) (Receipt, error)
+	// Outcome reports whether a transaction that was passed to Origin.RecordTx can still
 	// be included. It does not wait, and needs no key.
 	Outcome(ctx context.Context, tx InFlight) (Outcome, error)
 }
 
-// Rotator is an Adapter of a chain on which a validator can rotate its consensus key.
+// KeyRotator is an Adapter of a chain on which a validator can rotate its consensus key.
 type Rotator interface {
 	// PreflightRotate finds everything that would make Rotate fail, without sending.
-	PreflightRotate(ctx context.Context, r UnstakeRequest) error
+	PreflightRotate(ctx context.Context, request UnstakeRequest) error
 	// Rotate changes the consensus key of the operator's validator to the request's key. The old key
 	// still signs the block that follows the transaction's block.
-	Rotate(ctx context.Context, r UnstakeRequest) (Receipt, error)
+	Rotate(ctx context.Context, request UnstakeRequest) (Receipt, error)
 }
 
-// Jailer is an Adapter of a chain that jails validators for downtime.
+// DowntimeLimiter is an Adapter of a chain that jails validators for downtime.
 type Jailer interface {
-	// MayMiss returns how many more blocks in a row a validator may miss; negative if the chain has
-	// answered that it does not count missed blocks.
+	// MissableBlocks returns how many more blocks in a row a validator may miss before it is jailed. The result is
+	// negative if the chain reports that it does not count missed blocks.
 	MayMiss(ctx context.Context, id Identity) (blocks int64, err error)
 }

@@ -10,12 +10,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// CredentialSecret is the Secret with the environment variables that RPC addresses refer to, as in
-// https://rpc.example.com/{ROLLCALL_RPC_KEY}. Every Rollcall pod that runs steps reads it.
+// An RPC address in a manifest must not contain a secret. It refers to an environment variable instead, and this file
+// resolves those references.
+
+// CredentialSecret is the name of the Secret with the environment variables that RPC addresses refer to, as in
+// https://rpc.example.com/{ROLLCALL_RPC_KEY}. Every Rollcall pod that executes an operation reads this Secret.
 const CredentialSecret = "rollcall-settings"
 
-// CredentialPrefix begins the name of every variable that an address may refer to. The prefix
-// keeps an address from disclosing any other variable to its host.
+// CredentialPrefix begins the name of every variable that an address may refer to. Without the prefix, an address
+// could send any environment variable of the process to the address's host.
 const CredentialPrefix = "ROLLCALL_RPC_"
 
 var credentialReference = regexp.MustCompile(`\{` + CredentialPrefix + `[A-Z0-9_]+\}`)
@@ -52,24 +55,24 @@ func IsCredentialReference(address string) bool {
 	return address != "" && credentialReference.FindString(address) == address
 }
 
-// omitted replaces the parts of a URL that may hold credentials.
+// omittedURLSuffix replaces the parts of a URL that may hold credentials.
 const omitted = "/..."
 
 // WithoutCredentials returns a URL without its user, path and query, because providers put tokens into
 // each of them. Other text is unchanged.
 func WithoutCredentials(address string) string {
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" {
+	parsed, err := url.Parse(address)
+	if err != nil || parsed.Host == "" {
 		return address
 	}
-	if u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == "" {
+	if parsed.User == nil && parsed.RawQuery == "" && strings.Trim(parsed.Path, "/") == "" {
 		return address
 	}
-	return u.Scheme + "://" + u.Host + omitted
+	return parsed.Scheme + "://" + parsed.Host + omitted
 }
 
-// MayHoldCredentials reports whether a URL may contain credentials. A URL that refers to variables has
-// its credentials in those.
+// MayHoldCredentials reports whether a URL may contain credentials. It is false for a URL that refers to variables,
+// because the credentials are then in the variables.
 func MayHoldCredentials(address string) bool {
 	return WithoutCredentials(address) != address && !credentialReference.MatchString(address)
 }

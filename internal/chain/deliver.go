@@ -10,14 +10,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file broadcasts a signed transaction and waits until a block includes it. All chain adapters share this logic.
+
 const (
 	// rebroadcastAfter is the number of blocks after which a transaction that is not included yet is
 	// broadcast again. The node that had it in its mempool may have restarted.
 	rebroadcastAfter = 3
-	// indexLagBlocks is how many blocks past InFlight.Until the search for a transaction continues,
+	// indexLagBlocks is how many blocks past InFlightTx.Until the search for a transaction continues,
 	// because a node indexes a block after it commits the block.
 	indexLagBlocks = 2
-	// checksLife is how long the caller's checks permit the first broadcast. An outage can delay it for longer.
+	// safetyCheckLifetime is how long the checks that the caller made before Deliver stay valid. If an outage delays
+	// the first broadcast for longer, the checks are repeated.
 	checksLife = 15 * time.Second
 )
 
@@ -26,11 +29,11 @@ type Delivery struct {
 	InFlight
 	// Broadcast sends the transaction to a node, always with the same bytes. A nil error means that the node
 	// accepted the transaction. With an error, mayHaveSent reports that the node may still have received it.
-	// Deliver broadcasts again after a Retryable error. Any other error is a rejection by the chain.
-	Broadcast func(e Endpoint) (mayHaveSent bool, err error)
+	// Deliver broadcasts again after a retryable error. Any other error is a rejection by the chain.
+	Broadcast func(endpoint Endpoint) (mayHaveSent bool, err error)
 	// Find searches a node's blocks up to height for the transaction. A nil result means that the
 	// transaction is not included yet.
-	Find func(e Endpoint, height int64) (*TxResult, error)
+	Find func(endpoint Endpoint, height int64) (*TxResult, error)
 }
 
 // TxResult is the final result of a transaction.
@@ -39,22 +42,22 @@ type TxResult struct {
 	Err    error // why the transaction failed, or was not included
 }
 
-// Deliver broadcasts a transaction and waits for its result. It tries the nodes in order, and broadcasts
-// again if the transaction is not included after a few blocks. A rebroadcast is safe, because a chain
-// executes the same bytes only once. Origin.Check verifies the network's lock before every broadcast.
-// The error's message states whether the transaction may still be included.
-func Deliver(ctx context.Context, nodes Nodes, d Delivery, origin Origin) (Receipt, error) {
-	tx := pendingTx{Delivery: d, origin: origin, requested: time.Now()}
+// Deliver broadcasts a transaction and waits for its result. It tries the nodes in order, and broadcasts again if the
+// transaction is not included after a few blocks. A rebroadcast is safe, because a chain executes the same bytes only
+// once. Before every broadcast, Origin.CheckLock verifies that the caller still holds its lock. The error's message
+// states whether the transaction may still be included.
+func Deliver(ctx context.Context, nodes Nodes, delivery Delivery, origin Origin) (Receipt, error) {
+	tx := pendingTx{Delivery: delivery, origin: origin, requested: time.Now()}
 	if origin.Record != nil {
-		if err := origin.Record(ctx, d.InFlight); err != nil {
-			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", d.Hash, err)
+		if err := origin.Record(ctx, delivery.InFlight); err != nil {
+			return Receipt{}, fmt.Errorf("record transaction %s, which was not sent: %w", delivery.Hash, err)
 		}
 	}
 	if origin.Sending != nil {
-		origin.Sending(d.Hash)
+		origin.Sending(delivery.Hash)
 	}
-	err := await(ctx, nodes, func(w *waiter) (bool, error) {
-		err := tx.poll(ctx, w, origin.Recheck)
+	err := await(ctx, nodes, func(wait *waiter) (bool, error) {
+		err := tx.poll(ctx, wait, origin.Recheck)
 		return tx.result != nil, err
 	})
 	if origin.Settled != nil && (tx.found || !tx.mayBeInMempool) {
@@ -66,7 +69,7 @@ func Deliver(ctx context.Context, nodes Nodes, d Delivery, origin Origin) (Recei
 	case tx.result.Err != nil:
 		return Receipt{}, tx.result.Err
 	}
-	return Receipt{Sent: true, Hash: d.Hash, Height: tx.result.Height}, nil
+	return Receipt{Sent: true, Hash: delivery.Hash, Height: tx.result.Height}, nil
 }
 
 // pendingTx is the state of one call of Deliver.
@@ -84,21 +87,21 @@ type pendingTx struct {
 
 // poll searches for the transaction, and broadcasts it if a broadcast is due. If recheck is not nil,
 // a rebroadcast or a delayed first broadcast needs its approval.
-func (tx *pendingTx) poll(ctx context.Context, w *waiter, recheck func(context.Context) error) error {
-	if w.isIdle(ctx) {
+func (tx *pendingTx) poll(ctx context.Context, wait *waiter, recheck func(context.Context) error) error {
+	if wait.isIdle(ctx) {
 		// An idle chain has empty mempools, so the node that had the transaction has lost it.
 		tx.mayBeInMempool, tx.nextBroadcast = false, 0
 	}
 	var height int64
 	var needsRecheck bool
-	err := w.ask(ctx, func(e Endpoint, n Node) (err error) {
-		height = n.Height
+	err := wait.ask(ctx, func(endpoint Endpoint, node Node) (err error) {
+		height = node.Height
 		if tx.attempted {
-			tx.result, err = tx.Find(e, height)
+			tx.result, err = tx.Find(endpoint, height)
 			tx.found = tx.result != nil
 		}
-		due := height >= tx.nextBroadcast && height < tx.Until
-		if err != nil || tx.result != nil || !due {
+		broadcastDue := height >= tx.nextBroadcast && height < tx.Until
+		if err != nil || tx.result != nil || !broadcastDue {
 			return err
 		}
 		delayed := !tx.attempted && time.Since(tx.requested) > checksLife
@@ -106,15 +109,15 @@ func (tx *pendingTx) poll(ctx context.Context, w *waiter, recheck func(context.C
 		if needsRecheck {
 			return nil
 		}
-		return tx.broadcast(ctx, e, height)
+		return tx.broadcast(ctx, endpoint, height)
 	})
 	switch {
 	case needsRecheck:
-		refusal := recheck(ctx)
-		if refusal == nil {
-			return tx.poll(ctx, w, nil)
+		recheckErr := recheck(ctx)
+		if recheckErr == nil {
+			return tx.poll(ctx, wait, nil)
 		}
-		tx.lastErr = fmt.Errorf("it was not sent again: %w", refusal)
+		tx.lastErr = fmt.Errorf("it was not sent again: %w", recheckErr)
 		tx.nextBroadcast = height + 1
 	case err != nil && !Retryable(err):
 		return err
@@ -129,8 +132,8 @@ func (tx *pendingTx) poll(ctx context.Context, w *waiter, recheck func(context.C
 	return err
 }
 
-// broadcast sends the transaction to a node. It ends the delivery instead if the run has lost the lock.
-func (tx *pendingTx) broadcast(ctx context.Context, e Endpoint, height int64) error {
+// broadcast sends the transaction to a node. If the caller has lost its lock, it ends the delivery instead.
+func (tx *pendingTx) broadcast(ctx context.Context, endpoint Endpoint, height int64) error {
 	if tx.origin.Check != nil {
 		if err := tx.origin.Check(ctx); err != nil {
 			tx.result = &TxResult{Err: tx.wrapError(err)}
@@ -138,7 +141,7 @@ func (tx *pendingTx) broadcast(ctx context.Context, e Endpoint, height int64) er
 		}
 	}
 	tx.attempted = true
-	mayHaveSent, err := tx.Broadcast(e)
+	mayHaveSent, err := tx.Broadcast(endpoint)
 	tx.mayBeInMempool = tx.mayBeInMempool || mayHaveSent || err == nil
 	switch {
 	case err == nil:
@@ -153,7 +156,8 @@ func (tx *pendingTx) broadcast(ctx context.Context, e Endpoint, height int64) er
 	return err
 }
 
-// timeOut returns the error for a transaction that was not included by height Until.
+// giveUp returns the error for a transaction that was not included by height Until. It also notes that an expired
+// transaction has left the mempools.
 func (tx *pendingTx) timeOut() error {
 	err := fmt.Errorf("the transaction is in no block up to height %d", tx.Until)
 	if tx.Expires {
@@ -177,7 +181,8 @@ func (tx *pendingTx) wrapError(err error) error {
 	return fmt.Errorf("wait for transaction %s, which may still be included in a block: %w", tx.Hash, err)
 }
 
-// Unsent reports whether a request certainly didn't reach a node.
+// IsDialError reports whether the connection could not be opened, so that the request certainly did not reach the
+// node.
 func Unsent(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"

@@ -6,17 +6,19 @@ import "context"
 type Downtime struct {
 	Missed  int64 // blocks of the window that the validator did not sign
 	Allowed int64 // blocks of the window that it may miss without being jailed
-	Window  int64
+	Window  int64 // length of the window, in blocks
 }
 
-// Left returns the number of further blocks that the validator may miss.
+// RemainingMisses returns the number of further blocks that the validator may miss.
 func (d Downtime) Left() int64 { return max(0, d.Allowed-d.Missed) }
 
-// LongestOutage returns how many consecutive blocks a validator may miss if it also misses the share usualMisses
-// (0 to 1) of the window's other blocks. Left can be too high for such a validator, because Missed includes
-// all of its usual misses only after a whole window.
-func (d Downtime) LongestOutage(usualMisses float64) int64 {
-	outage := (float64(d.Allowed) - usualMisses*float64(d.Window)) / (1 - usualMisses)
+// LongestOutage returns how many consecutive blocks a validator may miss, if it also misses a share of the window's
+// other blocks in normal operation. usualMissRate is that share, from 0 to 1.
+//
+// RemainingMisses can be too high for such a validator. Until a whole window has passed, Missed includes only a part
+// of the validator's usual misses.
+func (d Downtime) LongestOutage(usualMissRate float64) int64 {
+	outage := (float64(d.Allowed) - usualMissRate*float64(d.Window)) / (1 - usualMissRate)
 	return min(d.Left(), int64(max(0, outage)))
 }
 

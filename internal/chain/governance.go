@@ -18,13 +18,14 @@ type VoteRules struct {
 	Quorum, Threshold, Veto *big.Rat
 }
 
-// PassesAlone reports whether a proposal passes if power, out of total, votes yes, however the rest votes.
-func (r VoteRules) PassesAlone(power, total int64) bool {
-	if total <= 0 {
+// GuaranteesPassage reports whether a proposal passes if yesPower, out of totalPower, votes yes, however the other
+// validators vote.
+func (r VoteRules) PassesAlone(yesPower, totalPower int64) bool {
+	if totalPower <= 0 {
 		return false
 	}
-	share, others := big.NewRat(power, total), big.NewRat(total-power, total)
-	return share.Cmp(r.Quorum) >= 0 && share.Cmp(r.Threshold) > 0 && others.Cmp(r.Veto) <= 0
+	yesShare, otherShare := big.NewRat(yesPower, totalPower), big.NewRat(totalPower-yesPower, totalPower)
+	return yesShare.Cmp(r.Quorum) >= 0 && yesShare.Cmp(r.Threshold) > 0 && otherShare.Cmp(r.Veto) <= 0
 }
 
 // ProposalStatus is the state of a proposal. The values are those of cosmos.gov.v1.ProposalStatus.
@@ -36,7 +37,7 @@ const (
 	InVotingPeriod
 	ProposalPassed
 	ProposalRejected
-	ProposalFailed // it has passed, but the chain could not schedule its plan
+	ProposalFailed // the vote has passed, but the chain could not schedule the upgrade plan
 )
 
 // ProposalRecord is an upgrade proposal in any state.
@@ -54,7 +55,7 @@ type ProposalRecord struct {
 	Reason string
 }
 
-// Open reports whether the proposal may still pass.
+// IsOpen reports whether the proposal may still pass.
 func (p ProposalRecord) Open() bool { return p.Status == InDepositPeriod || p.Status == InVotingPeriod }
 
 // ProposeRequest asks a validator's operator to propose an upgrade, and to pay the deposit.
@@ -73,17 +74,17 @@ type VoteRequest struct {
 	Origin   Origin
 }
 
-// Proposer is an Adapter that can submit an upgrade proposal, and vote for it.
+// UpgradeProposer is an Adapter that can submit an upgrade proposal, and vote for it.
 type Proposer interface {
 	VoteRules(ctx context.Context) (VoteRules, error)
 	// UpgradeProposals returns the upgrades among the recent proposals, newest first, from a state of at least minHeight.
 	UpgradeProposals(ctx context.Context, minHeight int64) ([]ProposalRecord, error)
 	// PreflightProposal finds everything that would make Propose, or the proposer's vote, fail. It sends nothing.
-	PreflightProposal(ctx context.Context, r ProposeRequest) error
+	PreflightProposal(ctx context.Context, request ProposeRequest) error
 	// Propose sends nothing if the chain plans an upgrade with that name, or is voting on it.
-	Propose(ctx context.Context, r ProposeRequest) (Receipt, error)
+	Propose(ctx context.Context, request ProposeRequest) (Receipt, error)
 	// PreflightVote checks that an operator can pay for a vote.
-	PreflightVote(ctx context.Context, k keys.Validator) error
+	PreflightVote(ctx context.Context, validatorKeys keys.Validator) error
 	// Vote sends nothing if the operator has voted, with any option, or if the voting period is over.
-	Vote(ctx context.Context, r VoteRequest) (Receipt, error)
+	Vote(ctx context.Context, request VoteRequest) (Receipt, error)
 }

@@ -9,10 +9,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/halt"
 )
 
-// intervalBlocks is the number of recent blocks from which the block interval is computed.
+// This file measures a chain's block interval, and decides from it whether the chain has halted or is only slow.
+
+// intervalSampleBlocks is the number of recent blocks from which the block interval is computed.
 const intervalBlocks = 10
 
-// Phase is the state of a node's consensus between two blocks.
+// ConsensusPhase is the state of a node's consensus between two blocks.
 type Phase int
 
 // The phases.
@@ -22,22 +24,22 @@ const (
 	Idle                  // waiting for a transaction (create_empty_blocks = false)
 )
 
-// Phased is an Observer whose nodes report their phase.
+// PhaseReporter is an Observer whose nodes report their phase.
 type Phased interface {
-	Phase(ctx context.Context, e Endpoint) (Phase, error)
+	Phase(ctx context.Context, endpoint Endpoint) (Phase, error)
 }
 
-// Interval returns the average time between the last blocks below height; 0 if the node cannot provide them.
-func Interval(ctx context.Context, o Observer, e Endpoint, height int64) time.Duration {
+// QueryBlockInterval returns the average time between the last blocks below height; 0 if the node cannot provide them.
+func Interval(ctx context.Context, observer Observer, endpoint Endpoint, height int64) time.Duration {
 	to := height - 1 // the commit of the latest block is not canonical yet
 	from := max(1, to-intervalBlocks+1)
 	if to <= from {
 		return 0
 	}
-	commits, err := o.Commits(ctx, e, from, to)
+	commits, err := observer.Commits(ctx, endpoint, from, to)
 	var pruned Pruned
 	if errors.As(err, &pruned) && pruned.Lowest > from && pruned.Lowest < to { // the node was just state-synced
-		commits, err = o.Commits(ctx, e, pruned.Lowest, to)
+		commits, err = observer.Commits(ctx, endpoint, pruned.Lowest, to)
 	}
 	if err != nil {
 		return 0
@@ -45,9 +47,11 @@ func Interval(ctx context.Context, o Observer, e Endpoint, height int64) time.Du
 	return Pace(commits)
 }
 
-// Pace returns the average time between consecutive commits; 0 if there are too few.
-// It ignores block 1, which has the genesis time and may be much older than block 2. It also ignores
-// the longest gap if that was a halt, which would make every deadline seem many times further away.
+// AverageInterval returns the average time between consecutive commits, or 0 if there are too few commits.
+//
+// It ignores block 1, which has the genesis time and may be much older than block 2. It also ignores the longest gap
+// if that gap was a halt. A halt would inflate the average, and a deadline in blocks would then seem much further away
+// than it is.
 func Pace(commits []Commit) time.Duration {
 	if len(commits) > 0 && commits[0].Height == 1 {
 		commits = commits[1:]
@@ -55,21 +59,22 @@ func Pace(commits []Commit) time.Duration {
 	if len(commits) < 2 {
 		return 0
 	}
-	total, gaps := commits[len(commits)-1].Time.Sub(commits[0].Time), len(commits)-1
+	total, gapCount := commits[len(commits)-1].Time.Sub(commits[0].Time), len(commits)-1
 	var longest time.Duration
-	for i := range gaps {
+	for i := range gapCount {
 		longest = max(longest, commits[i+1].Time.Sub(commits[i].Time))
 	}
-	if gaps > 1 {
-		usual := (total - longest) / time.Duration(gaps-1)
-		if longest > halt.Suspected.After(usual, true) {
-			return usual
+	if gapCount > 1 {
+		usualInterval := (total - longest) / time.Duration(gapCount-1)
+		const reportsPhase = true // selects the lower minimum of the threshold
+		if longest > halt.Suspected.After(usual, reportsPhase) {
+			return usualInterval
 		}
 	}
-	return total / time.Duration(gaps)
+	return total / time.Duration(gapCount)
 }
 
-// Gaps returns the times between consecutive blocks.
+// BlockIntervals returns the times between consecutive blocks.
 func Gaps(commits []Commit) (gaps []time.Duration) {
 	for i := 1; i < len(commits); i++ {
 		if previous := commits[i-1]; previous.Height > 1 { // the first block has the genesis time
@@ -79,8 +84,8 @@ func Gaps(commits []Commit) (gaps []time.Duration) {
 	return gaps
 }
 
-// MedianInterval is the median time between the last blocks. Unlike the average, it is not
-// raised by an earlier halt among them.
+// MedianInterval returns the median time between consecutive commits. Unlike a plain average, the median is not raised
+// by a halt between two of the commits.
 func MedianInterval(commits []Commit) time.Duration {
 	gaps := Gaps(commits)
 	if len(gaps) == 0 {
@@ -98,7 +103,7 @@ type HaltDetector struct {
 	progressAt     time.Time     // when the chain last showed progress
 	interval       time.Duration // average block interval
 	intervalHeight int64         // height at which interval was computed
-	idle           bool
+	idle           bool          // the last check found the chain waiting for a transaction
 }
 
 // NewHaltDetector returns a HaltDetector that measures from now, even if no node ever responds.
@@ -117,22 +122,22 @@ func (d *HaltDetector) Observe(height int64, now time.Time) {
 // Height returns the highest observed height.
 func (d *HaltDetector) Height() int64 { return d.height }
 
-// Blocks returns the number of blocks since the first observed height.
+// BlocksSinceStart returns the number of blocks since the first observed height.
 func (d *HaltDetector) Blocks() int64 { return d.height - d.firstHeight }
 
-// Idle reports whether Halted found that the chain only waits for a transaction.
+// IsIdle reports whether the last call of IsHalted found that the chain only waits for a transaction.
 func (d *HaltDetector) Idle() bool { return d.idle }
 
-// Waited returns the time since the chain last showed progress.
+// TimeSinceProgress returns the time since the chain last showed progress.
 func (d *HaltDetector) Waited(now time.Time) time.Duration { return now.Sub(d.progressAt) }
 
-// Halted reports whether the chain has produced no block for minWait and for ten block intervals.
-// A node in the phase Pausing counts as progress. An idle chain counts as halted after minWait; use Idle
-// to distinguish it. A minWait of 0 selects the floor of halt.Suspected.
+// IsHalted reports whether the chain has produced no block for minWait and for ten block intervals. A node that waits
+// for timeout_commit counts as progress. An idle chain counts as halted after minWait; use IsIdle to distinguish it. A
+// minWait of 0 selects the minimum wait of halt.Suspected.
 //
-// The node e is queried only after minWait has passed, and must not be catching up.
-func (d *HaltDetector) Halted(ctx context.Context, o Observer, e Endpoint, minWait time.Duration) bool {
-	phased, reportsPhase := o.(Phased)
+// The node at endpoint is queried only after minWait has passed, and must not be catching up.
+func (d *HaltDetector) Halted(ctx context.Context, observer Observer, endpoint Endpoint, minWait time.Duration) bool {
+	phaseReporter, reportsPhase := observer.(Phased)
 	if minWait == 0 {
 		minWait = halt.Suspected.Floor(reportsPhase)
 	}
@@ -140,7 +145,7 @@ func (d *HaltDetector) Halted(ctx context.Context, o Observer, e Endpoint, minWa
 		return false
 	}
 	if reportsPhase {
-		phase, err := phased.Phase(ctx, e)
+		phase, err := phaseReporter.Phase(ctx, endpoint)
 		d.idle = err == nil && phase == Idle
 		if d.idle {
 			return true
@@ -151,7 +156,7 @@ func (d *HaltDetector) Halted(ctx context.Context, o Observer, e Endpoint, minWa
 		}
 	}
 	if d.intervalHeight != d.height {
-		d.interval = Interval(ctx, o, e, d.height)
+		d.interval = Interval(ctx, observer, endpoint, d.height)
 		if d.interval > 0 {
 			d.intervalHeight = d.height
 		}

@@ -8,14 +8,14 @@ import (
 // HaltVariableOption is the chain option that names the environment variable for a node's halt-height.
 const HaltVariableOption = "haltHeightVariable"
 
-// ErrHaltUnreported means that a node responds, but does not report its halt height.
+// ErrHaltHeightUnreported means that a node responds, but does not report its halt height.
 var ErrHaltUnreported = errors.New("the node does not report its halt height")
 
-// Halter is an Adapter whose nodes take a halt height from their environment.
+// HaltHeightReporter is an Adapter whose nodes take a halt height from their environment.
 type Halter interface {
 	// HaltHeight returns the halt height that is in effect on a node; 0 for none.
-	HaltHeight(ctx context.Context, e Endpoint) (int64, error)
+	HaltHeight(ctx context.Context, endpoint Endpoint) (int64, error)
 	// HaltVariable returns the environment variable that sets a node's halt-height. The result is wrong if
 	// the binary's file was renamed, and empty if the node does not report the binary's name.
-	HaltVariable(ctx context.Context, e Endpoint) (string, error)
+	HaltVariable(ctx context.Context, endpoint Endpoint) (string, error)
 }

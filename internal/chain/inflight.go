@@ -2,14 +2,14 @@ package chain
 
 import "context"
 
-// InFlight describes a signed transaction, so that another process can learn its outcome.
+// InFlightTx describes a signed transaction, so that another process can learn its outcome.
 type InFlight struct {
 	Hash string // uppercase hex
 	// Account and Sequence identify the signer's account and its sequence number. Account is empty if
 	// the adapter does not know the sequence.
 	Account  string
 	Sequence uint64
-	// From is a height up to which no block includes the transaction.
+	// From is the height at which a search for the transaction can start: no block up to this height includes it.
 	From int64
 	// Until is the last height at which the sender waits for the transaction. If Expires is true, it is
 	// also the transaction's timeout height, so no later block can include the transaction.
@@ -23,37 +23,37 @@ type TxState string
 // The states of a transaction. All but TxPending are final.
 const (
 	TxPending      TxState = "pending"
-	TxIncluded     TxState = "included" // with any result
-	TxSequenceUsed TxState = "sequence used"
-	TxExpired      TxState = "expired"
-	TxPastTimeout  TxState = "included or expired"
+	TxIncluded     TxState = "included"            // a block includes it, with any result code
+	TxSequenceUsed TxState = "sequence used"       // the account has used its sequence number, for this transaction or for another
+	TxExpired      TxState = "expired"             // its timeout height has passed, and no block includes it
+	TxPastTimeout  TxState = "included or expired" // its timeout height has passed, but the search for it has failed
 )
 
-// Outcome is the state of a transaction at a height.
+// TxOutcome is the state of a transaction at a height.
 type Outcome struct {
 	State  TxState
 	Height int64
 }
 
-// OutcomeByHash implements Adapter.Outcome for a chain on which only the hash identifies a transaction.
-// find has the contract of Delivery.Find.
+// OutcomeByHash implements Adapter.Outcome for a chain on which only the hash identifies a transaction. find searches
+// a node's blocks up to height, and returns nil if none of them includes the transaction.
 func OutcomeByHash(
-	ctx context.Context, nodes Nodes, tx InFlight, find func(e Endpoint, height int64) (*TxResult, error),
-) (o Outcome, err error) {
-	err = nodes.Ask(ctx, func(e Endpoint, n Node) error {
-		result, err := find(e, n.Height)
-		expired := tx.Expires && n.Height >= tx.Until+indexLagBlocks
-		o = Outcome{State: TxPending, Height: n.Height}
+	ctx context.Context, nodes Nodes, tx InFlight, find func(endpoint Endpoint, height int64) (*TxResult, error),
+) (outcome Outcome, err error) {
+	err = nodes.Ask(ctx, func(endpoint Endpoint, node Node) error {
+		result, err := find(endpoint, node.Height)
+		expired := tx.Expires && node.Height >= tx.Until+indexLagBlocks
+		outcome = Outcome{State: TxPending, Height: node.Height}
 		switch {
 		case err != nil && expired:
-			o.State, err = TxPastTimeout, nil
+			outcome.State, err = TxPastTimeout, nil
 		case err != nil:
 		case result != nil:
-			o.State = TxIncluded
+			outcome.State = TxIncluded
 		case expired:
-			o.State = TxExpired
+			outcome.State = TxExpired
 		}
 		return err
 	})
-	return o, err
+	return outcome, err
 }

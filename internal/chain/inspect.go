@@ -2,7 +2,7 @@ package chain
 
 import "context"
 
-// Inspection is the state of a node's application, and of its consensus on the next block.
+// NodeInspection is the state of a node's application, and of its consensus on the next block.
 type Inspection struct {
 	// Height is the last block that the application has committed. It is below Node.Height while
 	// the node has a block that it has not executed.
@@ -11,16 +11,19 @@ type Inspection struct {
 	Version string // application version; empty if not reported
 	Round   int    // consensus round of the next block; 0 if not reported
 	// Stuck is true if the node is in the prevote step although it has the prevotes that end this step.
-	// CometBFT counts prevotes only when a new prevote arrives. None arrives at a restarted node that received
-	// all other prevotes early, if its signer refuses to sign a second prevote for the round.
+	//
+	// CometBFT counts the prevotes only when a new prevote arrives. A restarted node may receive all other prevotes
+	// before it enters the step. If its signer then refuses to sign a second prevote for the round, no new prevote
+	// ever arrives.
 	Stuck bool
 }
 
-// Inspector is an Observer whose nodes report what they have computed themselves. Node.AppHash
-// cannot show a divergence, because it comes from a header on which the validators have agreed.
+// Inspector is an Observer that reports the results which a node has computed itself, so that a caller can detect a
+// node whose state has diverged. Node.AppHash cannot show a divergence, because it comes from a header on which the
+// validators have agreed.
 type Inspector interface {
-	Inspect(ctx context.Context, e Endpoint) (Inspection, error)
+	Inspect(ctx context.Context, endpoint Endpoint) (Inspection, error)
 	// AppHashAfter returns the app hash that the validators agreed on after a block. The node must
 	// have the next block.
-	AppHashAfter(ctx context.Context, e Endpoint, height int64) (string, error)
+	AppHashAfter(ctx context.Context, endpoint Endpoint, height int64) (string, error)
 }

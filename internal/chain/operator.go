@@ -2,32 +2,36 @@ package chain
 
 import "context"
 
-// Profile is the description and the commission of a new validator. An empty rate selects the
+// This file has the optional adapter features that concern a validator's operator account: its public profile, its
+// delegations, and transactions that are signed offline.
+
+// ValidatorProfile is the description and the commission of a new validator. An empty rate selects the
 // adapter's default.
 type Profile struct {
 	Identity, Website, SecurityContact, Details                string
 	CommissionRate, CommissionMaxRate, CommissionMaxChangeRate string
 }
 
-// Profiler is an Adapter of a chain whose validators have a Profile.
+// ProfileChecker is an Adapter of a chain whose validators have a ValidatorProfile.
 type Profiler interface {
 	// CheckProfile returns a fault.Config error if the chain would reject a new validator's
 	// moniker or profile. It needs neither keys nor funds.
-	CheckProfile(ctx context.Context, moniker string, p Profile) error
+	CheckProfile(ctx context.Context, moniker string, profile Profile) error
 }
 
-// Delegator is an Adapter of a chain on which other accounts can delegate to a validator.
+// DelegationReporter is an Adapter of a chain on which other accounts can delegate to a validator.
 type Delegator interface {
 	// Delegated returns the stake that other accounts have delegated, with its denomination. It is
 	// empty if there is none.
 	Delegated(ctx context.Context, id Identity) (amount string, err error)
 }
 
-// Displace decides whether a validator may join a full active set. addresses are the consensus addresses
-// of the validators that would drop out. An error forbids the change, and so does a nil Displace.
+// DisplacementCheck decides whether a validator may join a full active set, and so push other validators out.
+// addresses are the consensus addresses of the validators that would drop out. An error forbids the change, and so
+// does a nil DisplacementCheck.
 type Displace func(addresses []string) error
 
-// Unsigned is a transaction for a signer outside the cluster.
+// UnsignedTx is a transaction for a signer outside the cluster.
 type Unsigned struct {
 	// JSON is the form that the chain's CLI signs.
 	JSON string
@@ -35,17 +39,17 @@ type Unsigned struct {
 	Account, AccountNumber, Sequence string
 }
 
-// Offline makes an OfflineSigner's Stake, Unstake and similar methods work without the operator key.
-// If a transaction is needed, the method sends Signed. Without Signed it returns a *SignatureRequired error.
+// OfflineSigning makes an OfflineSigner's Stake, Unstake and similar methods work without the operator key. If a
+// transaction is needed, the method sends Signed. If Signed is empty, it returns a *SignatureRequiredError.
 type Offline struct {
-	// Prepared is the result of an earlier attempt, or nil. It is returned again while it is valid,
-	// because signatures may have been collected for it.
+	// Prepared is the unsigned transaction from an earlier attempt, or nil. The adapter returns the same transaction
+	// again while it is valid, because signatures may have been collected for it.
 	Prepared *Unsigned
 	// Signed is Prepared with its signatures, as the chain's CLI writes it.
 	Signed []byte
 }
 
-// SignatureRequired is the error that carries a transaction which is prepared for offline signing.
+// SignatureRequiredError is the error that carries a transaction which is prepared for offline signing.
 type SignatureRequired struct{ Unsigned }
 
 func (e *SignatureRequired) Error() string { return "account " + e.Account + " must sign offline" }

@@ -11,13 +11,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// Options parses an adapter's options (spec.chain.options), and collects all problems for Err.
+// OptionParser parses an adapter's options (spec.chain.options), and collects all problems for Err.
 type Options struct {
 	given, defaults map[string]string
 	problems        []string
 }
 
-// ReadOptions returns a parser for the given options. An option without an entry in defaults is a problem.
+// NewOptionParser returns a parser for the given options. An option without an entry in defaults is a problem.
 func ReadOptions(given, defaults map[string]string) *Options {
 	o := &Options{given: given, defaults: defaults}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -37,12 +37,12 @@ func (o *Options) Text(name string) string {
 	return o.defaults[name]
 }
 
-// Bad records that an option is invalid. want describes the valid values.
-func (o *Options) Bad(name, want string) {
-	o.problems = append(o.problems, fmt.Sprintf("%s %q is not %s", name, o.Text(name), want))
+// MarkInvalid records that an option is invalid. expected describes the valid values.
+func (o *Options) Bad(name, expected string) {
+	o.problems = append(o.problems, fmt.Sprintf("%s %q is not %s", name, o.Text(name), expected))
 }
 
-// Number returns an option that is a whole number.
+// Number returns an option that is a whole number from low to high.
 func (o *Options) Number(name string, low, high int64) int64 {
 	n, err := strconv.ParseInt(o.Text(name), 10, 64)
 	if err != nil || n < low || n > high {

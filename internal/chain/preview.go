@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// Previewer is an Adapter that can check a workflow run's transactions before the run changes anything.
+// Previewer is an Adapter that can check the transactions of an operation, such as a scale-up, before the operation
+// changes anything.
 type Previewer interface {
-	// Preview returns the error that the chain's present state would give a transaction. It sends
-	// nothing, reserves nothing, and needs no operator key if the keys have the operator address.
-	// The error contains a *Temporary if its cause ends at a known time.
+	// Preview returns the error with which the chain would reject a transaction in its present state. It sends
+	// nothing, reserves nothing, and needs no operator key if the keys have the operator address. The error wraps a
+	// *TemporaryError if its cause ends at a known time.
 	Preview(ctx context.Context, tx PlannedTx) error
 }
 
-// Effect is the kind of a transaction: stake, unstake or unjail.
+// TxKind is the kind of a transaction: stake, unstake or unjail.
 type Effect string
 
 // The kinds of transactions.
@@ -23,18 +24,19 @@ const (
 	Unjail  Effect = "unjail"
 )
 
-// PlannedTx is a transaction that a run will send. Only a stake uses the moniker, the profile and the amount.
+// PlannedTx is a transaction that an operation will send. Only a stake uses the moniker, the profile and the amount.
 type PlannedTx struct {
 	Effect Effect
 	StakeRequest
-	// After maps operator address to voting power, for the validators that the run adds to the set before this transaction.
+	// EarlierJoins has the validators that the operation adds to the set before this transaction. It maps operator
+	// address to voting power.
 	After map[string]int64
 }
 
-// Temporary is a refusal that ends by itself, such as that of an account whose tokens are still unbonding.
+// TemporaryError is a refusal that ends by itself, such as that of an account whose tokens are still unbonding.
 type Temporary struct {
 	Err error
-	// Left is the time until the refusal ends, by the chain's clock.
+	// Remaining is the time until the refusal ends, by the chain's clock.
 	Left time.Duration
 }
 

@@ -2,42 +2,46 @@ package chain
 
 import "time"
 
-// History is the result of comparing a node's last block with the blocks of another node.
+// This file detects that a chain was reset or rolled back, so that a node's data belongs to an abandoned history.
+
+// HistoryComparison is the result of comparing a node's last block with the blocks of another node.
 type History int
 
 // The results of CompareHistory.
 const (
 	// UnknownHistory means that the comparison is inconclusive, or that the other node has the older history.
 	UnknownHistory History = iota
-	// SameHistory means that the other node has that block.
+	// SameHistory means that the other node has the same block.
 	SameHistory
-	// NewerHistory means that the other node has replaced that block, because the chain was reset or rolled back.
+	// NewerHistory means that the other node has a newer block in its place, because the chain was reset or rolled
+	// back.
 	NewerHistory
 )
 
-// CompareHistory compares a node's last block with the blocks of another node of a CometBFT chain. timeAt returns
-// the time of a block below the other node's last one.
+// CompareHistory compares the last block of node with the blocks of other. Both are nodes of a CometBFT chain.
+// otherBlockTime returns the time of a block that other has below its latest height.
 //
-// A reset can keep the chain ID, the genesis and the keys, so only the blocks differ. Block times increase with the
-// height, so in one history no block at or below a height is later than the block at that height. Unlike a hash, the
-// time can be compared across heights, and shows which history came first.
-func CompareHistory(own, other Node, timeAt func(height int64) (time.Time, error)) History {
-	noBlock := own.Height == 0 || own.BlockTime.IsZero() || other.Height == 0
-	if noBlock || other.Earliest > own.Height {
+// A reset can keep the chain ID, the genesis and the keys, so only the blocks differ. Within one history, block times
+// increase with the height. If other has a later time at the same height or at a lower height, its blocks must
+// therefore belong to a newer history. Hashes would not do: they cannot be compared across heights, and do not show
+// which history came first.
+func CompareHistory(node, other Node, otherBlockTime func(height int64) (time.Time, error)) History {
+	noBlock := node.Height == 0 || node.BlockTime.IsZero() || other.Height == 0
+	if noBlock || other.Earliest > node.Height {
 		return UnknownHistory
 	}
-	at := other.BlockTime
-	if other.Height > own.Height {
+	otherTime := other.BlockTime
+	if other.Height > node.Height {
 		var err error
-		at, err = timeAt(own.Height)
+		otherTime, err = otherBlockTime(node.Height)
 		if err != nil {
 			return UnknownHistory
 		}
 	}
 	switch {
-	case at.After(own.BlockTime):
+	case otherTime.After(node.BlockTime):
 		return NewerHistory
-	case other.Height >= own.Height && at.Equal(own.BlockTime):
+	case other.Height >= node.Height && otherTime.Equal(node.BlockTime):
 		return SameHistory
 	}
 	return UnknownHistory

@@ -15,20 +15,20 @@ type Upgrade struct {
 // ErrNoUpgrades means that a chain cannot schedule upgrades.
 var ErrNoUpgrades = errors.New("no x/upgrade module")
 
-// Upgrader is an Adapter of a chain that schedules upgrades on chain.
+// UpgradePlanReporter is an Adapter of a chain that schedules upgrades on chain.
 type Upgrader interface {
 	// PlannedUpgrade returns the next upgrade; its Height is 0 if none is scheduled. The plan disappears
 	// when the new binary commits the block at Height. A chain without x/upgrade returns ErrNoUpgrades.
 	PlannedUpgrade(ctx context.Context) (Upgrade, error)
 	// PlannedUpgradeAt returns the plan in one node's last committed state. A node that has
 	// halted for an upgrade has the block at its Height, and still returns the plan.
-	PlannedUpgradeAt(ctx context.Context, e Endpoint) (Upgrade, error)
+	PlannedUpgradeAt(ctx context.Context, endpoint Endpoint) (Upgrade, error)
 }
 
-// UpgradeHistory is an Upgrader whose chain records the upgrades that it has applied.
+// UpgradeHistory is an UpgradePlanReporter whose chain records the upgrades that it has applied.
 type UpgradeHistory interface {
 	// AppliedUpgrade returns the height at which a node applied the named upgrade; 0 if it has not.
-	AppliedUpgrade(ctx context.Context, e Endpoint, name string) (height int64, err error)
+	AppliedUpgrade(ctx context.Context, endpoint Endpoint, name string) (height int64, err error)
 }
 
 // Proposal is an upgrade that becomes the chain's plan if a vote passes.
@@ -37,9 +37,9 @@ type Proposal struct {
 	Upgrade
 }
 
-// Governed is an Upgrader whose chain may vote on its upgrades.
+// ProposalReporter is an UpgradePlanReporter whose chain may vote on its upgrades.
 type Governed interface {
-	// ProposedUpgradesAt returns the upgrades in their voting period, by one node's last state. A
-	// chain without governance has none.
-	ProposedUpgradesAt(ctx context.Context, e Endpoint) ([]Proposal, error)
+	// ProposedUpgradesAt returns the upgrade proposals that are in their voting period, according to one node's last
+	// state. A chain without governance has none.
+	ProposedUpgradesAt(ctx context.Context, endpoint Endpoint) ([]Proposal, error)
 }

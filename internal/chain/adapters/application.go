@@ -6,16 +6,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// NoJailDeadline is the warning about a restart on a chain that is ConsensusOnly.
+// NoJailDeadlineWarning is shown before a restart on a chain for which IsConsensusOnly is true.
 const NoJailDeadline = "no jail deadline is known, because Rollcall reads only CometBFT on this chain; check how many blocks the application lets a validator miss"
 
-// ConsensusOnly reports whether Rollcall reads only CometBFT on a chain, and does not know its application.
-func ConsensusOnly(c v1alpha1.ChainSpec) bool { return c.Adapter == "cometbft" && Stakeless(c) }
+// IsConsensusOnly reports whether Rollcall reads only CometBFT on a chain, and does not know its application.
+func ConsensusOnly(chainSpec v1alpha1.ChainSpec) bool {
+	return chainSpec.Adapter == "cometbft" && Stakeless(chainSpec)
+}
 
-// RefuseUnknownApplication refuses a command that replaces a node's image or data on a chain that is
-// ConsensusOnly. It would act on CometBFT's container, although the application may have its own.
-func RefuseUnknownApplication(c v1alpha1.ChainSpec, command string) error {
-	if !ConsensusOnly(c) {
+// RequireKnownApplication returns an error if IsConsensusOnly is true. It guards the commands that replace a node's
+// image or data. Such a command acts on CometBFT's container, but an unknown application may keep its binary and data
+// in another container.
+func RefuseUnknownApplication(chainSpec v1alpha1.ChainSpec, command string) error {
+	if !ConsensusOnly(chainSpec) {
 		return nil
 	}
 	return fault.New(fault.Refused, "%s does not support an application without the Cosmos SDK, whose binary and data may be outside CometBFT's container", command).

@@ -19,30 +19,30 @@ type cache[K comparable, V any] struct {
 
 	mu    sync.Mutex
 	byKey map[K]V
-	order []K
+	order []K // the keys, oldest first
 }
 
 func newCache[K comparable, V any](limit int) *cache[K, V] {
 	return &cache[K, V]{limit: limit, byKey: map[K]V{}}
 }
 
-func (c *cache[K, V]) get(k K) (V, bool) {
+func (c *cache[K, V]) get(key K) (V, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v, ok := c.byKey[k]
-	return v, ok
+	value, ok := c.byKey[key]
+	return value, ok
 }
 
-func (c *cache[K, V]) put(k K, v V) {
+func (c *cache[K, V]) put(key K, value V) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, ok := c.byKey[k]; ok {
+	if _, ok := c.byKey[key]; ok {
 		return
 	}
 	if len(c.order) == c.limit {
 		delete(c.byKey, c.order[0])
 		c.order = slices.Delete(c.order, 0, 1)
 	}
-	c.byKey[k] = v
-	c.order = append(c.order, k)
+	c.byKey[key] = value
+	c.order = append(c.order, key)
 }

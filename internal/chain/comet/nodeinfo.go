@@ -12,19 +12,19 @@ import (
 )
 
 // BlockHash returns the hash of a height's block, uppercase hex, and the block's time.
-func (c *Client) BlockHash(ctx context.Context, e chain.Endpoint, height int64) (hash string, at time.Time, err error) {
-	h, err := c.commit(ctx, e, height)
-	return fmt.Sprintf("%X", h.block.hash), h.time, err
+func (c *Client) BlockHash(ctx context.Context, endpoint chain.Endpoint, height int64) (hash string, blockTime time.Time, err error) {
+	header, err := c.commit(ctx, endpoint, height)
+	return fmt.Sprintf("%X", header.block.hash), header.time, err
 }
 
 // TxIndex returns whether a node indexes transactions: "on", "off", or empty if it does not report that.
-func (c *Client) TxIndex(ctx context.Context, e chain.Endpoint) (setting string, err error) {
-	err = c.call(ctx, e, "status", nil, func(raw []byte) error {
-		var r struct {
+func (c *Client) TxIndex(ctx context.Context, endpoint chain.Endpoint) (setting string, err error) {
+	err = c.call(ctx, endpoint, "status", nil, func(raw []byte) error {
+		var response struct {
 			Node nodeInfo `json:"node_info"`
 		}
-		err := decode(raw, &r)
-		setting = r.Node.Other.TxIndex
+		err := decode(raw, &response)
+		setting = response.Node.Other.TxIndex
 		return err
 	})
 	return setting, err
@@ -43,8 +43,8 @@ type nodeInfo struct {
 // peerAddress returns the node's address as id@host:port; empty if its ID or listen address is invalid.
 // host replaces a listen address that is unspecified, such as 0.0.0.0.
 func (p nodeInfo) peerAddress(host string) string {
-	_, address, ok := strings.Cut(p.Listen, "://")
-	if !ok {
+	_, address, hasScheme := strings.Cut(p.Listen, "://")
+	if !hasScheme {
 		address = p.Listen
 	}
 	listenHost, port, err := net.SplitHostPort(address)
@@ -62,44 +62,44 @@ func (p nodeInfo) peerAddress(host string) string {
 
 // Peers returns at most limit addresses, as id@host:port: first the node's own, then those of its
 // outbound peers, and last those of its inbound peers, which may not accept connections.
-func (c *Client) Peers(ctx context.Context, e chain.Endpoint, limit int) (all []string, err error) {
-	u, err := URL(e)
+func (c *Client) Peers(ctx context.Context, endpoint chain.Endpoint, limit int) (addresses []string, err error) {
+	nodeURL, err := URL(endpoint)
 	if err != nil {
 		return nil, err
 	}
-	add := func(p nodeInfo, host string) {
-		if address := p.peerAddress(host); address != "" && len(all) < limit {
-			all = append(all, address)
+	add := func(peer nodeInfo, host string) {
+		if address := peer.peerAddress(host); address != "" && len(addresses) < limit {
+			addresses = append(addresses, address)
 		}
 	}
-	err = c.call(ctx, e, "status", nil, func(raw []byte) error {
-		var r struct {
+	err = c.call(ctx, endpoint, "status", nil, func(raw []byte) error {
+		var response struct {
 			Node nodeInfo `json:"node_info"`
 		}
-		err := decode(raw, &r)
-		add(r.Node, u.Hostname())
+		err := decode(raw, &response)
+		add(response.Node, nodeURL.Hostname())
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	err = c.call(ctx, e, "net_info", nil, func(raw []byte) error {
-		var r struct {
+	err = c.call(ctx, endpoint, "net_info", nil, func(raw []byte) error {
+		var response struct {
 			Peers []struct {
 				Node     nodeInfo `json:"node_info"`
 				IP       string   `json:"remote_ip"`
 				Outbound bool     `json:"is_outbound"`
 			} `json:"peers"`
 		}
-		err := decode(raw, &r)
+		err := decode(raw, &response)
 		for _, outbound := range []bool{true, false} {
-			for _, p := range r.Peers {
-				if p.Outbound == outbound {
-					add(p.Node, p.IP)
+			for _, peer := range response.Peers {
+				if peer.Outbound == outbound {
+					add(peer.Node, peer.IP)
 				}
 			}
 		}
 		return err
 	})
-	return all, err
+	return addresses, err
 }

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// verifiedFor is how long a check of an endpoint's chain ID stays valid. It expires because
+	// verificationLifetime is how long a check of an endpoint's chain ID stays valid. The check expires because
 	// Kubernetes can assign an address to another pod.
 	verifiedFor = 30 * time.Second
-	// Use tries all endpoints this many times, with a pause in between, before it fails.
+	// TryEndpoints tries all endpoints maxRounds times, with roundPause in between, before it fails.
 	rounds     = 2
 	roundPause = 500 * time.Millisecond
 )
@@ -29,12 +29,12 @@ const (
 // Nodes is safe for concurrent use.
 type Nodes struct {
 	*Client
-	// Poll is the poll interval of a wait for a block or a transaction.
+	// PollInterval is the poll interval of a wait for a block or a transaction.
 	Poll time.Duration
 	// HaltAfter is the minimum time without a block after which a wait fails. A slow chain gets
 	// more time; see chain.HaltDetector.
 	HaltAfter time.Duration
-	// OnDemand is true if the chain produces blocks only for transactions (create_empty_blocks = false).
+	// BlocksOnDemand is true if the chain produces blocks only for transactions (create_empty_blocks = false).
 	// Phase relies on it when a node does not report its consensus state.
 	OnDemand bool
 
@@ -42,8 +42,8 @@ type Nodes struct {
 	preferred atomic.Int64 // index of the endpoint that responded last
 	mu        sync.Mutex
 	verified  map[chain.Endpoint]time.Time // when each endpoint's chain ID was verified
-	outdated  []chain.Endpoint             // nodes that Steer has reported as behind the chain
-	steeredAt time.Time                    // time of that call
+	outdated  []chain.Endpoint             // nodes that a caller of PreferNode has reported as behind the chain
+	steeredAt time.Time                    // when PreferNode was last called
 }
 
 // NewNodes returns a client for the nodes of the chain chainID. It sends no request. Any error
@@ -55,8 +55,8 @@ func NewNodes(chainID string, endpoints []chain.Endpoint, haltAfter time.Duratio
 	if len(endpoints) == 0 {
 		return nil, fault.New(fault.Config, "no RPC endpoint for chain %s", chainID)
 	}
-	for _, e := range endpoints {
-		if _, err := URL(e); err != nil {
+	for _, endpoint := range endpoints {
+		if _, err := URL(endpoint); err != nil {
 			return nil, err
 		}
 	}
@@ -75,55 +75,57 @@ func (n *Nodes) ChainID() string { return n.chainID }
 func (n *Nodes) Endpoints() []chain.Endpoint { return slices.Clone(n.endpoints) }
 
 // Node implements chain.Observer.
-func (n *Nodes) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
-	node, err := n.Client.Node(ctx, e)
+func (n *Nodes) Node(ctx context.Context, endpoint chain.Endpoint) (chain.Node, error) {
+	node, err := n.Client.Node(ctx, endpoint)
 	if err != nil {
 		return node, err
 	}
-	return node, n.checkStatus(e, node)
+	return node, n.checkStatus(endpoint, node)
 }
 
 // Set implements chain.Observer.
-func (n *Nodes) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
-	if err := n.verify(ctx, e, false); err != nil {
+func (n *Nodes) Set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
+	const requireSynced = false
+	if err := n.verify(ctx, endpoint, requireSynced); err != nil {
 		return chain.Set{}, err
 	}
-	return n.Client.Set(ctx, e, height)
+	return n.Client.Set(ctx, endpoint, height)
 }
 
 // Commits implements chain.Observer.
-func (n *Nodes) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
-	if err := n.verify(ctx, e, false); err != nil {
+func (n *Nodes) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
+	const requireSynced = false
+	if err := n.verify(ctx, endpoint, requireSynced); err != nil {
 		return nil, err
 	}
-	return n.Client.Commits(ctx, e, from, to)
+	return n.Client.Commits(ctx, endpoint, from, to)
 }
 
-func (n *Nodes) checkChainID(e chain.Endpoint, node chain.Node) error {
+func (n *Nodes) checkChainID(endpoint chain.Endpoint, node chain.Node) error {
 	if node.ChainID != n.chainID {
-		return chain.OtherID(e, node.ChainID, n.chainID)
+		return chain.OtherID(endpoint, node.ChainID, n.chainID)
 	}
 	return nil
 }
 
-// verify checks an endpoint's chain ID, unless a recent check is still valid. With requireSynced,
+// verifyChainID checks an endpoint's chain ID, unless a recent check is still valid. With requireSynced,
 // a node that is catching up is an error.
-func (n *Nodes) verify(ctx context.Context, e chain.Endpoint, requireSynced bool) error {
+func (n *Nodes) verify(ctx context.Context, endpoint chain.Endpoint, requireSynced bool) error {
 	n.mu.Lock()
-	at, ok := n.verified[e]
+	verifiedAt, wasVerified := n.verified[endpoint]
 	n.mu.Unlock()
-	if ok && time.Since(at) < verifiedFor {
+	if wasVerified && time.Since(verifiedAt) < verifiedFor {
 		return nil
 	}
-	node, err := n.Status(ctx, e)
+	node, err := n.Status(ctx, endpoint)
 	if err != nil {
 		return err
 	}
-	if err := n.checkStatus(e, node); err != nil {
+	if err := n.checkStatus(endpoint, node); err != nil {
 		return err
 	}
 	if requireSynced && isCatchingUp(node) {
-		return fault.New(fault.Transient, "%s is still catching up (height %d)", e, node.Height)
+		return fault.New(fault.Transient, "%s is still catching up (height %d)", endpoint, node.Height)
 	}
 	return nil
 }
@@ -131,29 +133,29 @@ func (n *Nodes) verify(ctx context.Context, e chain.Endpoint, requireSynced bool
 func isCatchingUp(node chain.Node) bool { return node.CatchingUp || node.Height == 0 }
 
 // checkStatus checks the chain ID in a node's status. It marks the node as verified only if the node is also synced.
-func (n *Nodes) checkStatus(e chain.Endpoint, node chain.Node) error {
-	if err := n.checkChainID(e, node); err != nil || isCatchingUp(node) {
-		n.clearVerified(e)
+func (n *Nodes) checkStatus(endpoint chain.Endpoint, node chain.Node) error {
+	if err := n.checkChainID(endpoint, node); err != nil || isCatchingUp(node) {
+		n.clearVerified(endpoint)
 		return err
 	}
 	n.mu.Lock()
-	n.verified[e] = time.Now()
+	n.verified[endpoint] = time.Now()
 	n.mu.Unlock()
 	return nil
 }
 
-func (n *Nodes) clearVerified(e chain.Endpoint) {
+func (n *Nodes) clearVerified(endpoint chain.Endpoint) {
 	n.mu.Lock()
-	delete(n.verified, e)
+	delete(n.verified, endpoint)
 	n.mu.Unlock()
 }
 
-// Use calls f with the endpoint that responded last. After a chain.Retryable error it tries the
-// other endpoints. f must be safe to repeat.
-func (n *Nodes) Use(ctx context.Context, f func(ctx context.Context, e chain.Endpoint) error) error {
+// TryEndpoints calls query with the endpoint that responded last. After a retryable error it tries the other
+// endpoints. query must be safe to repeat.
+func (n *Nodes) Use(ctx context.Context, query func(ctx context.Context, endpoint chain.Endpoint) error) error {
 	backoff := retry.WithMaxRetries(rounds-1, retry.NewConstant(roundPause))
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
-		err := n.tryEach(ctx, f)
+		err := n.tryEach(ctx, query)
 		if fault.Is(err, fault.Transient) && ctx.Err() == nil {
 			return retry.RetryableError(err)
 		}
@@ -166,46 +168,48 @@ func (n *Nodes) Use(ctx context.Context, f func(ctx context.Context, e chain.End
 	return err
 }
 
-// Ask implements chain.Nodes.
-func (n *Nodes) Ask(ctx context.Context, f func(e chain.Endpoint, node chain.Node) error) error {
-	return n.tryEach(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		node, err := n.Status(ctx, e)
+// TryNodes implements chain.Nodes.
+func (n *Nodes) Ask(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
+	return n.tryEach(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		node, err := n.Status(ctx, endpoint)
 		if err != nil {
 			return err
 		}
-		return f(e, node)
+		return query(endpoint, node)
 	})
 }
 
-// tryEach tries each endpoint once, starting with the preferred one, until f succeeds.
-func (n *Nodes) tryEach(ctx context.Context, f func(ctx context.Context, e chain.Endpoint) error) error {
+// tryEach tries each endpoint once, starting with the preferred endpoint, until query succeeds.
+func (n *Nodes) tryEach(ctx context.Context, query func(ctx context.Context, endpoint chain.Endpoint) error) error {
 	var failures []error
 	first := int(n.preferred.Load())
 	for i := range n.endpoints {
-		at := (first + i) % len(n.endpoints)
-		e := n.endpoints[at]
-		if n.isOutdated(e) {
-			failures = append(failures, fault.New(fault.Transient, "%s is behind the chain", e))
+		index := (first + i) % len(n.endpoints)
+		endpoint := n.endpoints[index]
+		if n.isOutdated(endpoint) {
+			failures = append(failures, fault.New(fault.Transient, "%s is behind the chain", endpoint))
 			continue
 		}
-		err := n.verify(ctx, e, true)
+		const requireSynced = true
+		err := n.verify(ctx, endpoint, requireSynced)
 		if err == nil {
-			err = f(ctx, e)
-		} else if slices.Contains(n.followers, e) {
-			// A follower that fails verification, even with another chain ID, is only skipped.
+			err = query(ctx, endpoint)
+		} else if slices.Contains(n.followers, endpoint) {
+			// One of the network's non-validator nodes has failed the verification. Such a node is only skipped, even
+			// if it has another chain ID.
 			err = fault.New(fault.Transient, "%w", err)
 		}
 		switch {
 		case err == nil:
-			n.preferred.Store(int64(at))
+			n.preferred.Store(int64(index))
 			return nil
 		case ctx.Err() != nil || !chain.Retryable(err):
 			return err
 		}
-		if n.isWitness(e) { // a third party's rejection must not end a wait for the network's own nodes
+		if n.isWitness(endpoint) { // a third-party node's rejection must not end a wait for the network's own nodes
 			err = fault.New(fault.Transient, "%w", err)
 		}
-		n.clearVerified(e)
+		n.clearVerified(endpoint)
 		failures = append(failures, err)
 	}
 	return chain.NoAnswer(n.chainID, failures)
@@ -214,45 +218,47 @@ func (n *Nodes) tryEach(ctx context.Context, f func(ctx context.Context, e chain
 // WaitTimings implements chain.Nodes.
 func (n *Nodes) WaitTimings() (poll, haltAfter time.Duration) { return n.Poll, n.HaltAfter }
 
-// Phase implements chain.Phased. If the query fails and OnDemand is set, the chain counts as idle.
-func (n *Nodes) Phase(ctx context.Context, e chain.Endpoint) (chain.Phase, error) {
-	p, err := n.Client.Phase(ctx, e)
+// Phase implements chain.PhaseReporter. If the query fails and BlocksOnDemand is set, the chain counts as idle.
+func (n *Nodes) Phase(ctx context.Context, endpoint chain.Endpoint) (chain.Phase, error) {
+	phase, err := n.Client.Phase(ctx, endpoint)
 	if err != nil && n.OnDemand {
 		return chain.Idle, nil
 	}
-	return p, err
+	return phase, err
 }
 
 // AwaitBlock calls chain.AwaitBlock with these nodes.
-func (n *Nodes) AwaitBlock(ctx context.Context, blocks int64, done func(ctx context.Context, e chain.Endpoint) (bool, error)) error {
-	return chain.AwaitBlock(ctx, n, blocks, done)
+func (n *Nodes) AwaitBlock(ctx context.Context, blocks int64, isDone func(ctx context.Context, endpoint chain.Endpoint) (bool, error)) error {
+	return chain.AwaitBlock(ctx, n, blocks, isDone)
 }
 
-// Broadcast sends a transaction to a node, with the contract of chain.Delivery.Broadcast. rejection converts
-// a CheckTx result with a nonzero code to an error. It returns nil if the code means that the node already
-// has the transaction.
+// Broadcast sends a transaction to a node. A nil error means that the node has the transaction. With an error,
+// mayHaveSent reports that the node may still have received it.
+//
+// toError converts a CheckTx result with a nonzero code to an error. toError returns nil if the code means that the
+// node already has the transaction.
 func (n *Nodes) Broadcast(
-	ctx context.Context, e chain.Endpoint, tx []byte, rejection func(CheckResult) error,
+	ctx context.Context, endpoint chain.Endpoint, tx []byte, toError func(CheckResult) error,
 ) (mayHaveSent bool, err error) {
-	r, err := n.BroadcastTxSync(ctx, e, tx)
+	result, err := n.BroadcastTxSync(ctx, endpoint, tx)
 	switch {
 	case errors.Is(err, ErrInCache):
 		return true, nil
 	case err != nil:
 		return !chain.Unsent(err), err
-	case r.Code == 0:
+	case result.Code == 0:
 		return true, nil
 	}
-	return false, rejection(r)
+	return false, toError(result)
 }
 
 // FindTx returns a transaction's result, or nil if no block up to height includes the transaction.
 //
-// On a node without a transaction index, FindTx scans the blocks after *scanned, and advances *scanned.
-// If a block includes the transaction but no node has stored its result, TxResult.Unknown is set. The
-// caller must then read the chain's state to learn whether the transaction succeeded.
-func (n *Nodes) FindTx(ctx context.Context, e chain.Endpoint, hash string, scanned *int64, height int64) (*TxResult, error) {
-	result, err := n.Tx(ctx, e, hash)
+// On a node without a transaction index, FindTx scans the blocks after *scannedHeight, and advances *scannedHeight. If
+// a block includes the transaction but no node has stored its result, TxResult.Unknown is set. The caller must then
+// read the chain's state to learn whether the transaction succeeded.
+func (n *Nodes) FindTx(ctx context.Context, endpoint chain.Endpoint, hash string, scannedHeight *int64, height int64) (*TxResult, error) {
+	result, err := n.Tx(ctx, endpoint, hash)
 	switch {
 	case err == nil:
 		return &result, nil
@@ -261,37 +267,39 @@ func (n *Nodes) FindTx(ctx context.Context, e chain.Endpoint, hash string, scann
 	case !errors.Is(err, ErrNoIndex):
 		return nil, err
 	}
-	for h := *scanned + 1; h <= height; h++ {
-		i, err := n.Index(ctx, e, h, hash)
+	for blockHeight := *scannedHeight + 1; blockHeight <= height; blockHeight++ {
+		txIndex, err := n.Index(ctx, endpoint, blockHeight, hash)
 		if err != nil {
 			return nil, err
 		}
-		if i >= 0 {
-			return n.resultAt(ctx, e, h, i, hash, h == height)
+		if txIndex >= 0 {
+			return n.resultAt(ctx, endpoint, blockHeight, txIndex, hash, blockHeight == height)
 		}
-		*scanned = h
+		*scannedHeight = blockHeight
 	}
 	return nil, nil
 }
 
-// resultAt returns the result of the transaction at an index of a block. It queries the node e, and the
-// other nodes if e discards results. latest is true for e's latest block, whose results may not be stored yet.
-func (n *Nodes) resultAt(ctx context.Context, e chain.Endpoint, height int64, index int, hash string, latest bool) (*TxResult, error) {
-	result, err := n.Outcome(ctx, e, height, index)
-	if errors.Is(err, ErrNoTx) || latest && errors.Is(err, ErrPruned) {
-		return nil, fault.New(fault.Transient, "%s has no results for block %d yet", e, height)
+// resultAt returns the result of the transaction at an index of a block. It queries the node at endpoint, and the
+// other nodes if that node discards results. isLatestBlock is true for that node's latest block, whose results may not
+// be stored yet.
+func (n *Nodes) resultAt(ctx context.Context, endpoint chain.Endpoint, height int64, index int, hash string, isLatestBlock bool) (*TxResult, error) {
+	result, err := n.Outcome(ctx, endpoint, height, index)
+	if errors.Is(err, ErrNoTx) || isLatestBlock && errors.Is(err, ErrPruned) {
+		return nil, fault.New(fault.Transient, "%s has no results for block %d yet", endpoint, height)
 	}
 	for _, other := range n.endpoints {
 		if !errors.Is(err, ErrNoResults) {
 			break
 		}
-		if other == e || n.verify(ctx, other, true) != nil {
+		const requireSynced = true
+		if other == endpoint || n.verify(ctx, other, requireSynced) != nil {
 			continue
 		}
-		if r, failed := n.Outcome(ctx, other, height, index); failed == nil {
-			result, err = r, nil
-		} else if r, failed := n.Tx(ctx, other, hash); failed == nil {
-			result, err = r, nil
+		if otherResult, otherErr := n.Outcome(ctx, other, height, index); otherErr == nil {
+			result, err = otherResult, nil
+		} else if otherResult, otherErr := n.Tx(ctx, other, hash); otherErr == nil {
+			result, err = otherResult, nil
 		}
 	}
 	if errors.Is(err, ErrNoResults) {

@@ -11,15 +11,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file reads a node's status, validator sets and commits, and verifies each commit against its validator set.
+
 const (
 	// perPage is CometBFT's maximum page size.
 	perPage = 100
 	// parallelCommits is the maximum number of concurrent requests for commits.
 	parallelCommits = 8
-	// parallelSignatures limits the signatures in those requests, which lowers the concurrency for a large set.
-	// A commit takes about 1 KiB of memory for each signature until it is verified.
+	// parallelSignatures limits the total number of signatures in the concurrent requests, which lowers the
+	// concurrency for a large set. A commit takes about 1 KiB of memory for each signature until it is verified.
 	parallelSignatures = 2000
-	// maxCommits limits the range of one call of Commits, which is meant for recent blocks.
+	// maxCommitRange limits the range of one call of Commits, which is meant for recent blocks.
 	maxCommits = 10000
 )
 
@@ -29,74 +31,74 @@ var (
 )
 
 // Status returns a node's status. Unlike Node, it omits the peers, and so needs only one request.
-func (c *Client) Status(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
-	err = c.call(ctx, e, "status", nil, func(raw []byte) error {
-		n, err = parseStatus(raw)
+func (c *Client) Status(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
+	err = c.call(ctx, endpoint, "status", nil, func(raw []byte) error {
+		node, err = parseStatus(raw)
 		return err
 	})
-	return n, err
+	return node, err
 }
 
 // Node implements chain.Observer.
-func (c *Client) Node(ctx context.Context, e chain.Endpoint) (chain.Node, error) {
-	if c.isWitness(e) { // third-party RPC providers often block net_info
-		return c.Status(ctx, e)
+func (c *Client) Node(ctx context.Context, endpoint chain.Endpoint) (chain.Node, error) {
+	if c.isWitness(endpoint) { // third-party RPC providers often block net_info
+		return c.Status(ctx, endpoint)
 	}
 	var (
-		peers    int
-		peersErr error
-		links    *chain.Links
-		done     = make(chan struct{})
+		peerCount int
+		peersErr  error
+		links     *chain.Links
+		done      = make(chan struct{})
 	)
 	go func() {
 		defer close(done)
-		peersErr = c.call(ctx, e, "net_info", nil, func(raw []byte) (err error) {
+		peersErr = c.call(ctx, endpoint, "net_info", nil, func(raw []byte) (err error) {
 			if list, err := parsePeers(raw); err == nil {
-				peers, links = len(list), &chain.Links{Peers: list}
+				peerCount, links = len(list), &chain.Links{Peers: list}
 				return nil
 			}
-			peers, err = parseNetInfo(raw)
+			peerCount, err = parseNetInfo(raw)
 			return err
 		})
 	}()
-	n, err := c.Status(ctx, e)
+	node, err := c.Status(ctx, endpoint)
 	<-done
 	if err == nil {
 		err = peersErr
 	}
-	n.Peers, n.Links = peers, links
+	node.Peers, node.Links = peerCount, links
 	if links != nil {
-		links.Head = n.Head()
-		links.ID = n.NodeID
+		links.Head = node.Head()
+		links.ID = node.NodeID
 	}
-	return n, err
+	return node, err
 }
 
 // Phase implements chain.Phased.
-func (c *Client) Phase(ctx context.Context, e chain.Endpoint) (p chain.Phase, err error) {
-	err = c.call(ctx, e, "consensus_state", nil, func(raw []byte) error {
-		p, err = parsePhase(raw)
+func (c *Client) Phase(ctx context.Context, endpoint chain.Endpoint) (phase chain.Phase, err error) {
+	err = c.call(ctx, endpoint, "consensus_state", nil, func(raw []byte) error {
+		phase, err = parsePhase(raw)
 		return err
 	})
-	return p, err
+	return phase, err
 }
 
 // Set implements chain.Observer. A node also has the set of the block after its latest block.
 // For a later height, the error is ErrFutureHeight.
-func (c *Client) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
+func (c *Client) Set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
 	if height == 0 {
-		n, err := c.Status(ctx, e)
+		node, err := c.Status(ctx, endpoint)
 		if err != nil {
 			return chain.Set{}, err
 		}
-		height = n.Height
+		height = node.Height
 		if height == 0 {
-			return chain.Set{}, fault.New(fault.Transient, "query %s for the validator set: the node has no block yet", e)
+			return chain.Set{}, fault.New(fault.Transient, "query %s for the validator set: the node has no block yet", endpoint)
 		}
 	}
 	var members []member
-	err := c.retryIfWitness(ctx, e, ErrFutureHeight, func() (err error) {
-		members, err = c.members(ctx, e, height)
+	err := c.retryIfWitness(ctx, endpoint, ErrFutureHeight, func() (err error) {
+		members, err = c.members(ctx, endpoint, height)
 		return err
 	})
 	if err != nil {
@@ -106,31 +108,32 @@ func (c *Client) Set(ctx context.Context, e chain.Endpoint, height int64) (chain
 }
 
 func toSet(height int64, members []member) chain.Set {
-	s := chain.Set{Height: height, Members: make([]chain.Member, len(members))}
+	set := chain.Set{Height: height, Members: make([]chain.Member, len(members))}
 	for i, m := range members {
-		s.Members[i] = m.Member
+		set.Members[i] = m.Member
 	}
-	return s
+	return set
 }
 
-func (c *Client) members(ctx context.Context, e chain.Endpoint, height int64) ([]member, error) {
-	var all []member
+// queryMembers reads all pages of the validator set at a height.
+func (c *Client) members(ctx context.Context, endpoint chain.Endpoint, height int64) ([]member, error) {
+	var collected []member
 	seen := map[string]bool{}
-	for n := 1; ; n++ {
-		var p page
-		err := c.call(ctx, e, "validators", map[string]any{
-			"height": fmt.Sprint(height), "page": fmt.Sprint(n), "per_page": fmt.Sprint(perPage),
+	for pageNumber := 1; ; pageNumber++ {
+		var validators page
+		err := c.call(ctx, endpoint, "validators", map[string]any{
+			"height": fmt.Sprint(height), "page": fmt.Sprint(pageNumber), "per_page": fmt.Sprint(perPage),
 		}, func(raw []byte) (err error) {
-			if p, err = parseValidators(raw); err != nil {
+			if validators, err = parseValidators(raw); err != nil {
 				return err
 			}
-			if p.height != height {
-				return fmt.Errorf("requested height %d, got %d", height, p.height)
+			if validators.height != height {
+				return fmt.Errorf("requested height %d, got %d", height, validators.height)
 			}
-			if len(all)+len(p.members) > p.total {
-				return fmt.Errorf("got %d validators, but the total is %d", len(all)+len(p.members), p.total)
+			if len(collected)+len(validators.members) > validators.total {
+				return fmt.Errorf("got %d validators, but the total is %d", len(collected)+len(validators.members), validators.total)
 			}
-			for _, m := range p.members {
+			for _, m := range validators.members {
 				if seen[m.Address] {
 					return fmt.Errorf("duplicate validator %s", m.Address)
 				}
@@ -141,60 +144,60 @@ func (c *Client) members(ctx context.Context, e chain.Endpoint, height int64) ([
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, p.members...)
-		if len(all) == p.total {
+		collected = append(collected, validators.members...)
+		if len(collected) == validators.total {
 			break
 		}
 	}
 	var power int64
-	for _, m := range all {
-		// Both are at most 2^60, so the sum can't overflow before the check.
+	for _, m := range collected {
+		// power and m.Power are both at most 2^60, so their sum can't overflow before the check.
 		power += m.Power
 		if power > maxPower {
-			return nil, fault.New(fault.Chain, "%s %w (validators): more voting power than the protocol allows", e, ErrInvalidResponse)
+			return nil, fault.New(fault.Chain, "%s %w (validators): more voting power than the protocol allows", endpoint, ErrInvalidResponse)
 		}
 	}
-	return all, nil
+	return collected, nil
 }
 
-func (c *Client) commit(ctx context.Context, e chain.Endpoint, height int64) (h signedHeader, err error) {
-	err = c.call(ctx, e, "commit", map[string]any{"height": fmt.Sprint(height)}, func(raw []byte) error {
-		if h, err = parseCommit(raw); err != nil {
+func (c *Client) commit(ctx context.Context, endpoint chain.Endpoint, height int64) (header signedHeader, err error) {
+	err = c.call(ctx, endpoint, "commit", map[string]any{"height": fmt.Sprint(height)}, func(raw []byte) error {
+		if header, err = parseCommit(raw); err != nil {
 			return err
 		}
-		h.digest = sha256.Sum256(raw)
-		if h.height != height {
-			return fmt.Errorf("requested height %d, got %d", height, h.height)
+		header.digest = sha256.Sum256(raw)
+		if header.height != height {
+			return fmt.Errorf("requested height %d, got %d", height, header.height)
 		}
 		return nil
 	})
-	return h, err
+	return header, err
 }
 
 // Commits implements chain.Observer. The node's latest height also gives ErrFutureHeight, because
 // its commit is not canonical yet.
-func (c *Client) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
+func (c *Client) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from >= maxCommits {
-		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
+		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", endpoint, from, to)
 	}
-	out := make([]chain.Commit, to-from+1)
+	commits := make([]chain.Commit, to-from+1)
 	// Read the last commit first. If it is missing, no other request is needed. Otherwise it caches
 	// its validator set, which the other commits usually share.
-	if err := c.commitInto(ctx, e, to, &out[to-from]); err != nil {
+	if err := c.commitInto(ctx, endpoint, to, &commits[to-from]); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	heights := make(chan int64)
 	var wg sync.WaitGroup
-	workers := int64(min(parallelCommits, max(1, parallelSignatures/len(out[to-from].Votes))))
-	if c.isWitness(e) {
+	workers := int64(min(parallelCommits, max(1, parallelSignatures/len(commits[to-from].Votes))))
+	if c.isWitness(endpoint) {
 		workers = 1
 	}
 	for range min(workers, to-from) {
 		wg.Go(func() {
-			for h := range heights {
-				if err := c.commitInto(ctx, e, h, &out[h-from]); err != nil {
+			for height := range heights {
+				if err := c.commitInto(ctx, endpoint, height, &commits[height-from]); err != nil {
 					cancel(err)
 					return
 				}
@@ -202,9 +205,9 @@ func (c *Client) Commits(ctx context.Context, e chain.Endpoint, from, to int64) 
 		})
 	}
 feed:
-	for h := from; h < to; h++ {
+	for height := from; height < to; height++ {
 		select {
-		case heights <- h:
+		case heights <- height:
 		case <-ctx.Done():
 			break feed
 		}
@@ -214,7 +217,7 @@ feed:
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	return out, nil
+	return commits, nil
 }
 
 // commitKey identifies a commit as one node has returned it.
@@ -223,76 +226,76 @@ type commitKey struct {
 	height int64
 }
 
-func (c *Client) commitInto(ctx context.Context, e chain.Endpoint, height int64, into *chain.Commit) error {
-	return c.retryIfWitness(ctx, e, ErrFutureHeight, func() error { return c.readCommit(ctx, e, height, into) })
+func (c *Client) commitInto(ctx context.Context, endpoint chain.Endpoint, height int64, into *chain.Commit) error {
+	return c.retryIfWitness(ctx, endpoint, ErrFutureHeight, func() error { return c.readCommit(ctx, endpoint, height, into) })
 }
 
 // readCommit reads a canonical commit, and verifies its signatures against the validator set.
-func (c *Client) readCommit(ctx context.Context, e chain.Endpoint, height int64, into *chain.Commit) error {
-	if cached, ok := c.commits.get(commitKey{e, height}); ok {
+func (c *Client) readCommit(ctx context.Context, endpoint chain.Endpoint, height int64, into *chain.Commit) error {
+	if cached, ok := c.commits.get(commitKey{endpoint, height}); ok {
 		*into = cached
 		return nil
 	}
-	h, err := c.commit(ctx, e, height)
+	header, err := c.commit(ctx, endpoint, height)
 	if err != nil {
 		return err
 	}
 	// Behind a load balancer, the status may have come from another node.
-	if c.isWitness(e) && c.chainID != "" && h.chainID != c.chainID {
-		return chain.OtherID(e, h.chainID, c.chainID)
+	if c.isWitness(endpoint) && c.chainID != "" && header.chainID != c.chainID {
+		return chain.OtherID(endpoint, header.chainID, c.chainID)
 	}
 	// An identical response from another node is already verified.
-	if cached, ok := c.commitsByDigest.get(h.digest); ok {
+	if cached, ok := c.commitsByDigest.get(header.digest); ok {
 		*into = cached
-		c.commits.put(commitKey{e, height}, cached)
+		c.commits.put(commitKey{endpoint, height}, cached)
 		return nil
 	}
-	if !h.canonical {
+	if !header.canonical {
 		return fault.New(fault.Transient, "query %s for commit %d: %w: the commit of the latest block is not final",
-			e, height, ErrFutureHeight)
+			endpoint, height, ErrFutureHeight)
 	}
-	members, err := c.membersFor(ctx, e, h)
+	members, err := c.membersFor(ctx, endpoint, header)
 	if err != nil {
 		return err
 	}
-	if len(members) != len(h.signatures) {
+	if len(members) != len(header.signatures) {
 		return fault.New(fault.Chain, "%s %w (commit %d): %d signatures for %d validators",
-			e, ErrInvalidResponse, height, len(h.signatures), len(members))
+			endpoint, ErrInvalidResponse, height, len(header.signatures), len(members))
 	}
 	votes := make(map[string]chain.Vote, len(members))
-	for i, s := range h.signatures {
-		if s.vote != chain.Absent && s.address != members[i].Address {
+	for i, commitSig := range header.signatures {
+		if commitSig.vote != chain.Absent && commitSig.address != members[i].Address {
 			return fault.New(fault.Chain, "%s %w (commit %d): signature %d is from %s, but the validator at that index is %s",
-				e, ErrInvalidResponse, height, i, s.address, members[i].Address)
+				endpoint, ErrInvalidResponse, height, i, commitSig.address, members[i].Address)
 		}
-		votes[members[i].Address] = s.vote
+		votes[members[i].Address] = commitSig.vote
 	}
-	if address, found := h.invalidSignature(members); found {
-		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", e, ErrInvalidResponse, height, address)
+	if address, found := header.invalidSignature(members); found {
+		return fault.New(fault.Chain, "%s %w (commit %d): the signature of %s is invalid", endpoint, ErrInvalidResponse, height, address)
 	}
-	*into = chain.Commit{Height: height, Time: h.time, Votes: votes}
-	c.commits.put(commitKey{e, height}, *into)
-	c.commitsByDigest.put(h.digest, *into)
+	*into = chain.Commit{Height: height, Time: header.time, Votes: votes}
+	c.commits.put(commitKey{endpoint, height}, *into)
+	c.commitsByDigest.put(header.digest, *into)
 	return nil
 }
 
-// membersFor returns the set that signed the header's block.
-func (c *Client) membersFor(ctx context.Context, e chain.Endpoint, h signedHeader) ([]member, error) {
-	if m, ok := c.sets.get(h.validatorsHash); ok {
-		return m, nil
+// membersForHeader returns the set that signed the header's block.
+func (c *Client) membersFor(ctx context.Context, endpoint chain.Endpoint, header signedHeader) ([]member, error) {
+	if members, ok := c.sets.get(header.validatorsHash); ok {
+		return members, nil
 	}
-	m, err := c.members(ctx, e, h.height)
+	members, err := c.members(ctx, endpoint, header.height)
 	if err != nil {
 		return nil, err
 	}
-	hash, err := hashSet(m)
+	hash, err := hashSet(members)
 	if errors.Is(err, errUnhashable) {
-		return m, nil
+		return members, nil
 	}
-	if hash != h.validatorsHash {
+	if hash != header.validatorsHash {
 		return nil, fault.New(fault.Chain, "%s %w (validators %d): the set's hash is %s, but the block header has %s",
-			e, ErrInvalidResponse, h.height, hash, h.validatorsHash)
+			endpoint, ErrInvalidResponse, header.height, hash, header.validatorsHash)
 	}
-	c.sets.put(hash, m)
-	return m, nil
+	c.sets.put(hash, members)
+	return members, nil
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file parses and validates the JSON of CometBFT's RPC responses.
+
 const (
 	keyEd25519   = "tendermint/PubKeyEd25519"
 	keySecp256k1 = "tendermint/PubKeySecp256k1"
@@ -29,28 +31,28 @@ const (
 	addressLen = 20
 )
 
-// natural is a non-negative integer. CometBFT encodes it as a JSON string, or in some responses as a number.
+// nonNegativeInt is a non-negative integer. CometBFT encodes it as a JSON string, or in some responses as a number.
 type natural int64
 
 // UnmarshalJSON accepts a string or a number.
-func (n *natural) UnmarshalJSON(b []byte) error {
-	s := string(b)
-	if len(s) >= 2 && s[0] == '"' && s[len(s)-1] == '"' {
-		s = s[1 : len(s)-1]
+func (n *natural) UnmarshalJSON(raw []byte) error {
+	text := string(raw)
+	if len(text) >= 2 && text[0] == '"' && text[len(text)-1] == '"' {
+		text = text[1 : len(text)-1]
 	}
 	// ParseUint, unlike ParseInt, takes no sign.
-	v, err := strconv.ParseUint(s, 10, 63)
+	value, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
 		return errors.New("a number is not an integer from 0 to 2^63-1")
 	}
-	*n = natural(v)
+	*n = natural(value)
 	return nil
 }
 
-// gas is like natural, but also allows -1, which means no limit.
+// gasAmount is like nonNegativeInt, but also allows -1, which means no limit.
 type gas int64
 
-// UnmarshalJSON accepts -1 or a natural.
+// UnmarshalJSON accepts -1 or a non-negative integer.
 func (g *gas) UnmarshalJSON(b []byte) error {
 	if s := strings.Trim(string(b), `"`); s == "-1" {
 		*g = -1
@@ -131,7 +133,7 @@ func isHex(s string) bool {
 }
 
 func parseStatus(raw []byte) (chain.Node, error) {
-	var r struct {
+	var response struct {
 		NodeInfo struct {
 			ID      string `json:"id"`
 			Network string `json:"network"`
@@ -149,27 +151,27 @@ func parseStatus(raw []byte) (chain.Node, error) {
 			Power   *natural `json:"voting_power"`
 		} `json:"validator_info"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return chain.Node{}, err
 	}
-	s := r.SyncInfo
+	syncInfo := response.SyncInfo
 	if err := requireFields(
-		"node_info.id", r.NodeInfo.ID != "",
-		"node_info.network", r.NodeInfo.Network != "" && len(r.NodeInfo.Network) <= maxChainID,
-		"sync_info.latest_app_hash", s.AppHash != nil && isHex(*s.AppHash),
-		"sync_info.latest_block_height", s.Height != nil,
-		"sync_info.latest_block_time", s.Time != nil,
-		"sync_info.catching_up", s.CatchingUp != nil,
-		"validator_info.address", isAddress(r.Validator.Address),
-		"validator_info.voting_power", r.Validator.Power != nil && *r.Validator.Power <= maxPower,
+		"node_info.id", response.NodeInfo.ID != "",
+		"node_info.network", response.NodeInfo.Network != "" && len(response.NodeInfo.Network) <= maxChainID,
+		"sync_info.latest_app_hash", syncInfo.AppHash != nil && isHex(*syncInfo.AppHash),
+		"sync_info.latest_block_height", syncInfo.Height != nil,
+		"sync_info.latest_block_time", syncInfo.Time != nil,
+		"sync_info.catching_up", syncInfo.CatchingUp != nil,
+		"validator_info.address", isAddress(response.Validator.Address),
+		"validator_info.voting_power", response.Validator.Power != nil && *response.Validator.Power <= maxPower,
 	); err != nil {
 		return chain.Node{}, err
 	}
 	return chain.Node{
-		ChainID: r.NodeInfo.Network, Version: r.NodeInfo.Version, NodeID: r.NodeInfo.ID,
-		Height: int64(*s.Height), Earliest: int64(s.Earliest), BlockTime: *s.Time,
-		AppHash: strings.ToUpper(*s.AppHash), CatchingUp: *s.CatchingUp,
-		Address: r.Validator.Address, VotingPower: int64(*r.Validator.Power),
+		ChainID: response.NodeInfo.Network, Version: response.NodeInfo.Version, NodeID: response.NodeInfo.ID,
+		Height: int64(*syncInfo.Height), Earliest: int64(syncInfo.Earliest), BlockTime: *syncInfo.Time,
+		AppHash: strings.ToUpper(*syncInfo.AppHash), CatchingUp: *syncInfo.CatchingUp,
+		Address: response.Validator.Address, VotingPower: int64(*response.Validator.Power),
 	}, nil
 }
 
@@ -183,15 +185,15 @@ const (
 // parsePhase derives a node's phase from consensus_state. A node stays in stepNewRound only in round 0,
 // and only while it waits for transactions.
 func parsePhase(raw []byte) (chain.Phase, error) {
-	var r struct {
+	var response struct {
 		State struct {
 			At string `json:"height/round/step"`
 		} `json:"round_state"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return 0, err
 	}
-	parts := strings.Split(r.State.At, "/")
+	parts := strings.Split(response.State.At, "/")
 	step, err := strconv.Atoi(parts[len(parts)-1])
 	validStep := err == nil && step >= stepNewHeight && step <= stepCommit
 	if err := requireFields("round_state.height/round/step", len(parts) == 3 && validStep); err != nil {
@@ -207,23 +209,25 @@ func parsePhase(raw []byte) (chain.Phase, error) {
 }
 
 func parseNetInfo(raw []byte) (int, error) {
-	var r struct {
+	var response struct {
 		Peers *natural `json:"n_peers"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return 0, err
 	}
-	if err := requireFields("n_peers", r.Peers != nil && *r.Peers <= 1<<20); err != nil {
+	if err := requireFields("n_peers", response.Peers != nil && *response.Peers <= 1<<20); err != nil {
 		return 0, err
 	}
-	return int(*r.Peers), nil
+	return int(*response.Peers), nil
 }
 
+// typedMember is a validator of a consensus set, with the type of its public key.
 type member struct {
 	chain.Member
 	keyType string
 }
 
+// validatorPage is one page of the response to the method validators.
 type page struct {
 	height  int64
 	members []member
@@ -231,7 +235,7 @@ type page struct {
 }
 
 func parseValidators(raw []byte) (page, error) {
-	var r struct {
+	var response struct {
 		Height     *natural `json:"block_height"`
 		Total      *natural `json:"total"`
 		Count      *natural `json:"count"`
@@ -244,32 +248,32 @@ func parseValidators(raw []byte) (page, error) {
 			Power *natural `json:"voting_power"`
 		} `json:"validators"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return page{}, err
 	}
 	if err := requireFields(
-		"block_height", r.Height != nil,
-		"total", r.Total != nil && *r.Total <= maxValidators,
-		"count", r.Count != nil && int(*r.Count) == len(r.Validators),
-		"validators", len(r.Validators) > 0,
+		"block_height", response.Height != nil,
+		"total", response.Total != nil && *response.Total <= maxValidators,
+		"count", response.Count != nil && int(*response.Count) == len(response.Validators),
+		"validators", len(response.Validators) > 0,
 	); err != nil {
 		return page{}, err
 	}
-	p := page{height: int64(*r.Height), total: int(*r.Total)}
-	for i, v := range r.Validators {
+	parsed := page{height: int64(*response.Height), total: int(*response.Total)}
+	for i, validator := range response.Validators {
 		if err := requireFields(
-			"address", isAddress(v.Address),
-			"pub_key", len(v.PubKey.Value) > 0 && (v.PubKey.Type != keyEd25519 || addressOf(v.PubKey.Value) == v.Address),
-			"voting_power", v.Power != nil && *v.Power > 0 && *v.Power <= maxPower,
+			"address", isAddress(validator.Address),
+			"pub_key", len(validator.PubKey.Value) > 0 && (validator.PubKey.Type != keyEd25519 || addressOf(validator.PubKey.Value) == validator.Address),
+			"voting_power", validator.Power != nil && *validator.Power > 0 && *validator.Power <= maxPower,
 		); err != nil {
 			return page{}, fmt.Errorf("validator %d: %w", i, err)
 		}
-		p.members = append(p.members, member{
-			Member:  chain.Member{Address: v.Address, PubKey: v.PubKey.Value, Power: int64(*v.Power)},
-			keyType: v.PubKey.Type,
+		parsed.members = append(parsed.members, member{
+			Member:  chain.Member{Address: validator.Address, PubKey: validator.PubKey.Value, Power: int64(*validator.Power)},
+			keyType: validator.PubKey.Type,
 		})
 	}
-	return p, nil
+	return parsed, nil
 }
 
 // addressOf is the consensus address of an ed25519 key.
@@ -305,7 +309,7 @@ type signedHeader struct {
 }
 
 func parseCommit(raw []byte) (signedHeader, error) {
-	var r struct {
+	var response struct {
 		SignedHeader struct {
 			Header struct {
 				ChainID        string     `json:"chain_id"`
@@ -333,42 +337,43 @@ func parseCommit(raw []byte) (signedHeader, error) {
 		} `json:"signed_header"`
 		Canonical *bool `json:"canonical"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return signedHeader{}, err
 	}
-	h, c := r.SignedHeader.Header, r.SignedHeader.Commit
+	header, commit := response.SignedHeader.Header, response.SignedHeader.Commit
 	if err := requireFields(
-		"header.chain_id", h.ChainID != "" && len(h.ChainID) <= maxChainID,
-		"header.height", h.Height != nil && *h.Height > 0,
-		"header.time", h.Time != nil,
-		"header.validators_hash", len(h.ValidatorsHash) == 2*sha256.Size && isHex(h.ValidatorsHash),
-		"commit.height", c.Height != nil && h.Height != nil && *c.Height == *h.Height,
-		"commit.round", c.Round != nil && *c.Round >= 0,
-		"commit.block_id.hash", len(c.Block.Hash) == sha256.Size,
-		"commit.block_id.parts.total", c.Block.Parts.Total > 0,
-		"commit.block_id.parts.hash", len(c.Block.Parts.Hash) == sha256.Size,
-		"commit.signatures", len(c.Signatures) > 0 && len(c.Signatures) <= maxValidators,
-		"canonical", r.Canonical != nil,
+		"header.chain_id", header.ChainID != "" && len(header.ChainID) <= maxChainID,
+		"header.height", header.Height != nil && *header.Height > 0,
+		"header.time", header.Time != nil,
+		"header.validators_hash", len(header.ValidatorsHash) == 2*sha256.Size && isHex(header.ValidatorsHash),
+		"commit.height", commit.Height != nil && header.Height != nil && *commit.Height == *header.Height,
+		"commit.round", commit.Round != nil && *commit.Round >= 0,
+		"commit.block_id.hash", len(commit.Block.Hash) == sha256.Size,
+		"commit.block_id.parts.total", commit.Block.Parts.Total > 0,
+		"commit.block_id.parts.hash", len(commit.Block.Parts.Hash) == sha256.Size,
+		"commit.signatures", len(commit.Signatures) > 0 && len(commit.Signatures) <= maxValidators,
+		"canonical", response.Canonical != nil,
 	); err != nil {
 		return signedHeader{}, err
 	}
-	out := signedHeader{
-		chainID: h.ChainID, height: int64(*h.Height), time: *h.Time,
-		validatorsHash: strings.ToUpper(h.ValidatorsHash), canonical: *r.Canonical,
-		round: *c.Round, block: blockID{hash: c.Block.Hash, partsTotal: c.Block.Parts.Total, partsHash: c.Block.Parts.Hash},
-		signatures: make([]signature, 0, len(c.Signatures)),
+	parsed := signedHeader{
+		chainID: header.ChainID, height: int64(*header.Height), time: *header.Time,
+		validatorsHash: strings.ToUpper(header.ValidatorsHash), canonical: *response.Canonical,
+		round: *commit.Round, block: blockID{hash: commit.Block.Hash, partsTotal: commit.Block.Parts.Total, partsHash: commit.Block.Parts.Hash},
+		signatures: make([]signature, 0, len(commit.Signatures)),
 	}
-	for i, s := range c.Signatures {
+	for i, commitSig := range commit.Signatures {
 		switch {
-		case s.Flag == chain.Absent && s.Address == "":
-		case (s.Flag == chain.ForBlock || s.Flag == chain.ForNil) && isAddress(s.Address):
+		case commitSig.Flag == chain.Absent && commitSig.Address == "":
+		case (commitSig.Flag == chain.ForBlock || commitSig.Flag == chain.ForNil) && isAddress(commitSig.Address):
 		default:
 			return signedHeader{}, fmt.Errorf("signature %d has block_id_flag %d and address %q",
-				i, s.Flag, fault.Clip(s.Address, 2*addressLen))
+				i, commitSig.Flag, fault.Clip(commitSig.Address, 2*addressLen))
 		}
-		out.signatures = append(out.signatures, signature{vote: s.Flag, address: s.Address, time: s.Time, bytes: s.Signature})
+		parsed.signatures = append(parsed.signatures, signature{vote: commitSig.Flag, address: commitSig.Address,
+			time: commitSig.Time, bytes: commitSig.Signature})
 	}
-	return out, nil
+	return parsed, nil
 }
 
 // QueryResult is the application's response to an ABCI query.
@@ -381,7 +386,7 @@ type QueryResult struct {
 }
 
 func parseQuery(raw []byte) (QueryResult, error) {
-	var r struct {
+	var result struct {
 		Response *struct {
 			Code      *uint32  `json:"code"`
 			Codespace string   `json:"codespace"`
@@ -390,33 +395,33 @@ func parseQuery(raw []byte) (QueryResult, error) {
 			Height    *natural `json:"height"`
 		} `json:"response"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &result); err != nil {
 		return QueryResult{}, err
 	}
-	if r.Response == nil {
+	if result.Response == nil {
 		return QueryResult{}, requireFields("response", false)
 	}
-	if err := requireFields("response.code", r.Response.Code != nil, "response.height", r.Response.Height != nil); err != nil {
+	if err := requireFields("response.code", result.Response.Code != nil, "response.height", result.Response.Height != nil); err != nil {
 		return QueryResult{}, err
 	}
 	return QueryResult{
-		Code: *r.Response.Code, Codespace: r.Response.Codespace, Log: r.Response.Log,
-		Value: r.Response.Value, Height: int64(*r.Response.Height),
+		Code: *result.Response.Code, Codespace: result.Response.Codespace, Log: result.Response.Log,
+		Value: result.Response.Value, Height: int64(*result.Response.Height),
 	}, nil
 }
 
 func parseUnconfirmed(raw []byte) ([][]byte, error) {
-	var r struct {
+	var response struct {
 		Total *natural `json:"total"`
 		Txs   [][]byte `json:"txs"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return nil, err
 	}
-	return r.Txs, requireFields("total", r.Total != nil)
+	return response.Txs, requireFields("total", response.Total != nil)
 }
 
-// CheckResult is the result of CheckTx. Code 0 means only that the transaction is in the node's mempool.
+// CheckTxResult is the result of CheckTx. Code 0 means only that the transaction is in the node's mempool.
 type CheckResult struct {
 	Code      uint32
 	Codespace string
@@ -425,19 +430,19 @@ type CheckResult struct {
 }
 
 func parseBroadcast(raw []byte) (CheckResult, error) {
-	var r struct {
+	var response struct {
 		Code      *uint32 `json:"code"`
 		Codespace string  `json:"codespace"`
 		Log       string  `json:"log"`
 		Hash      string  `json:"hash"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return CheckResult{}, err
 	}
-	if err := requireFields("code", r.Code != nil, "hash", len(r.Hash) == 2*sha256.Size && isHex(r.Hash)); err != nil {
+	if err := requireFields("code", response.Code != nil, "hash", len(response.Hash) == 2*sha256.Size && isHex(response.Hash)); err != nil {
 		return CheckResult{}, err
 	}
-	return CheckResult{Code: *r.Code, Codespace: r.Codespace, Log: r.Log, Hash: strings.ToUpper(r.Hash)}, nil
+	return CheckResult{Code: *response.Code, Codespace: response.Codespace, Log: response.Log, Hash: strings.ToUpper(response.Hash)}, nil
 }
 
 // TxResult is the result of a transaction that a block includes.
@@ -475,22 +480,23 @@ func (r *execResult) result(hash string, height int64) (TxResult, error) {
 }
 
 func parseTx(raw []byte) (TxResult, error) {
-	var r struct {
+	var response struct {
 		Hash   string      `json:"hash"`
 		Height *natural    `json:"height"`
 		Result *execResult `json:"tx_result"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return TxResult{}, err
 	}
-	if err := requireFields("hash", len(r.Hash) == 2*sha256.Size && isHex(r.Hash), "height", r.Height != nil && *r.Height > 0); err != nil {
+	if err := requireFields("hash", len(response.Hash) == 2*sha256.Size && isHex(response.Hash), "height",
+		response.Height != nil && *response.Height > 0); err != nil {
 		return TxResult{}, err
 	}
-	return r.Result.result(strings.ToUpper(r.Hash), int64(*r.Height))
+	return response.Result.result(strings.ToUpper(response.Hash), int64(*response.Height))
 }
 
-func parseTxSearch(raw []byte) (all []FoundTx, err error) {
-	var r struct {
+func parseTxSearch(raw []byte) (found []FoundTx, err error) {
+	var response struct {
 		Total *natural `json:"total_count"`
 		Txs   []struct {
 			Hash   string      `json:"hash"`
@@ -499,21 +505,21 @@ func parseTxSearch(raw []byte) (all []FoundTx, err error) {
 			Tx     []byte      `json:"tx"`
 		} `json:"txs"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return nil, err
 	}
-	if err := requireFields("total_count", r.Total != nil); err != nil {
+	if err := requireFields("total_count", response.Total != nil); err != nil {
 		return nil, err
 	}
-	for i, t := range r.Txs {
-		if err := requireFields("height", t.Height != nil && *t.Height > 0, "hash", strings.EqualFold(Hash(t.Tx), t.Hash)); err != nil {
+	for i, tx := range response.Txs {
+		if err := requireFields("height", tx.Height != nil && *tx.Height > 0, "hash", strings.EqualFold(Hash(tx.Tx), tx.Hash)); err != nil {
 			return nil, fmt.Errorf("transaction %d: %w", i, err)
 		}
-		result, err := t.Result.result(strings.ToUpper(t.Hash), int64(*t.Height))
+		result, err := tx.Result.result(strings.ToUpper(tx.Hash), int64(*tx.Height))
 		if err != nil {
 			return nil, fmt.Errorf("transaction %d: %w", i, err)
 		}
-		all = append(all, FoundTx{TxResult: result, Raw: t.Tx})
+		found = append(found, FoundTx{TxResult: result, Raw: tx.Tx})
 	}
-	return all, nil
+	return found, nil
 }

@@ -11,28 +11,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// With p2p.libp2p, status reports CometBFT's node ID, but net_info reports the peers' libp2p IDs.
+// With the setting p2p.libp2p, a node's status reports CometBFT's node ID, but net_info reports the peers' libp2p IDs.
+// This file converts the libp2p IDs, so that peers can be matched to nodes.
+
+// base58Digits is the alphabet of libp2p IDs.
 
 const base58Digits = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
 // libp2pEd25519 matches the base58 form of an ID that contains an ed25519 key.
 var libp2pEd25519 = regexp.MustCompile("^12D3KooW[" + base58Digits + "]{44}$")
 
-// nodeID returns a peer's ID in the form that its own status reports, or unchanged if it cannot be converted.
-func nodeID(peer string) string {
-	if !libp2pEd25519.MatchString(peer) {
-		return peer
+// nodeID converts a peer's libp2p ID to the CometBFT node ID that the peer's own status reports. Any other ID is
+// returned unchanged.
+func nodeID(peerID string) string {
+	if !libp2pEd25519.MatchString(peerID) {
+		return peerID
 	}
-	n, base := new(big.Int), big.NewInt(int64(len(base58Digits)))
-	for _, digit := range peer {
-		n.Mul(n, base).Add(n, big.NewInt(int64(strings.IndexRune(base58Digits, digit))))
+	number, base := new(big.Int), big.NewInt(int64(len(base58Digits)))
+	for _, digit := range peerID {
+		number.Mul(number, base).Add(number, big.NewInt(int64(strings.IndexRune(base58Digits, digit))))
 	}
-	raw := n.Bytes() // the headers of an identity multihash and of a protobuf key, and the key
+	raw := number.Bytes() // a multihash header, a protobuf header, and then the public key
 	return strings.ToLower(keys.Address(raw[len(raw)-ed25519.PublicKeySize:]))
 }
 
-// requireComparable returns an error if a peer's ID has another format than the node's own ID. Callers could not
-// match that peer to a pod. They would count it as an external peer that stays up, even if they are about to stop it.
+// requireComparable returns an error if a peer's ID has another format than the node's own ID. Callers could not match
+// that peer to a pod. They would take it for an external peer that stays up, even if they are about to stop its pod.
 func requireComparable(links chain.Links) error {
 	isHex := func(id string) bool { return strings.Trim(id, "0123456789abcdefABCDEF") == "" }
 	for _, p := range links.Peers {

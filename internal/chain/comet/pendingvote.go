@@ -13,28 +13,28 @@ import (
 // bytes of its address, and the height (types.Vote.String in CometBFT).
 var votePattern = regexp.MustCompile(`Vote\{\d+:([0-9A-F]{12}) (\d{1,18})/`)
 
-// PendingVote returns the height of a vote by the address that is not in a canonical commit yet, or
+// PendingVoteHeight returns the height of a vote by the address that is not in a canonical commit yet, or
 // 0 if the node has none. It searches the height that is being decided and the commit of the
 // node's latest block. Unlike Commits, it verifies no signature.
-func (c *Client) PendingVote(ctx context.Context, e chain.Endpoint, latest int64, address string) (height int64, err error) {
-	stateErr := c.call(ctx, e, "consensus_state", nil, func(raw []byte) error {
+func (c *Client) PendingVote(ctx context.Context, endpoint chain.Endpoint, latestHeight int64, address string) (height int64, err error) {
+	stateErr := c.call(ctx, endpoint, "consensus_state", nil, func(raw []byte) error {
 		for _, vote := range votePattern.FindAllStringSubmatch(string(raw), -1) {
-			if at, err := strconv.ParseInt(vote[2], 10, 64); err == nil && strings.HasPrefix(address, vote[1]) {
-				height = max(height, at)
+			if voteHeight, err := strconv.ParseInt(vote[2], 10, 64); err == nil && strings.HasPrefix(address, vote[1]) {
+				height = max(height, voteHeight)
 			}
 		}
 		return nil
 	})
-	if height > 0 || latest < 1 {
+	if height > 0 || latestHeight < 1 {
 		return height, stateErr
 	}
-	h, err := c.commit(ctx, e, latest)
+	header, err := c.commit(ctx, endpoint, latestHeight)
 	if err != nil {
 		return 0, err
 	}
-	for _, s := range h.signatures {
-		if s.vote != chain.Absent && s.address == address {
-			return latest, nil
+	for _, commitSig := range header.signatures {
+		if commitSig.vote != chain.Absent && commitSig.address == address {
+			return latestHeight, nil
 		}
 	}
 	return 0, stateErr

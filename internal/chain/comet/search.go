@@ -12,77 +12,81 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
+// This file finds a transaction and its result in a block, for nodes without a transaction index. A block can be very
+// large, so the responses are streamed.
+
 const (
 	// searchTimeout is the deadline for streaming one block or its results.
 	searchTimeout = time.Minute
-	// maxSearched limits the size of such a response. A block has up to 100 MiB (CometBFT's
+	// maxStreamedBytes limits the size of a streamed response. A block has up to 100 MiB (CometBFT's
 	// types.MaxBlockSizeBytes), and a third more in base64. The events in its results have no limit.
 	maxSearched = 1 << 30
 	// maxDepth limits the nesting of JSON values in a response.
 	maxDepth = 32
 )
 
-// Index returns the index of a transaction in the block at a height, or -1 if the block does not
+// TxIndexInBlock returns the index of a transaction in the block at a height, or -1 if the block does not
 // include it. The block is streamed, so only one transaction is in memory at a time.
-func (c *Client) Index(ctx context.Context, e chain.Endpoint, height int64, hash string) (int, error) {
-	at, next, gotHeight := -1, 0, natural(0)
-	err := c.search(ctx, e, "block", height, func(d *json.Decoder, path string) (bool, error) {
+func (c *Client) Index(ctx context.Context, endpoint chain.Endpoint, height int64, hash string) (int, error) {
+	foundIndex, nextIndex := -1, 0
+	gotHeight := natural(0)
+	err := c.search(ctx, endpoint, "block", height, func(decoder *json.Decoder, path string) (bool, error) {
 		switch path {
 		case ".result.block.header.height":
-			return true, d.Decode(&gotHeight)
+			return true, decoder.Decode(&gotHeight)
 		case ".result.block.data.txs[]":
 			var tx []byte
-			if err := d.Decode(&tx); err != nil {
+			if err := decoder.Decode(&tx); err != nil {
 				return true, err
 			}
 			if Hash(tx) == hash {
-				at = next
+				foundIndex = nextIndex
 			}
-			next++
+			nextIndex++
 			return true, nil
 		}
 		return false, nil
 	})
 	if err == nil && int64(gotHeight) != height {
-		err = invalidResponse(e, "block", fmt.Errorf("requested height %d, got %d", height, gotHeight), nil)
+		err = invalidResponse(endpoint, "block", fmt.Errorf("requested height %d, got %d", height, gotHeight), nil)
 	}
-	return at, err
+	return foundIndex, err
 }
 
-// Outcome returns the result of the transaction at an index of a block, without its Hash. ErrNoTx means
+// TxResultInBlock returns the result of the transaction at an index of a block, without its Hash. ErrNoTx means
 // that the node has not stored the result yet. Only one result is in memory at a time.
-func (c *Client) Outcome(ctx context.Context, e chain.Endpoint, height int64, index int) (r TxResult, err error) {
-	next, found := 0, false
-	err = c.search(ctx, e, "block_results", height, func(d *json.Decoder, path string) (bool, error) {
+func (c *Client) Outcome(ctx context.Context, endpoint chain.Endpoint, height int64, index int) (result TxResult, err error) {
+	seenResults, found := 0, false
+	err = c.search(ctx, endpoint, "block_results", height, func(decoder *json.Decoder, path string) (bool, error) {
 		if path != ".result.txs_results[]" {
 			return false, nil
 		}
-		next++
-		if next != index+1 {
+		seenResults++
+		if seenResults != index+1 {
 			return false, nil
 		}
 		var raw *execResult
-		if err := d.Decode(&raw); err != nil {
+		if err := decoder.Decode(&raw); err != nil {
 			return true, err
 		}
-		r, err = raw.result("", height)
+		result, err = raw.result("", height)
 		found = err == nil
 		return true, err
 	})
 	if err == nil && !found {
-		err = fmt.Errorf("%s has no results for block %d yet: %w", e, height, ErrNoTx)
+		err = fmt.Errorf("%s has no results for block %d yet: %w", endpoint, height, ErrNoTx)
 	}
-	return r, err
+	return result, err
 }
 
-// search calls an RPC method for a height, and streams the response. It calls visit before each JSON value,
-// with a path such as ".result.block.data.txs[]". visit returns true if it has decoded the value.
-// Otherwise search descends into the value.
+// streamResponse calls an RPC method for a height, and streams the response. It calls visit before each JSON value,
+// with a path such as ".result.block.data.txs[]". visit returns true if it has decoded the value. Otherwise
+// streamResponse descends into the value.
 func (c *Client) search(
-	ctx context.Context, e chain.Endpoint, method string, height int64,
-	visit func(d *json.Decoder, path string) (decoded bool, err error),
+	ctx context.Context, endpoint chain.Endpoint, method string, height int64,
+	visit func(decoder *json.Decoder, path string) (decoded bool, err error),
 ) error {
-	u, err := URL(e)
+	nodeURL, err := URL(endpoint)
 	if err != nil {
 		return err
 	}
@@ -97,18 +101,18 @@ func (c *Client) search(
 		status    int
 		hasResult bool
 	)
-	err = c.exchange(ctx, u, method, request, max(c.timeout, searchTimeout), func(response io.Reader, s int) error {
-		status = s
+	err = c.exchange(ctx, nodeURL, method, request, max(c.timeout, searchTimeout), func(response io.Reader, statusCode int) error {
+		status = statusCode
 		source := &errorRecorder{Reader: io.LimitReader(response, maxSearched)}
-		d := json.NewDecoder(source)
-		parseErr = walk(d, "", 0, func(path string) (bool, error) {
+		decoder := json.NewDecoder(source)
+		parseErr = walk(decoder, "", 0, func(path string) (bool, error) {
 			switch path {
 			case ".error":
-				return true, d.Decode(&rpcErr)
+				return true, decoder.Decode(&rpcErr)
 			case ".result":
 				hasResult = true
 			}
-			return visit(d, path)
+			return visit(decoder, path)
 		})
 		return source.err
 	})
@@ -116,7 +120,7 @@ func (c *Client) search(
 	case err != nil:
 		return err
 	case rpcErr != nil:
-		return classifyRPCError(e, method, *rpcErr)
+		return classifyRPCError(endpoint, method, *rpcErr)
 	case parseErr == nil && !hasResult:
 		parseErr = errors.New("neither result nor error")
 	}
@@ -124,9 +128,9 @@ func (c *Client) search(
 	case parseErr == nil:
 		return nil
 	case status != http.StatusOK:
-		return statusError(e, method, status, parseErr, nil)
+		return statusError(endpoint, method, status, parseErr, nil)
 	}
-	return invalidResponse(e, method, parseErr, nil)
+	return invalidResponse(endpoint, method, parseErr, nil)
 }
 
 // errorRecorder records a read error, so that a broken connection is not reported as invalid JSON.
@@ -143,39 +147,39 @@ func (r *errorRecorder) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// walk consumes the next JSON value token by token, unless visit decodes the value.
-func walk(d *json.Decoder, path string, depth int, visit func(path string) (read bool, err error)) error {
+// walkJSON consumes the next JSON value token by token, unless visit decodes the value.
+func walk(decoder *json.Decoder, path string, depth int, visit func(path string) (decoded bool, err error)) error {
 	if depth > maxDepth {
 		return errors.New("values are nested too deeply")
 	}
-	if read, err := visit(path); read || err != nil {
+	if decoded, err := visit(path); decoded || err != nil {
 		return err
 	}
-	t, err := d.Token()
+	token, err := decoder.Token()
 	if err != nil {
 		return fmt.Errorf("not JSON: %w", err)
 	}
-	switch t {
+	switch token {
 	case json.Delim('{'):
-		for d.More() {
-			name, err := d.Token()
+		for decoder.More() {
+			name, err := decoder.Token()
 			if err != nil {
 				return fmt.Errorf("not JSON: %w", err)
 			}
-			if err := walk(d, fmt.Sprint(path, ".", name), depth+1, visit); err != nil {
+			if err := walk(decoder, fmt.Sprint(path, ".", name), depth+1, visit); err != nil {
 				return err
 			}
 		}
 	case json.Delim('['):
-		for d.More() {
-			if err := walk(d, path+"[]", depth+1, visit); err != nil {
+		for decoder.More() {
+			if err := walk(decoder, path+"[]", depth+1, visit); err != nil {
 				return err
 			}
 		}
 	default:
 		return nil
 	}
-	if _, err := d.Token(); err != nil {
+	if _, err := decoder.Token(); err != nil {
 		return fmt.Errorf("not JSON: %w", err)
 	}
 	return nil

@@ -42,6 +42,8 @@ func hashSet(members []member) (string, error) {
 	return strings.ToUpper(hex.EncodeToString(merkleRoot(leaves))), nil
 }
 
+// merkleRoot computes the root of an RFC 6962 tree, which prefixes a leaf with the byte 0 and an inner node with the
+// byte 1.
 func merkleRoot(leaves [][]byte) []byte {
 	switch len(leaves) {
 	case 0:

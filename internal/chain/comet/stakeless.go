@@ -6,23 +6,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// RecordFromSet returns the record of a validator on a chain without staking. The validator is Bonded if
-// it is in the consensus set of the next block, and Unstaked otherwise.
-func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
-	err = n.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		node, err := n.Status(ctx, e)
+// RecordFromSet returns the staking record of a validator on a chain without staking, such as a proof-of-authority
+// chain. The validator is Bonded if it is in the consensus set of the next block, and Unstaked otherwise.
+func (n *Nodes) RecordFromSet(ctx context.Context, id chain.Identity) (record chain.Record, err error) {
+	err = n.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		node, err := n.Status(ctx, endpoint)
 		if err != nil {
 			return err
 		}
-		set, err := n.Client.Set(ctx, e, node.Height+1)
+		set, err := n.Client.Set(ctx, endpoint, node.Height+1)
 		if err != nil {
 			return err
 		}
-		r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
-		if m, found := set.Find(id.Address); found {
-			r.Status, r.Power, r.Address = chain.Bonded, m.Power, m.Address
+		record = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height, Stakeless: true}
+		if validator, found := set.Find(id.Address); found {
+			record.Status, record.Power, record.Address = chain.Bonded, validator.Power, validator.Address
 		}
 		return nil
 	})
-	return r, err
+	return record, err
 }

@@ -10,7 +10,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// precommit is the type of the votes that make a commit.
+// This file verifies the signatures of a commit. It rebuilds the bytes that each validator has signed, as CometBFT
+// encodes them.
+
+// precommitVoteType is the type of the votes that make a commit.
 const precommit = 2
 
 // maxVoteSize is enough for a vote with the longest chain ID.
@@ -41,51 +44,51 @@ const (
 
 // signBytes returns the bytes that a validator signed for a commit: a length-prefixed CanonicalVote.
 // A vote for nil has no block ID.
-func (h signedHeader) signBytes(s signature) []byte {
-	fixed := func(b []byte, n protowire.Number, v int64) []byte {
-		if v == 0 {
-			return b
+func (h signedHeader) signBytes(commitSig signature) []byte {
+	appendFixed64 := func(buf []byte, field protowire.Number, value int64) []byte {
+		if value == 0 {
+			return buf
 		}
-		return binary.LittleEndian.AppendUint64(protowire.AppendTag(b, n, protowire.Fixed64Type), uint64(v))
+		return binary.LittleEndian.AppendUint64(protowire.AppendTag(buf, field, protowire.Fixed64Type), uint64(value))
 	}
-	varint := func(b []byte, n protowire.Number, v uint64) []byte {
-		if v == 0 {
-			return b
+	appendVarint := func(buf []byte, field protowire.Number, value uint64) []byte {
+		if value == 0 {
+			return buf
 		}
-		return protowire.AppendVarint(protowire.AppendTag(b, n, protowire.VarintType), v)
+		return protowire.AppendVarint(protowire.AppendTag(buf, field, protowire.VarintType), value)
 	}
-	embed := func(b []byte, n protowire.Number, v []byte) []byte {
-		return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
+	appendEmbedded := func(buf []byte, field protowire.Number, value []byte) []byte {
+		return protowire.AppendBytes(protowire.AppendTag(buf, field, protowire.BytesType), value)
 	}
-	vote := varint(make([]byte, 0, maxVoteSize), fieldVoteType, precommit)
-	vote = fixed(vote, fieldVoteHeight, h.height)
-	vote = fixed(vote, fieldVoteRound, int64(h.round))
-	if s.vote == chain.ForBlock {
-		parts := varint(nil, fieldPartsTotal, uint64(h.block.partsTotal))
-		parts = embed(parts, fieldPartsHash, h.block.partsHash)
-		block := embed(nil, fieldBlockIDHash, h.block.hash)
-		block = embed(block, fieldBlockIDParts, parts)
-		vote = embed(vote, fieldVoteBlockID, block)
+	vote := appendVarint(make([]byte, 0, maxVoteSize), fieldVoteType, precommit)
+	vote = appendFixed64(vote, fieldVoteHeight, h.height)
+	vote = appendFixed64(vote, fieldVoteRound, int64(h.round))
+	if commitSig.vote == chain.ForBlock {
+		parts := appendVarint(nil, fieldPartsTotal, uint64(h.block.partsTotal))
+		parts = appendEmbedded(parts, fieldPartsHash, h.block.partsHash)
+		block := appendEmbedded(nil, fieldBlockIDHash, h.block.hash)
+		block = appendEmbedded(block, fieldBlockIDParts, parts)
+		vote = appendEmbedded(vote, fieldVoteBlockID, block)
 	}
-	stamp := varint(nil, fieldSeconds, uint64(s.time.Unix()))
-	stamp = varint(stamp, fieldNanos, uint64(s.time.Nanosecond()))
-	vote = embed(vote, fieldVoteTimestamp, stamp)
-	vote = embed(vote, fieldVoteChainID, []byte(h.chainID))
+	timestamp := appendVarint(nil, fieldSeconds, uint64(commitSig.time.Unix()))
+	timestamp = appendVarint(timestamp, fieldNanos, uint64(commitSig.time.Nanosecond()))
+	vote = appendEmbedded(vote, fieldVoteTimestamp, timestamp)
+	vote = appendEmbedded(vote, fieldVoteChainID, []byte(h.chainID))
 	return protowire.AppendBytes(nil, vote)
 }
 
-// batchSize is how many signatures are verified together, which halves the CPU time. A larger batch
+// verifyBatchSize is how many signatures are verified together, which halves the CPU time. A larger batch
 // only takes more memory.
 const batchSize = 32
 
-// invalidSignature returns the address of the first member whose Ed25519 signature is invalid.
+// findInvalidSignature returns the address of the first validator whose Ed25519 signature is invalid.
 //
-// It applies the rules of ZIP-215, as CometBFT does. crypto/ed25519 is stricter: any validator could
-// craft a signature that the chain accepts, but that crypto/ed25519 rejects.
+// It applies the rules of ZIP-215, as CometBFT does. crypto/ed25519 is stricter: any validator could craft a signature
+// that the chain accepts, but that crypto/ed25519 rejects.
 func (h signedHeader) invalidSignature(members []member) (address string, found bool) {
 	var signers []int
-	for i, s := range h.signatures {
-		if s.vote != chain.Absent && members[i].keyType == keyEd25519 {
+	for i, commitSig := range h.signatures {
+		if commitSig.vote != chain.Absent && members[i].keyType == keyEd25519 {
 			signers = append(signers, i)
 		}
 	}
@@ -98,8 +101,8 @@ func (h signedHeader) invalidSignature(members []member) (address string, found 
 			continue
 		}
 		for _, i := range batch {
-			if s := h.signatures[i]; !ed25519consensus.Verify(members[i].PubKey, h.signBytes(s), s.bytes) {
-				return s.address, true
+			if commitSig := h.signatures[i]; !ed25519consensus.Verify(members[i].PubKey, h.signBytes(commitSig), commitSig.bytes) {
+				return commitSig.address, true
 			}
 		}
 	}

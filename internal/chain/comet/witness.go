@@ -11,8 +11,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
+// This file handles the nodes that need special treatment. A witness is a node that a third party, such as an RPC
+// provider, may operate. A follower is one of the network's own nodes without a validator, such as a sentry. An
+// outdated node is one that a caller has found to be behind the chain.
+
 const (
-	// The pause between retries starts at witnessPause and doubles, so a request is delayed by at most 1.75 s.
+	// The pause between retries starts at thirdPartyRetryPause and doubles, so a request is delayed by at most 1.75 s.
 	witnessRetries = 3
 	witnessPause   = 250 * time.Millisecond
 )
@@ -22,46 +26,49 @@ var ErrRateLimited = errors.New("HTTP status 429")
 
 var _ chain.Steerable = (*Nodes)(nil)
 
-// Witnesses marks endpoints as witnesses: nodes that a third party, such as an RPC provider, may operate.
-// The client requests their commits one at a time, and does not query their peers. It retries a request
-// after a rate limit, and when a load balancer has chosen a backend that is behind.
+// WithWitnesses marks endpoints as nodes that a third party may operate. The client requests their commits one at a
+// time, and does not query their peers. It retries a request after a rate limit, and when a load balancer has chosen a
+// backend that is behind.
 func Witnesses(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.witnesses = slices.Clone(endpoints) }
 }
 
-// Followers marks endpoints as followers: the network's own full nodes without a validator.
-// Nodes.Use skips a follower that is on another chain, instead of failing.
+// WithFollowers marks endpoints as the network's own full nodes without a validator. Nodes.TryEndpoints skips such a
+// node if it is on another chain, instead of failing.
 func Followers(endpoints ...chain.Endpoint) Option {
 	return func(c *Client) { c.followers = slices.Clone(endpoints) }
 }
 
-func (c *Client) isWitness(e chain.Endpoint) bool { return slices.Contains(c.witnesses, e) }
+func (c *Client) isWitness(endpoint chain.Endpoint) bool {
+	return slices.Contains(c.witnesses, endpoint)
+}
 
-// retryIfWitness runs a request, and repeats it if the endpoint is a witness that has failed with cause.
-func (c *Client) retryIfWitness(ctx context.Context, e chain.Endpoint, cause error, request func() error) error {
-	if !c.isWitness(e) {
+// retryIfThirdParty runs a request. If the endpoint is a third-party node and the error matches retryOn, it repeats
+// the request.
+func (c *Client) retryIfWitness(ctx context.Context, endpoint chain.Endpoint, retryOn error, request func() error) error {
+	if !c.isWitness(endpoint) {
 		return request()
 	}
-	var last error
+	var lastErr error
 	err := retry.Do(ctx, retry.WithMaxRetries(witnessRetries, retry.NewExponential(witnessPause)), func(context.Context) error {
-		last = request()
-		if errors.Is(last, cause) {
-			return retry.RetryableError(last)
+		lastErr = request()
+		if errors.Is(lastErr, retryOn) {
+			return retry.RetryableError(lastErr)
 		}
-		return last
+		return lastErr
 	})
 	switch {
-	case last != nil: // more specific than the context's error
-		return last
+	case lastErr != nil: // more specific than the context's error
+		return lastErr
 	case err != nil:
 		return context.Cause(ctx)
 	}
 	return nil
 }
 
-// Steer implements chain.Steerable.
-func (n *Nodes) Steer(first chain.Endpoint, outdated []chain.Endpoint) {
-	if i := slices.Index(n.endpoints, first); i >= 0 {
+// PreferNode implements chain.Steerable.
+func (n *Nodes) Steer(preferred chain.Endpoint, outdated []chain.Endpoint) {
+	if i := slices.Index(n.endpoints, preferred); i >= 0 {
 		n.preferred.Store(int64(i))
 	}
 	n.mu.Lock()
@@ -69,8 +76,8 @@ func (n *Nodes) Steer(first chain.Endpoint, outdated []chain.Endpoint) {
 	n.outdated, n.steeredAt = slices.Clone(outdated), time.Now()
 }
 
-func (n *Nodes) isOutdated(e chain.Endpoint) bool {
+func (n *Nodes) isOutdated(endpoint chain.Endpoint) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Contains(n.outdated, e) && time.Since(n.steeredAt) < verifiedFor
+	return slices.Contains(n.outdated, endpoint) && time.Since(n.steeredAt) < verifiedFor
 }

@@ -31,45 +31,45 @@ var (
 // and any error is a fault.Config. The options are optional:
 //   - haltAfter (1m): a wait fails after this long without a block.
 //   - createEmptyBlocks (true): false if the nodes produce blocks only for transactions.
-func New(options map[string]string, chainID string, endpoints []chain.Endpoint, client ...comet.Option) (*Adapter, error) {
-	nodes, err := newNodes(options, fromApplication, chainID, endpoints, client)
+func New(options map[string]string, chainID string, endpoints []chain.Endpoint, clientOptions ...comet.Option) (*Adapter, error) {
+	nodes, err := newNodes(options, fromApplication, chainID, endpoints, clientOptions)
 	if err != nil {
 		return nil, err
 	}
 	return &Adapter{Nodes: nodes}, nil
 }
 
-// Check implements chain.Adapter. The application must report power for at least one member of the
-// consensus set, as kvstore does.
+// Check implements chain.Adapter. The application must report power for at least one validator of the consensus set,
+// as kvstore does.
 func (a *Adapter) Check(ctx context.Context, _ []chain.Identity) error {
-	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		set, err := a.Client.Set(ctx, e, 0)
+	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		set, err := a.Client.Set(ctx, endpoint, 0)
 		if err != nil {
 			return err
 		}
 		for _, m := range set.Members {
-			if power, err := a.power(ctx, e, m.PubKey); err != nil || power > 0 {
+			if power, err := a.power(ctx, endpoint, m.PubKey); err != nil || power > 0 {
 				return err
 			}
 		}
-		return notKVStore(e, "the application has no record of any validator in the set")
+		return notKVStore(endpoint, "the application has no record of any validator in the set")
 	})
 }
 
 // Identity implements chain.Adapter. A validator has only a consensus key, so its address also serves as
 // the operator and the account.
-func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
-	id, err := consensusIdentity(k)
+func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
+	id, err := consensusIdentity(validatorKeys)
 	id.Operator, id.Account = id.Address, id.Address
 	return id, err
 }
 
-func consensusIdentity(k keys.Validator) (chain.Identity, error) {
-	if len(k.Consensus) != ed25519.PublicKeySize {
+func consensusIdentity(validatorKeys keys.Validator) (chain.Identity, error) {
+	if len(validatorKeys.Consensus) != ed25519.PublicKeySize {
 		return chain.Identity{}, fault.New(fault.Config, "consensus key in %s has %d bytes instead of %d",
-			k.Source, len(k.Consensus), ed25519.PublicKeySize)
+			validatorKeys.Source, len(validatorKeys.Consensus), ed25519.PublicKeySize)
 	}
-	return chain.Identity{Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
+	return chain.Identity{Address: keys.Address(validatorKeys.Consensus), PubKey: validatorKeys.Consensus}, nil
 }
 
 // Power implements chain.Adapter: the amount is the power.
@@ -77,81 +77,81 @@ func (a *Adapter) Power(amount string) (int64, error) { return parsePower(amount
 
 // Record implements chain.Adapter with the application's validator list. If the identity has no public key,
 // Record looks the key up by address in the next block's set.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		node, err := a.Status(ctx, e)
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.Record, err error) {
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		node, err := a.Status(ctx, endpoint)
 		if err != nil {
 			return err
 		}
 		key := ed25519.PublicKey(id.PubKey)
 		if len(key) == 0 {
-			next, err := a.Client.Set(ctx, e, node.Height+1)
+			nextSet, err := a.Client.Set(ctx, endpoint, node.Height+1)
 			if err != nil {
 				return err
 			}
-			m, _ := next.Find(id.Address)
-			key = m.PubKey
+			member, _ := nextSet.Find(id.Address)
+			key = member.PubKey
 		}
 		var power int64
 		if len(key) > 0 {
-			if power, err = a.power(ctx, e, key); err != nil {
+			if power, err = a.power(ctx, endpoint, key); err != nil {
 				return err
 			}
 		}
-		r = chain.Record{Status: chain.Unstaked, Tokens: strconv.FormatInt(power, 10), Power: power, Height: node.Height}
+		record = chain.Record{Status: chain.Unstaked, Tokens: strconv.FormatInt(power, 10), Power: power, Height: node.Height}
 		if power > 0 {
-			r.Status, r.Address = chain.Bonded, id.Address
+			record.Status, record.Address = chain.Bonded, id.Address
 		}
 		return nil
 	})
-	return r, err
+	return record, err
 }
 
-// power returns the power that the application has stored for a key; 0 for an unknown key.
-func (a *Adapter) power(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey) (int64, error) {
-	q, err := a.ABCIQuery(ctx, e, pathValidator, key, 0)
+// queryPower returns the power that the application has stored for a key; 0 for an unknown key.
+func (a *Adapter) power(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey) (int64, error) {
+	result, err := a.ABCIQuery(ctx, endpoint, pathValidator, key, 0)
 	if err != nil {
 		return 0, err
 	}
-	if q.Code != 0 {
-		return 0, notKVStore(e, fmt.Sprintf("query %s returned code %d", pathValidator, q.Code))
+	if result.Code != 0 {
+		return 0, notKVStore(endpoint, fmt.Sprintf("query %s returned code %d", pathValidator, result.Code))
 	}
-	stored, power, err := parseUpdate(q.Value)
-	if err != nil || power > 0 && !stored.Equal(key) {
-		return 0, notKVStore(e, fmt.Sprintf("query %s returned an unexpected value", pathValidator))
+	storedKey, power, err := parseUpdate(result.Value)
+	if err != nil || power > 0 && !storedKey.Equal(key) {
+		return 0, notKVStore(endpoint, fmt.Sprintf("query %s returned an unexpected value", pathValidator))
 	}
 	return power, nil
 }
 
-func notKVStore(e chain.Endpoint, why string) error {
-	return fault.New(fault.Config, "the application at %s does not store validators as kvstore does: %s", e, why).
+func notKVStore(endpoint chain.Endpoint, reason string) error {
+	return fault.New(fault.Config, "the application at %s does not store validators as kvstore does: %s", endpoint, reason).
 		Hint("set spec.chain.adapter to the adapter for this chain; to operate the validators without transactions, set the chain option %s to %s",
 			setOption, fromConsensus)
 }
 
 // Preflight implements chain.Adapter.
-func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
-	key, power, err := a.keyAndPower(r.Keys, r.Amount)
+func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) error {
+	key, power, err := a.keyAndPower(request.Keys, request.Amount)
 	if err != nil {
 		return err
 	}
-	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		_, err := a.checkChange(ctx, e, key, power)
+	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		_, err := a.checkChange(ctx, endpoint, key, power)
 		return err
 	})
 }
 
 // Stake implements chain.Adapter. It does not change a validator that already has power.
-func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	key, power, err := a.keyAndPower(r.Keys, r.Amount)
+func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.Receipt, error) {
+	key, power, err := a.keyAndPower(request.Keys, request.Amount)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.change(ctx, key, power, r.Origin)
+	return a.change(ctx, key, power, request.Origin)
 }
 
-func (a *Adapter) keyAndPower(k keys.Validator, amount string) (ed25519.PublicKey, int64, error) {
-	id, err := a.Identity(k)
+func (a *Adapter) keyAndPower(validatorKeys keys.Validator, amount string) (ed25519.PublicKey, int64, error) {
+	id, err := a.Identity(validatorKeys)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -160,12 +160,12 @@ func (a *Adapter) keyAndPower(k keys.Validator, amount string) (ed25519.PublicKe
 }
 
 // Unstake implements chain.Adapter.
-func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	id, err := a.Identity(r.Keys)
+func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+	id, err := a.Identity(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.change(ctx, id.PubKey, 0, r.Origin)
+	return a.change(ctx, id.PubKey, 0, request.Origin)
 }
 
 // Unjail implements chain.Adapter, and always refuses, because kvstore jails no validator.
@@ -175,83 +175,85 @@ func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, 
 
 // changeState is the chain's state as far as it matters for a change of one validator's power.
 type changeState struct {
-	height     int64    // height at which it was read
+	height     int64    // height at which the state was read
 	done       bool     // no transaction is needed
 	pending    string   // why the change must wait for an earlier change; empty if it need not
 	mempoolTxs [][]byte // transactions for the key that are not in a block yet
 }
 
-// checkChange reads the state for a change of a key's power. It refuses a change that would halt the chain.
-func (a *Adapter) checkChange(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey, power int64) (s changeState, err error) {
-	// Read the mempools first. A transaction that leaves them meanwhile then shows in the queries below.
-	if s.mempoolTxs, err = a.inMempools(ctx, key); err != nil {
-		return s, err
+// checkChange reads the state for a change of a key's power. It returns an error for a change that would halt the
+// chain.
+func (a *Adapter) checkChange(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey, power int64) (state changeState, err error) {
+	// Read the mempools first. If a transaction moves from a mempool into a block meanwhile, the queries below show
+	// its effect, so it cannot be missed.
+	if state.mempoolTxs, err = a.inMempools(ctx, key); err != nil {
+		return state, err
 	}
-	node, err := a.Status(ctx, e)
+	node, err := a.Status(ctx, endpoint)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.height = node.Height
-	next, err := a.Client.Set(ctx, e, node.Height+1)
+	state.height = node.Height
+	nextSet, err := a.Client.Set(ctx, endpoint, node.Height+1)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	stored, err := a.power(ctx, e, key)
+	storedPower, err := a.power(ctx, endpoint, key)
 	if err != nil {
-		return s, err
+		return state, err
 	}
 	address := keys.Address(key)
-	if member, _ := next.Find(address); member.Power != stored {
-		s.pending = fmt.Sprintf("power %d instead of %d is not effective yet", stored, member.Power)
-		return s, nil
+	if member, _ := nextSet.Find(address); member.Power != storedPower {
+		state.pending = fmt.Sprintf("power %d instead of %d is not effective yet", storedPower, member.Power)
+		return state, nil
 	}
-	if (stored > 0) == (power > 0) {
-		s.done = len(s.mempoolTxs) == 0
-		return s, nil
+	if (storedPower > 0) == (power > 0) { // the validator is already in the set, or already out of it, as requested
+		state.done = len(state.mempoolTxs) == 0
+		return state, nil
 	}
-	var others int64
-	for _, m := range next.Members {
+	var othersPower int64
+	for _, m := range nextSet.Members {
 		if m.Address == address {
 			continue
 		}
-		p, err := a.power(ctx, e, m.PubKey)
+		memberPower, err := a.power(ctx, endpoint, m.PubKey)
 		if err != nil {
-			return s, err
+			return state, err
 		}
-		others += p
+		othersPower += memberPower
 	}
 	switch {
-	case others == 0 && power > 0:
-		return s, notKVStore(e, "the application has no record of any validator in the set")
-	case others == 0:
-		return s, fault.New(fault.Refused, "validator %s is the last validator in the set: removing it would halt chain %s permanently",
+	case othersPower == 0 && power > 0:
+		return state, notKVStore(endpoint, "the application has no record of any validator in the set")
+	case othersPower == 0:
+		return state, fault.New(fault.Refused, "validator %s is the last validator in the set: removing it would halt chain %s permanently",
 			address, a.ChainID()).
 			Hint("stake another validator first")
-	case power > maxPower-others:
-		return s, fault.New(fault.Refused, "power %d plus the other validators' %d exceeds CometBFT's limit of %d: chain %s would halt permanently",
-			power, others, maxPower, a.ChainID()).Hint("use a smaller stake")
+	case power > maxPower-othersPower:
+		return state, fault.New(fault.Refused, "power %d plus the other validators' %d exceeds CometBFT's limit of %d: chain %s would halt permanently",
+			power, othersPower, maxPower, a.ChainID()).Hint("use a smaller stake")
 	}
-	return s, nil
+	return state, nil
 }
 
-// inMempools returns the transactions for the key in all nodes' mempools. It skips nodes that do not
+// findInMempools returns the transactions for the key in all nodes' mempools. It skips nodes that do not
 // respond, and fails only if none responds.
 func (a *Adapter) inMempools(ctx context.Context, key ed25519.PublicKey) (found [][]byte, err error) {
-	answered := false
-	for _, e := range a.Endpoints() {
-		txs, failed := a.UnconfirmedTxs(ctx, e)
-		if failed != nil {
-			err = failed
+	anyResponded := false
+	for _, endpoint := range a.Endpoints() {
+		txs, nodeErr := a.UnconfirmedTxs(ctx, endpoint)
+		if nodeErr != nil {
+			err = nodeErr
 			continue
 		}
-		answered = true
+		anyResponded = true
 		for _, tx := range txs {
 			if isUpdateOf(tx, key) {
 				found = append(found, tx)
 			}
 		}
 	}
-	if !answered {
+	if !anyResponded {
 		return nil, err
 	}
 	return found, nil

@@ -15,55 +15,57 @@ import (
 )
 
 const (
-	// maxBlocks is how many blocks the adapter waits for a transaction to be included.
+	// maxInclusionBlocks is how many blocks the adapter waits for a transaction to be included.
 	maxBlocks = 21
-	// maxZeros limits the leading zeros of a power, and so how often a validator can get the same power. See updateTx.
+	// maxLeadingZeros limits the leading zeros that updateTx puts before a power. Nodes reject a duplicate
+	// transaction, so each repetition of a change adds a zero. The constant therefore limits how often a validator can
+	// get the same power.
 	maxZeros = 10000
-	// maxPending is how many blocks the adapter waits for an earlier change of the validator.
+	// maxEarlierChangeBlocks is how many blocks the adapter waits for an earlier change of the validator.
 	maxPending = 30
 )
 
-// change sets a validator's power, and waits until a block includes the transaction. Power 0 removes the validator.
+// changePower sets a validator's power, and waits until a block includes the transaction. Power 0 removes the validator.
 func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64, origin chain.Origin) (chain.Receipt, error) {
 	address := keys.Address(key)
 	lock, _ := a.validatorLocks.LoadOrStore(address, new(sync.Mutex))
 	mu := lock.(*sync.Mutex) //nolint:forcetypeassert // nothing else is stored
 	mu.Lock()
 	defer mu.Unlock()
-	var s changeState
+	var state changeState
 	var tx []byte // nil until the change may be sent
-	decide := func(ctx context.Context, e chain.Endpoint) (_ bool, err error) {
-		s, err = a.checkChange(ctx, e, key, power)
-		if err != nil || s.done || s.pending != "" {
-			return s.done, err
+	tryPrepare := func(ctx context.Context, endpoint chain.Endpoint) (_ bool, err error) {
+		state, err = a.checkChange(ctx, endpoint, key, power)
+		if err != nil || state.done || state.pending != "" {
+			return state.done, err
 		}
-		next, err := a.unusedTx(ctx, e, key, power)
+		candidate, err := a.unusedTx(ctx, endpoint, key, power)
 		if err != nil {
 			return false, err
 		}
-		for _, other := range s.mempoolTxs {
+		for _, other := range state.mempoolTxs {
 			// An identical transaction is from an interrupted earlier attempt, and is no reason to wait.
-			if !bytes.Equal(other, next) {
-				s.pending = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.Hash(other))
+			if !bytes.Equal(other, candidate) {
+				state.pending = fmt.Sprintf("transaction %s for this validator is in a mempool", comet.Hash(other))
 				return false, nil
 			}
 		}
-		tx = next
+		tx = candidate
 		return true, nil
 	}
-	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		_, err := decide(ctx, e)
+	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		_, err := tryPrepare(ctx, endpoint)
 		return err
 	})
-	if err == nil && s.pending != "" {
-		err = a.AwaitBlock(ctx, maxPending, decide)
+	if err == nil && state.pending != "" {
+		err = a.AwaitBlock(ctx, maxPending, tryPrepare)
 	}
 	switch {
-	case err != nil && s.pending != "":
-		return chain.Receipt{}, fmt.Errorf("wait for an earlier change of validator %s (%s): %w", address, s.pending, err)
+	case err != nil && state.pending != "":
+		return chain.Receipt{}, fmt.Errorf("wait for an earlier change of validator %s (%s): %w", address, state.pending, err)
 	case err != nil:
 		return chain.Receipt{}, err
-	case s.done:
+	case state.done:
 		detail := fmt.Sprintf("validator %s already has voting power", address)
 		if power == 0 {
 			detail = fmt.Sprintf("validator %s has no voting power", address)
@@ -71,10 +73,10 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 		return chain.Receipt{Detail: detail}, nil
 	case tx == nil:
 		return chain.Receipt{}, fault.New(fault.TimedOut, "an earlier change of validator %s did not complete within %d blocks: %s",
-			address, maxPending, s.pending).
+			address, maxPending, state.pending).
 			Hint("rerun the operation")
 	}
-	receipt, err := a.deliver(ctx, tx, s.height, origin)
+	receipt, err := a.deliver(ctx, tx, state.height, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -85,20 +87,20 @@ func (a *Adapter) change(ctx context.Context, key ed25519.PublicKey, power int64
 // deliver broadcasts a transaction, and waits for its result. No block below height includes the transaction.
 func (a *Adapter) deliver(ctx context.Context, tx []byte, height int64, origin chain.Origin) (chain.Receipt, error) {
 	sent := chain.InFlight{Hash: comet.Hash(tx), From: height - 1, Until: height + maxBlocks}
-	refusal := func(r comet.CheckResult) error {
-		return fault.New(fault.Chain, "the application rejected the transaction: code %d %s", r.Code, r.Log)
+	toError := func(check comet.CheckResult) error {
+		return fault.New(fault.Chain, "the application rejected the transaction: code %d %s", check.Code, check.Log)
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: sent, Find: a.finder(ctx, sent),
-		Broadcast: func(e chain.Endpoint) (bool, error) { return a.Broadcast(ctx, e, tx, refusal) },
+		Broadcast: func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx, toError) },
 	}, origin)
 }
 
-// finder returns the chain.Delivery.Find function for a transaction.
+// txFinder returns the function with which chain.Deliver searches a node for the transaction.
 func (a *Adapter) finder(ctx context.Context, tx chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
-	scanned := tx.From
-	return func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
-		result, err := a.FindTx(ctx, e, tx.Hash, &scanned, height)
+	scannedHeight := tx.From
+	return func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
+		result, err := a.FindTx(ctx, endpoint, tx.Hash, &scannedHeight, height)
 		switch {
 		case result == nil:
 			return nil, err
@@ -115,10 +117,10 @@ func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome
 }
 
 // unusedTx returns the variant of the update transaction with the fewest leading zeros that no block includes yet.
-func (a *Adapter) unusedTx(ctx context.Context, e chain.Endpoint, key ed25519.PublicKey, power int64) ([]byte, error) {
+func (a *Adapter) unusedTx(ctx context.Context, endpoint chain.Endpoint, key ed25519.PublicKey, power int64) ([]byte, error) {
 	for zeros := range maxZeros {
 		tx := updateTx(key, power, zeros)
-		_, err := a.Tx(ctx, e, comet.Hash(tx))
+		_, err := a.Tx(ctx, endpoint, comet.Hash(tx))
 		switch {
 		case errors.Is(err, comet.ErrNoTx):
 			return tx, nil

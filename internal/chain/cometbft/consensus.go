@@ -8,7 +8,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// Consensus implements chain.Adapter for any CometBFT application. It sends the application neither
+// ConsensusOnlyAdapter implements chain.Adapter for any CometBFT application. It sends the application neither
 // queries nor transactions, so it reports no stakes, jail deadlines or upgrade plans.
 type Consensus struct{ *comet.Nodes }
 
@@ -17,22 +17,25 @@ var (
 	_ chain.Historian = (*Consensus)(nil)
 )
 
-// NewConsensus returns a Consensus. Its parameters and errors are those of New.
-func NewConsensus(options map[string]string, chainID string, endpoints []chain.Endpoint, client ...comet.Option) (*Consensus, error) {
-	nodes, err := newNodes(options, fromConsensus, chainID, endpoints, client)
+// NewConsensusOnly returns a ConsensusOnlyAdapter. Its parameters and errors are those of New.
+func NewConsensus(options map[string]string, chainID string, endpoints []chain.Endpoint, clientOptions ...comet.Option) (*Consensus, error) {
+	nodes, err := newNodes(options, fromConsensus, chainID, endpoints, clientOptions)
 	if err != nil {
 		return nil, err
 	}
 	return &Consensus{nodes}, nil
 }
 
-// Check implements chain.Adapter. It verifies only the chain ID, which Use does before it calls a function.
+// Check implements chain.Adapter. It verifies only the chain ID. TryEndpoints does that before it calls its function,
+// so the function is empty.
 func (c *Consensus) Check(ctx context.Context, _ []chain.Identity) error {
 	return c.Use(ctx, func(context.Context, chain.Endpoint) error { return nil })
 }
 
 // Identity implements chain.Adapter. A validator has no operator.
-func (*Consensus) Identity(k keys.Validator) (chain.Identity, error) { return consensusIdentity(k) }
+func (*Consensus) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
+	return consensusIdentity(validatorKeys)
+}
 
 // Power implements chain.Adapter.
 func (*Consensus) Power(string) (int64, error) { return 0, nil }
@@ -48,8 +51,8 @@ func (*Consensus) Preflight(context.Context, chain.StakeRequest) error {
 }
 
 // Stake implements chain.Adapter, and always refuses.
-func (c *Consensus) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	return chain.Receipt{}, c.Preflight(ctx, r)
+func (c *Consensus) Stake(ctx context.Context, request chain.StakeRequest) (chain.Receipt, error) {
+	return chain.Receipt{}, c.Preflight(ctx, request)
 }
 
 // Unstake implements chain.Adapter, and always refuses.
@@ -62,7 +65,8 @@ func (*Consensus) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, 
 	return chain.Receipt{}, chain.RefuseStakeless("unjail a validator")
 }
 
-// Outcome implements chain.Adapter. A transaction can be left from before the chain options selected Consensus.
+// Outcome implements chain.Adapter. This adapter sends no transaction, but a transaction can be left from the time
+// before the chain options selected this adapter.
 func (c *Consensus) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
 	return (&Adapter{Nodes: c.Nodes}).Outcome(ctx, tx)
 }

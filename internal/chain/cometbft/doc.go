@@ -25,5 +25,5 @@
 // concurrently; Rollcall's lock does. Nodes must index transactions (tx_index.indexer = "kv", the
 // default).
 //
-// Consensus is the adapter for any other CometBFT application. It only reads the consensus set.
+// ConsensusOnlyAdapter is for any other CometBFT application. It only reads the consensus set.
 package cometbft

@@ -5,27 +5,28 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 )
 
-// setOption selects Adapter or Consensus. The cosmos adapter has the same option.
+// validatorSetOption is the chain option that selects Adapter or ConsensusOnlyAdapter, by one of the two values below.
+// The cosmos adapter has the same option.
 const (
 	setOption       = "validatorSet"
 	fromApplication = "application"
 	fromConsensus   = "consensus"
 )
 
-// ConsensusOptions returns the chain options that select Consensus.
+// ConsensusOnlyOptions returns the chain options that select ConsensusOnlyAdapter.
 func ConsensusOptions() map[string]string { return map[string]string{setOption: fromConsensus} }
 
-// newNodes parses the options, and returns a client for the nodes. source is the required value of setOption.
-func newNodes(options map[string]string, source, chainID string, endpoints []chain.Endpoint, client []comet.Option) (*comet.Nodes, error) {
-	o := chain.ReadOptions(options, map[string]string{"haltAfter": "1m", "createEmptyBlocks": "true", setOption: source})
-	haltAfter, emptyBlocks := o.Duration("haltAfter"), o.Bool("createEmptyBlocks")
-	if o.Text(setOption) != source {
-		o.Bad(setOption, fromApplication+" or "+fromConsensus)
+// newNodes parses the options, and returns a client for the nodes. source is the required value of validatorSetOption.
+func newNodes(options map[string]string, source, chainID string, endpoints []chain.Endpoint, clientOptions []comet.Option) (*comet.Nodes, error) {
+	parser := chain.ReadOptions(options, map[string]string{"haltAfter": "1m", "createEmptyBlocks": "true", setOption: source})
+	haltAfter, emptyBlocks := parser.Duration("haltAfter"), parser.Bool("createEmptyBlocks")
+	if parser.Text(setOption) != source {
+		parser.Bad(setOption, fromApplication+" or "+fromConsensus)
 	}
-	if err := o.Err(); err != nil {
+	if err := parser.Err(); err != nil {
 		return nil, err
 	}
-	nodes, err := comet.NewNodes(chainID, endpoints, haltAfter, client...)
+	nodes, err := comet.NewNodes(chainID, endpoints, haltAfter, clientOptions...)
 	if err == nil {
 		nodes.OnDemand = !emptyBlocks
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// prefix starts a transaction that changes the set.
+	// updateTxPrefix starts a transaction that changes the set.
 	prefix  = "val="
 	keyType = "ed25519"
 	// maxPower is the maximum total voting power (CometBFT's types.MaxTotalVotingPower).
@@ -53,11 +53,11 @@ func isUpdateOf(tx []byte, key ed25519.PublicKey) bool {
 
 // parsePower reads a power in decimal digits, with or without the unit "power".
 func parsePower(amount string) (int64, error) {
-	m := amountPattern.FindStringSubmatch(strings.TrimSpace(amount))
-	if m == nil {
+	match := amountPattern.FindStringSubmatch(strings.TrimSpace(amount))
+	if match == nil {
 		return 0, fault.New(fault.Config, "stake amount %q is not a voting power", amount).Hint("use the form 100 or 100power")
 	}
-	power, err := strconv.ParseInt(m[1], 10, 64)
+	power, err := strconv.ParseInt(match[1], 10, 64)
 	if err != nil || power == 0 || power > maxPower {
 		return 0, fault.New(fault.Config, "stake amount %q is not a voting power from 1 to %d", amount, maxPower)
 	}
@@ -72,34 +72,34 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 	if len(value) == 0 {
 		return nil, 0, nil
 	}
-	body, n := protowire.ConsumeBytes(value)
-	if n != len(value) {
+	body, length := protowire.ConsumeBytes(value)
+	if length != len(value) {
 		return nil, 0, errUpdate
 	}
 	for len(body) > 0 {
-		number, kind, n := protowire.ConsumeTag(body)
-		if n < 0 {
+		number, wireType, length := protowire.ConsumeTag(body)
+		if length < 0 {
 			return nil, 0, errUpdate
 		}
-		body = body[n:]
+		body = body[length:]
 		switch {
-		case number == fieldUpdatePubKey && kind == protowire.BytesType:
+		case number == fieldUpdatePubKey && wireType == protowire.BytesType:
 			var pub []byte
-			pub, n = protowire.ConsumeBytes(body)
-			if n > 0 {
+			pub, length = protowire.ConsumeBytes(body)
+			if length > 0 {
 				key = publicKey(pub)
 			}
-		case number == fieldUpdatePower && kind == protowire.VarintType:
-			var v uint64
-			v, n = protowire.ConsumeVarint(body)
-			power = int64(v)
+		case number == fieldUpdatePower && wireType == protowire.VarintType:
+			var rawPower uint64
+			rawPower, length = protowire.ConsumeVarint(body)
+			power = int64(rawPower)
 		default:
-			n = protowire.ConsumeFieldValue(number, kind, body)
+			length = protowire.ConsumeFieldValue(number, wireType, body)
 		}
-		if n < 0 {
+		if length < 0 {
 			return nil, 0, errUpdate
 		}
-		body = body[n:]
+		body = body[length:]
 	}
 	if len(key) != ed25519.PublicKeySize || power < 1 || power > maxPower {
 		return nil, 0, errUpdate
@@ -107,14 +107,14 @@ func parseUpdate(value []byte) (key ed25519.PublicKey, power int64, err error) {
 	return key, power, nil
 }
 
-// publicKey reads a tendermint.crypto.PublicKey, nil if it isn't ed25519.
+// parsePublicKey reads a tendermint.crypto.PublicKey, nil if it isn't ed25519.
 func publicKey(raw []byte) ed25519.PublicKey {
-	number, kind, n := protowire.ConsumeTag(raw)
-	if n < 0 || number != fieldKeyEd25519 || kind != protowire.BytesType {
+	number, wireType, tagLength := protowire.ConsumeTag(raw)
+	if tagLength < 0 || number != fieldKeyEd25519 || wireType != protowire.BytesType {
 		return nil
 	}
-	key, m := protowire.ConsumeBytes(raw[n:])
-	if m < 0 || n+m != len(raw) {
+	key, keyLength := protowire.ConsumeBytes(raw[tagLength:])
+	if keyLength < 0 || tagLength+keyLength != len(raw) {
 		return nil
 	}
 	return key

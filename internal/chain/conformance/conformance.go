@@ -1,10 +1,9 @@
-// Package conformance is the test suite that every chain adapter must pass, on a real network or on
-// a fake whose name identifies it as a fake.
+// Package conformance is the test suite that every chain adapter must pass. It runs on a real network, or on a fake
+// network if the reported name shows that it is a fake.
 //
-// It checks the guarantees of package chain. A stake or an unstake returns when its transaction is in a
-// block, is sent once even if the response is lost, and changes the set. Queries use explicit heights.
-// Errors have the right code and contain no keys. A case that does not apply to a chain is reported with
-// the reason, never omitted.
+// It checks the guarantees of package chain. A stake or an unstake returns when its transaction is in a block, is sent
+// once even if the response is lost, and changes the set. Queries use explicit heights. Errors have the right code and
+// contain no keys. A case that does not apply to a chain is reported with the reason, never omitted.
 package conformance
 
 import (
@@ -24,8 +23,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// TableEnv names a file that gets a line for every case: adapter, case, result,
-// separated by tabs.
+// ResultsFileEnv is the environment variable that names a file for the results. The file gets a line for every case,
+// with the adapter, the case and the result, separated by tabs.
 const TableEnv = "ROLLCALL_CONFORMANCE"
 
 const (
@@ -35,22 +34,22 @@ const (
 
 // Network is a running network, for one adapter.
 type Network struct {
-	// Name is the adapter's name in the file of TableEnv.
+	// Name is the adapter's name in the file of ResultsFileEnv.
 	Name    string
 	ChainID string
 	// Endpoints of at least two nodes that are in sync.
 	Endpoints []chain.Endpoint
 	// New creates the adapter under test.
 	New func(chainID string, endpoints []chain.Endpoint) (chain.Adapter, error)
-	// Newcomers are two validators with keys and, where the chain has them, funds.
+	// UnstakedValidators are two validators with keys and, where the chain has them, funds.
 	// Their nodes run and are in sync, and they aren't staked.
 	Newcomers [2]keys.Validator
 	Amount    string
 	// IsBroadcast reports whether an HTTP request's body broadcasts a transaction.
 	IsBroadcast func(body []byte) bool
-	// Leaving is the status that the chain reports after an unstake has taken effect.
+	// StatusAfterUnstake is the status that the chain reports after an unstake has taken effect.
 	Leaving chain.Status
-	// Jail gets a validator jailed. If the chain cannot do that, NoJail gives the reason instead.
+	// Jail gets a validator jailed. If the chain cannot do that, NoJailReason gives the reason instead.
 	Jail   func(t *testing.T, v keys.Validator)
 	NoJail string
 }
@@ -64,11 +63,11 @@ type suite struct {
 }
 
 // Run runs every case in order. Each case starts from the state that the previous case has left.
-func Run(t *testing.T, n Network) {
-	a, err := n.New(n.ChainID, n.Endpoints)
+func Run(t *testing.T, network Network) {
+	adapter, err := network.New(network.ChainID, network.Endpoints)
 	require.NoError(t, err)
-	s := &suite{Network: n, adapter: a}
-	first, second := n.Newcomers[0], n.Newcomers[1]
+	s := &suite{Network: network, adapter: adapter}
+	first, second := network.Newcomers[0], network.Newcomers[1]
 
 	s.run(t, "options that match the chain pass the check", func(t *testing.T) {
 		require.NoError(t, s.adapter.Check(t.Context(), []chain.Identity{s.identity(t, first), s.identity(t, second)}))
@@ -80,17 +79,17 @@ func Run(t *testing.T, n Network) {
 	s.run(t, "a lost lock stops a stake before it is sent", s.lostLock)
 	s.run(t, "a stake is included, joins at the reported height, and signs", func(t *testing.T) { s.joins(t, first) })
 	s.run(t, "a repeated stake sends nothing", func(t *testing.T) {
-		r := s.mustStake(t, s.adapter.Stake, s.stakeRequest(first))
-		require.False(t, r.Sent)
-		require.NotEmpty(t, r.Detail)
+		result := s.mustStake(t, s.adapter.Stake, s.stakeRequest(first))
+		require.False(t, result.Sent)
+		require.NotEmpty(t, result.Detail)
 	})
 	s.run(t, "a staked validator is Bonded, with the power of its stake", func(t *testing.T) {
-		r := s.record(t, first)
+		result := s.record(t, first)
 		want, err := s.adapter.Power(s.Amount)
 		require.NoError(t, err)
-		require.Equal(t, chain.Bonded, r.Status)
-		require.Equal(t, want, r.Power)
-		require.False(t, r.Foreign)
+		require.Equal(t, chain.Bonded, result.Status)
+		require.Equal(t, want, result.Power)
+		require.False(t, result.Foreign)
 	})
 	s.run(t, "a stake whose response is lost is sent once", s.lostResponse)
 	s.run(t, "an unstake is included and leaves at the reported height", func(t *testing.T) { s.leaves(t, second) })
@@ -106,37 +105,37 @@ func Run(t *testing.T, n Network) {
 	s.run(t, "an invalid response is an error that names the node", s.invalidResponses)
 	s.run(t, "a request to an unresponsive node times out", s.unresponsiveNode)
 	s.run(t, "another node is queried when a node is down", s.nodeDown)
-	if n.NoJail != "" {
-		s.notApplicable(t, "a jailed validator is Jailed, and unjail releases it", n.NoJail)
+	if network.NoJail != "" {
+		s.notApplicable(t, "a jailed validator is Jailed, and unjail releases it", network.NoJail)
 	} else {
 		s.run(t, "a jailed validator is Jailed, and unjail releases it", s.jailed)
 	}
 	s.run(t, "no error quotes a key", func(t *testing.T) {
 		require.NotEmpty(t, s.errors)
 		for _, err := range s.errors {
-			for _, v := range n.Newcomers {
-				if len(v.Operator) > 0 {
-					require.NotContains(t, err.Error(), string(v.Operator))
+			for _, validator := range network.Newcomers {
+				if len(validator.Operator) > 0 {
+					require.NotContains(t, err.Error(), string(validator.Operator))
 				}
 			}
 		}
 	})
 }
 
-func (s *suite) run(t *testing.T, name string, f func(t *testing.T)) {
+func (s *suite) run(t *testing.T, name string, test func(t *testing.T)) {
 	t.Helper()
 	result := "FAILED"
-	if t.Run(name, f) {
+	if t.Run(name, test) {
 		result = "passed"
 	}
 	s.note(t, name, result)
 }
 
 // notApplicable records a case that does not apply to the chain.
-func (s *suite) notApplicable(t *testing.T, name, why string) {
+func (s *suite) notApplicable(t *testing.T, name, reason string) {
 	t.Helper()
-	t.Logf("%s: not applicable to this chain: %s", name, why)
-	s.note(t, name, "n/a: "+why)
+	t.Logf("%s: not applicable to this chain: %s", name, reason)
+	s.note(t, name, "n/a: "+reason)
 }
 
 func (s *suite) note(t *testing.T, name, result string) {
@@ -145,54 +144,54 @@ func (s *suite) note(t *testing.T, name, result string) {
 	if path == "" {
 		return
 	}
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	file, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	require.NoError(t, err)
-	_, err = fmt.Fprintf(f, "%s\t%s\t%s\n", s.Name, name, result)
-	require.NoError(t, errors.Join(err, f.Close()))
+	_, err = fmt.Fprintf(file, "%s\t%s\t%s\n", s.Name, name, result)
+	require.NoError(t, errors.Join(err, file.Close()))
 }
 
-func (s *suite) stakeRequest(v keys.Validator) chain.StakeRequest {
+func (s *suite) stakeRequest(validator keys.Validator) chain.StakeRequest {
 	return chain.StakeRequest{
-		Keys: v, Moniker: fmt.Sprintf("validator-%d", v.Ordinal), Amount: s.Amount,
+		Keys: validator, Moniker: fmt.Sprintf("validator-%d", validator.Ordinal), Amount: s.Amount,
 		Origin: chain.Origin{Token: 7, Run: "conformance"},
 	}
 }
 
-func (s *suite) unstakeRequest(v keys.Validator) chain.UnstakeRequest {
-	return chain.UnstakeRequest{Keys: v, Origin: chain.Origin{Token: 7, Run: "conformance"}}
+func (s *suite) unstakeRequest(validator keys.Validator) chain.UnstakeRequest {
+	return chain.UnstakeRequest{Keys: validator, Origin: chain.Origin{Token: 7, Run: "conformance"}}
 }
 
-func (s *suite) identity(t *testing.T, v keys.Validator) chain.Identity {
+func (s *suite) identity(t *testing.T, validator keys.Validator) chain.Identity {
 	t.Helper()
-	id, err := s.adapter.Identity(v)
+	id, err := s.adapter.Identity(validator)
 	require.NoError(t, err)
 	require.NotEmpty(t, id.Operator)
-	require.Equal(t, keys.Address(v.Consensus), id.Address)
+	require.Equal(t, keys.Address(validator.Consensus), id.Address)
 	return id
 }
 
-func (s *suite) record(t *testing.T, v keys.Validator) chain.Record {
+func (s *suite) record(t *testing.T, validator keys.Validator) chain.Record {
 	t.Helper()
-	r, err := s.adapter.Record(t.Context(), s.identity(t, v))
+	stakingRecord, err := s.adapter.Record(t.Context(), s.identity(t, validator))
 	require.NoError(t, err)
-	require.Positive(t, r.Height)
-	return r
+	require.Positive(t, stakingRecord.Height)
+	return stakingRecord
 }
 
 func (s *suite) mustStake(
-	t *testing.T, f func(context.Context, chain.StakeRequest) (chain.Receipt, error), r chain.StakeRequest,
+	t *testing.T, stake func(context.Context, chain.StakeRequest) (chain.Receipt, error), request chain.StakeRequest,
 ) chain.Receipt {
 	t.Helper()
-	receipt, err := f(t.Context(), r)
+	receipt, err := stake(t.Context(), request)
 	require.NoError(t, err)
 	return receipt
 }
 
 func (s *suite) mustUnstake(
-	t *testing.T, f func(context.Context, chain.UnstakeRequest) (chain.Receipt, error), r chain.UnstakeRequest,
+	t *testing.T, unstake func(context.Context, chain.UnstakeRequest) (chain.Receipt, error), request chain.UnstakeRequest,
 ) chain.Receipt {
 	t.Helper()
-	receipt, err := f(t.Context(), r)
+	receipt, err := unstake(t.Context(), request)
 	require.NoError(t, err)
 	return receipt
 }
@@ -219,33 +218,33 @@ func (s *suite) setAt(t *testing.T, height int64) chain.Set {
 	return set
 }
 
-func (s *suite) eventually(t *testing.T, what string, f func() error) {
+func (s *suite) eventually(t *testing.T, description string, attempt func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for {
-		err := f()
+		err := attempt()
 		if err == nil {
 			return
 		}
 		select {
 		case <-ctx.Done():
-			require.NoError(t, err, "no %s within %s", what, waitTimeout)
+			require.NoError(t, err, "no %s within %s", description, waitTimeout)
 		case <-time.After(poll):
 		}
 	}
 }
 
-func (s *suite) joins(t *testing.T, v keys.Validator) {
-	id := s.identity(t, v)
-	r := s.mustStake(t, s.adapter.Stake, s.stakeRequest(v))
-	s.requireSent(t, r)
-	_, before := s.setAt(t, r.Effective-1).Find(id.Address)
-	require.False(t, before, "in the set before height %d", r.Effective)
-	m, ok := s.setAt(t, r.Effective).Find(id.Address)
-	require.True(t, ok, "in the set at height %d", r.Effective)
-	require.Positive(t, m.Power)
-	height := r.Effective
+func (s *suite) joins(t *testing.T, validator keys.Validator) {
+	id := s.identity(t, validator)
+	receipt := s.mustStake(t, s.adapter.Stake, s.stakeRequest(validator))
+	s.requireSent(t, receipt)
+	_, inSetBefore := s.setAt(t, receipt.Effective-1).Find(id.Address)
+	require.False(t, inSetBefore, "in the set before height %d", receipt.Effective)
+	joined, inSet := s.setAt(t, receipt.Effective).Find(id.Address)
+	require.True(t, inSet, "in the set at height %d", receipt.Effective)
+	require.Positive(t, joined.Power)
+	height := receipt.Effective
 	s.eventually(t, "signature of the new validator", func() error {
 		commits, err := s.adapter.Commits(t.Context(), s.Endpoints[0], height, height)
 		if err != nil {
@@ -257,48 +256,48 @@ func (s *suite) joins(t *testing.T, v keys.Validator) {
 		height++
 		return fmt.Errorf("no signature up to height %d", height-1)
 	})
-	commits, err := s.adapter.Commits(t.Context(), s.Endpoints[0], r.Effective-1, height)
+	commits, err := s.adapter.Commits(t.Context(), s.Endpoints[0], receipt.Effective-1, height)
 	require.NoError(t, err)
 	for _, c := range commits {
 		_, member := c.Votes[id.Address]
-		require.Equal(t, c.Height >= r.Effective, member, "a commit has the votes of the set of its own height, %d", c.Height)
+		require.Equal(t, c.Height >= receipt.Effective, member, "a commit has the votes of the set of its own height, %d", c.Height)
 	}
 }
 
-func (s *suite) requireSent(t *testing.T, r chain.Receipt) {
+func (s *suite) requireSent(t *testing.T, receipt chain.Receipt) {
 	t.Helper()
-	require.True(t, r.Sent)
-	require.NotEmpty(t, r.Hash)
-	require.Equal(t, strings.ToUpper(r.Hash), r.Hash)
-	require.Positive(t, r.Height)
-	require.Greater(t, r.Effective, r.Height)
+	require.True(t, receipt.Sent)
+	require.NotEmpty(t, receipt.Hash)
+	require.Equal(t, strings.ToUpper(receipt.Hash), receipt.Hash)
+	require.Positive(t, receipt.Height)
+	require.Greater(t, receipt.Effective, receipt.Height)
 }
 
-func (s *suite) leaves(t *testing.T, v keys.Validator) {
-	id := s.identity(t, v)
-	r := s.mustUnstake(t, s.adapter.Unstake, s.unstakeRequest(v))
-	s.requireSent(t, r)
-	_, before := s.setAt(t, r.Effective-1).Find(id.Address)
-	require.True(t, before, "in the set before height %d", r.Effective)
-	_, after := s.setAt(t, r.Effective).Find(id.Address)
-	require.False(t, after, "in the set at height %d", r.Effective)
+func (s *suite) leaves(t *testing.T, validator keys.Validator) {
+	id := s.identity(t, validator)
+	receipt := s.mustUnstake(t, s.adapter.Unstake, s.unstakeRequest(validator))
+	s.requireSent(t, receipt)
+	_, inSetBefore := s.setAt(t, receipt.Effective-1).Find(id.Address)
+	require.True(t, inSetBefore, "in the set before height %d", receipt.Effective)
+	_, inSetAfter := s.setAt(t, receipt.Effective).Find(id.Address)
+	require.False(t, inSetAfter, "in the set at height %d", receipt.Effective)
 }
 
 var errLock = fault.New(fault.LockLost, "another run holds the lock")
 
 func (s *suite) lostLock(t *testing.T) {
 	proxy := s.startProxy(t)
-	r := s.stakeRequest(s.Newcomers[0])
+	request := s.stakeRequest(s.Newcomers[0])
 	var recorded chain.InFlight
-	r.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
+	request.Origin.Record = func(_ context.Context, tx chain.InFlight) error {
 		recorded = tx
 		return nil
 	}
-	r.Origin.Check = func(context.Context) error { return errLock }
-	_, err := proxy.adapter.Stake(t.Context(), r)
+	request.Origin.Check = func(context.Context) error { return errLock }
+	_, err := proxy.adapter.Stake(t.Context(), request)
 	require.ErrorIs(t, err, errLock)
-	outcome, unknown := s.adapter.Outcome(t.Context(), recorded)
-	require.NoError(t, unknown)
+	outcome, outcomeErr := s.adapter.Outcome(t.Context(), recorded)
+	require.NoError(t, outcomeErr)
 	require.Positive(t, outcome.Height)
 	if !recorded.Expires || outcome.Height < recorded.Until {
 		require.Equal(t, chain.TxPending, outcome.State, "another process cannot know that it was not sent")
@@ -319,39 +318,39 @@ func (s *suite) lostResponse(t *testing.T) {
 		recorded = tx
 		return nil
 	}
-	r := s.mustStake(t, proxy.adapter.Stake, request)
-	s.requireSent(t, r)
-	require.Equal(t, r.Hash, recorded.Hash)
+	receipt := s.mustStake(t, proxy.adapter.Stake, request)
+	s.requireSent(t, receipt)
+	require.Equal(t, receipt.Hash, recorded.Hash)
 	s.eventually(t, "another adapter to learn the outcome", func() error {
-		o, err := s.adapter.Outcome(t.Context(), recorded)
-		if err == nil && o.State != chain.TxIncluded && o.State != chain.TxSequenceUsed {
-			err = fmt.Errorf("the transaction is %s at height %d", o.State, o.Height)
+		outcome, err := s.adapter.Outcome(t.Context(), recorded)
+		if err == nil && outcome.State != chain.TxIncluded && outcome.State != chain.TxSequenceUsed {
+			err = fmt.Errorf("the transaction is %s at height %d", outcome.State, outcome.Height)
 		}
 		return err
 	})
-	require.Contains(t, announced, r.Hash, "the hash is reported before the transaction is sent")
+	require.Contains(t, announced, receipt.Hash, "the hash is reported before the transaction is sent")
 	require.Len(t, proxy.broadcasts(), 1, "different transactions")
 	id := s.identity(t, s.Newcomers[1])
-	_, ok := s.setAt(t, r.Effective).Find(id.Address)
-	require.True(t, ok)
+	_, inSet := s.setAt(t, receipt.Effective).Find(id.Address)
+	require.True(t, inSet)
 }
 
 func (s *suite) concurrentUnstakes(t *testing.T) {
-	v := s.Newcomers[1]
+	validator := s.Newcomers[1]
 	hashes := map[string]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() {
-			r, err := s.adapter.Unstake(t.Context(), s.unstakeRequest(v))
+			receipt, err := s.adapter.Unstake(t.Context(), s.unstakeRequest(validator))
 			if err != nil {
 				t.Errorf("unstake: %v", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if r.Sent {
-				hashes[r.Hash] = true
+			if receipt.Sent {
+				hashes[receipt.Hash] = true
 			}
 		})
 	}
@@ -360,28 +359,28 @@ func (s *suite) concurrentUnstakes(t *testing.T) {
 }
 
 // callEach calls the adapter's main queries and transactions, and returns their errors by method name.
-func (s *suite) callEach(t *testing.T, a chain.Adapter) map[string]error {
+func (s *suite) callEach(t *testing.T, adapter chain.Adapter) map[string]error {
 	t.Helper()
-	ctx, e, v := t.Context(), a.Endpoints()[0], s.Newcomers[0]
-	id := s.identity(t, v)
-	out := map[string]error{}
-	_, out["Node"] = a.Node(ctx, e)
-	_, out["Set"] = a.Set(ctx, e, 1)
-	_, out["Commits"] = a.Commits(ctx, e, 1, 1)
-	_, out["Record"] = a.Record(ctx, id)
-	out["Preflight"] = a.Preflight(ctx, s.stakeRequest(s.Newcomers[1]))
-	_, out["Stake"] = a.Stake(ctx, s.stakeRequest(s.Newcomers[1]))
-	_, out["Unstake"] = a.Unstake(ctx, s.unstakeRequest(v))
-	return out
+	ctx, endpoint, validator := t.Context(), adapter.Endpoints()[0], s.Newcomers[0]
+	id := s.identity(t, validator)
+	errs := map[string]error{}
+	_, errs["Node"] = adapter.Node(ctx, endpoint)
+	_, errs["Set"] = adapter.Set(ctx, endpoint, 1)
+	_, errs["Commits"] = adapter.Commits(ctx, endpoint, 1, 1)
+	_, errs["Record"] = adapter.Record(ctx, id)
+	errs["Preflight"] = adapter.Preflight(ctx, s.stakeRequest(s.Newcomers[1]))
+	_, errs["Stake"] = adapter.Stake(ctx, s.stakeRequest(s.Newcomers[1]))
+	_, errs["Unstake"] = adapter.Unstake(ctx, s.unstakeRequest(validator))
+	return errs
 }
 
 func (s *suite) wrongChain(t *testing.T) {
-	a, err := s.New(s.ChainID+"-other", s.Endpoints)
+	adapter, err := s.New(s.ChainID+"-other", s.Endpoints)
 	require.NoError(t, err)
-	for what, err := range s.callEach(t, a) {
-		t.Log(what, err)
+	for method, err := range s.callEach(t, adapter) {
+		t.Log(method, err)
 		s.requireFault(t, err, fault.Config)
-		require.ErrorContains(t, err, s.ChainID, what)
+		require.ErrorContains(t, err, s.ChainID, method)
 	}
 }
 
@@ -394,10 +393,10 @@ func (s *suite) invalidResponses(t *testing.T) {
 	} {
 		proxy := s.startProxy(t)
 		proxy.answer(body)
-		for what, err := range s.callEach(t, proxy.adapter) {
-			require.Error(t, err, "%s for %s", name, what)
+		for method, err := range s.callEach(t, proxy.adapter) {
+			require.Error(t, err, "%s for %s", name, method)
 			s.requireFault(t, err, fault.Chain, fault.Transient)
-			require.ErrorContains(t, err, proxy.host(), what)
+			require.ErrorContains(t, err, proxy.host(), method)
 		}
 		require.Empty(t, proxy.broadcasts(), "nothing is sent after an invalid response")
 	}
@@ -417,22 +416,22 @@ func (s *suite) unresponsiveNode(t *testing.T) {
 }
 
 func (s *suite) nodeDown(t *testing.T) {
-	a, err := s.New(s.ChainID, append([]chain.Endpoint{"http://127.0.0.1:1"}, s.Endpoints...))
+	adapter, err := s.New(s.ChainID, append([]chain.Endpoint{"http://127.0.0.1:1"}, s.Endpoints...))
 	require.NoError(t, err)
-	r, err := a.Record(t.Context(), s.identity(t, s.Newcomers[0]))
+	stakingRecord, err := adapter.Record(t.Context(), s.identity(t, s.Newcomers[0]))
 	require.NoError(t, err)
-	require.Equal(t, chain.Bonded, r.Status)
+	require.Equal(t, chain.Bonded, stakingRecord.Status)
 }
 
 func (s *suite) jailed(t *testing.T) {
-	v := s.Newcomers[0]
-	s.Jail(t, v)
-	require.Equal(t, chain.Jailed, s.record(t, v).Status)
-	var r chain.Receipt
+	validator := s.Newcomers[0]
+	s.Jail(t, validator)
+	require.Equal(t, chain.Jailed, s.record(t, validator).Status)
+	var receipt chain.Receipt
 	s.eventually(t, "end of the jail period", func() (err error) {
-		r, err = s.adapter.Unjail(t.Context(), s.unstakeRequest(v))
+		receipt, err = s.adapter.Unjail(t.Context(), s.unstakeRequest(validator))
 		return err
 	})
-	s.requireSent(t, r)
-	require.Equal(t, chain.Bonded, s.record(t, v).Status)
+	s.requireSent(t, receipt)
+	require.Equal(t, chain.Bonded, s.record(t, validator).Status)
 }

@@ -33,45 +33,45 @@ func (s *suite) startProxy(t *testing.T) *faultProxy {
 	t.Helper()
 	target, err := url.Parse(string(s.Endpoints[0]))
 	require.NoError(t, err)
-	p := &faultProxy{sent: map[string]bool{}, isBroadcast: s.IsBroadcast}
+	proxy := &faultProxy{sent: map[string]bool{}, isBroadcast: s.IsBroadcast}
 	upstream := httputil.NewSingleHostReverseProxy(target)
-	ended := make(chan struct{})
+	testEnded := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			return
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		p.mu.Lock()
-		fixedResponse, hung, lost := p.fixedResponse, p.hung, false
-		if fixedResponse == nil && !hung && p.isBroadcast(body) {
-			p.sent[string(body)] = true
-			lost = p.lose > 0
-			if lost {
-				p.lose--
+		proxy.mu.Lock()
+		fixedResponse, hung, dropResponse := proxy.fixedResponse, proxy.hung, false
+		if fixedResponse == nil && !hung && proxy.isBroadcast(body) {
+			proxy.sent[string(body)] = true
+			dropResponse = proxy.lose > 0
+			if dropResponse {
+				proxy.lose--
 			}
 		}
-		p.mu.Unlock()
+		proxy.mu.Unlock()
 		switch {
 		case hung:
 			select {
 			case <-r.Context().Done():
-			case <-ended:
+			case <-testEnded:
 			}
 		case fixedResponse != nil:
 			_, _ = io.WriteString(w, *fixedResponse)
-		case lost:
+		case dropResponse:
 			upstream.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler) // closes the connection without a response
 		default:
 			upstream.ServeHTTP(w, r)
 		}
 	}))
-	t.Cleanup(func() { close(ended); server.Close() })
-	p.url = server.URL
-	p.adapter, err = s.New(s.ChainID, []chain.Endpoint{chain.Endpoint(server.URL)})
+	t.Cleanup(func() { close(testEnded); server.Close() })
+	proxy.url = server.URL
+	proxy.adapter, err = s.New(s.ChainID, []chain.Endpoint{chain.Endpoint(server.URL)})
 	require.NoError(t, err)
-	return p
+	return proxy
 }
 
 func (p *faultProxy) host() string { return strings.TrimPrefix(p.url, "http://") }

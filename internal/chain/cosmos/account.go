@@ -13,12 +13,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file reads an operator's account from x/auth. It also diagnoses a missing or unfunded account, whose usual
+// cause is a wrong key type or derivation path in the chain options.
+
 const (
 	pathAccount     = "/cosmos.auth.v1beta1.Query/Account"
 	pathAccountInfo = "/cosmos.auth.v1beta1.Query/AccountInfo"
 	pathImplemented = "/cosmos.base.reflection.v1beta1.ReflectionService/ListImplementations"
 
-	// ethereumKey is the suffix of the type URL of Ethereum-style keys. The prefix depends on the chain's EVM module.
+	// ethereumKeySuffix is the suffix of the type URL of Ethereum-style keys. The prefix depends on the chain's EVM module.
 	ethereumKey = ".ethsecp256k1.PubKey"
 )
 
@@ -39,28 +42,28 @@ func parseAccountInfo(raw []byte) (account, error) {
 	return parseBaseAccount(base)
 }
 
-func parseBaseAccount(raw []byte) (out account, err error) {
+func parseBaseAccount(raw []byte) (parsed account, err error) {
 	hasAddress := false
 	err = forEachField(raw, func(f field) (err error) {
 		switch {
 		case f.is(fieldAccountAddress, protowire.BytesType):
 			hasAddress = true
 		case f.is(fieldAccountPubKey, protowire.BytesType):
-			out.key, out.members, err = parseAccountKey(f.bytes)
+			parsed.key, parsed.members, err = parseAccountKey(f.bytes)
 		case f.is(fieldAccountNumber, protowire.VarintType):
-			out.number = f.varint
+			parsed.number = f.varint
 		case f.is(fieldAccountSequence, protowire.VarintType):
-			out.sequence = f.varint
+			parsed.sequence = f.varint
 		}
 		return err
 	})
 	if err == nil && !hasAddress {
 		err = fmt.Errorf("%w: an account without address", errMalformed)
 	}
-	return out, err
+	return parsed, err
 }
 
-// parseAccountKey returns the type of a public key, and the number of members if it is a multisig.
+// parseAccountKey returns the type URL of a public key, and the number of keys in it if it is a multisig.
 func parseAccountKey(packed []byte) (url string, members uint64, err error) {
 	url, key, err := unpackAny(packed)
 	if err != nil || url != urlMultisig {
@@ -107,19 +110,19 @@ func parseAccount(raw []byte) (account, error) {
 
 // queryAccount reads an account of any type. Before SDK 0.47 there is no AccountInfo query, so it
 // falls back to the Account query.
-func (a *Adapter) queryAccount(ctx context.Context, e chain.Endpoint, address string) (account, error) {
+func (a *Adapter) queryAccount(ctx context.Context, endpoint chain.Endpoint, address string) (account, error) {
 	request := message(nil).str(fieldAccountRequestAddress, address)
-	acc, at, err := queryAs(ctx, a, e, pathAccountInfo, request, 0, parseAccountInfo)
+	acc, height, err := queryAs(ctx, a, endpoint, pathAccountInfo, request, atLatestHeight, parseAccountInfo)
 	if isUnknownPath(err) {
-		acc, at, err = queryAs(ctx, a, e, pathAccount, request, 0, parseAccount)
+		acc, height, err = queryAs(ctx, a, endpoint, pathAccount, request, atLatestHeight, parseAccount)
 	}
-	acc.height = at
+	acc.height = height
 	return acc, err
 }
 
 // operatorAccount reads an operator's account. The account must exist, and its key type must match the option operatorKey.
-func (a *Adapter) operatorAccount(ctx context.Context, e chain.Endpoint, address string) (account, error) {
-	acc, err := a.queryAccount(ctx, e, address)
+func (a *Adapter) operatorAccount(ctx context.Context, endpoint chain.Endpoint, address string) (account, error) {
+	acc, err := a.queryAccount(ctx, endpoint, address)
 	signsAsEthereum := isEthereumKey(acc.key)
 	hasSingleKey := acc.key != "" && acc.key != urlMultisig
 	switch {
@@ -133,45 +136,46 @@ func (a *Adapter) operatorAccount(ctx context.Context, e chain.Endpoint, address
 	return acc, err
 }
 
-// insufficientFunds returns the error for an account whose balance is too low. The user will send tokens to
-// the address in that error, so it names the address only if the chain's wallets derive the same address.
+// insufficientFundsError returns the error for an account whose balance is too low. reason completes the message, for
+// example "the fee is 5stake". The user will send tokens to the address in that error, so the error names the address
+// only if the chain's wallets derive the same address.
 func (a *Adapter) insufficientFunds(
-	ctx context.Context, e chain.Endpoint, op operator, denom string, has, needs *big.Int, what string,
+	ctx context.Context, endpoint chain.Endpoint, op operator, denom string, balance, required *big.Int, reason string,
 ) error {
-	missing := new(big.Int).Sub(needs, has)
+	missing := new(big.Int).Sub(required, balance)
 	advice := fmt.Sprintf("send at least %s%s to the account", missing, denom)
 	if a.keyIsSet { // only the user's wallet can confirm that the option is right
 		advice = "verify that your wallet shows the same address, then " + advice
 	}
-	if _, err := a.queryAccount(ctx, e, op.account); isNotFound(err) { // the account was never funded
-		if err := a.checkOtherDerivations(ctx, e, op, denom, needs); err != nil {
+	if _, err := a.queryAccount(ctx, endpoint, op.account); isNotFound(err) { // the account was never funded
+		if err := a.checkOtherDerivations(ctx, endpoint, op, denom, required); err != nil {
 			return err
 		}
 		advice += "; if your wallet shows a different address, check the mnemonic, operatorKey, coinType and operatorIndex"
 	}
-	if err := a.checkWalletAddress(ctx, e, op.account); err != nil {
+	if err := a.checkWalletAddress(ctx, endpoint, op.account); err != nil {
 		return err
 	}
-	refusal := fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.wallet(), has, denom, what).Hint("%s", advice)
+	fundsErr := fault.New(fault.Chain, "insufficient funds: account %s has %s%s, but %s", op.wallet(), balance, denom, reason).Hint("%s", advice)
 	if denom != a.denom {
-		return refusal
+		return fundsErr
 	}
-	return a.explainUnbonding(ctx, e, op, missing, refusal)
+	return a.explainUnbonding(ctx, endpoint, op, missing, fundsErr)
 }
 
-// checkWalletAddress returns an error if the chain's wallets may derive another address from the operator's
-// key. That is so on a chain with Ethereum-style keys, unless the option operatorKey is set.
-func (a *Adapter) checkWalletAddress(ctx context.Context, e chain.Endpoint, address string) error {
+// checkWalletAddress returns an error if the chain's wallets may derive another address from the operator's key than
+// Rollcall does. That can happen on a chain with Ethereum-style keys, unless the option operatorKey is set.
+func (a *Adapter) checkWalletAddress(ctx context.Context, endpoint chain.Endpoint, address string) error {
 	if a.keyIsSet {
 		return nil
 	}
-	switch acc, err := a.queryAccount(ctx, e, address); {
+	switch acc, err := a.queryAccount(ctx, endpoint, address); {
 	case err == nil && acc.key == urlSecp256k1: // the account has already signed with this key type
 		return nil
 	case err != nil && !isNotFound(err):
 		return err
 	}
-	ethereum, err := a.hasEthereumKeys(ctx, e)
+	ethereum, err := a.hasEthereumKeys(ctx, endpoint)
 	if err != nil || !ethereum {
 		return err
 	}
@@ -182,9 +186,9 @@ func (a *Adapter) checkWalletAddress(ctx context.Context, e chain.Endpoint, addr
 }
 
 // keyTypes returns the type URLs of all public key types that a chain has registered.
-func (a *Adapter) keyTypes(ctx context.Context, e chain.Endpoint) ([]string, error) {
+func (a *Adapter) keyTypes(ctx context.Context, endpoint chain.Endpoint) ([]string, error) {
 	request := message(nil).str(fieldImplementationsInterface, "cosmos.crypto.PubKey")
-	names, _, err := queryAs(ctx, a, e, pathImplemented, request, 0, func(raw []byte) (names []string, err error) {
+	names, _, err := queryAs(ctx, a, endpoint, pathImplemented, request, atLatestHeight, func(raw []byte) (names []string, err error) {
 		err = forEachField(raw, func(f field) error {
 			if f.is(fieldQueryResult, protowire.BytesType) {
 				names = append(names, string(f.bytes))
@@ -199,8 +203,8 @@ func (a *Adapter) keyTypes(ctx context.Context, e chain.Endpoint) ([]string, err
 func isEthereumKey(name string) bool { return strings.HasSuffix(name, ethereumKey) }
 
 // hasEthereumKeys reports whether a chain supports Ethereum-style keys.
-func (a *Adapter) hasEthereumKeys(ctx context.Context, e chain.Endpoint) (bool, error) {
-	names, err := a.keyTypes(ctx, e)
+func (a *Adapter) hasEthereumKeys(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
+	names, err := a.keyTypes(ctx, endpoint)
 	if fault.Is(err, fault.Chain) { // without the reflection service, guess from the coin type
 		return a.coinType == ethereumCoinType, nil
 	}
@@ -209,11 +213,11 @@ func (a *Adapter) hasEthereumKeys(ctx context.Context, e chain.Endpoint) (bool, 
 
 // keyType returns the type URL of the operators' public keys. For Ethereum-style keys it depends on
 // the chain's EVM module, so it is queried.
-func (a *Adapter) keyType(ctx context.Context, e chain.Endpoint) (string, error) {
+func (a *Adapter) keyType(ctx context.Context, endpoint chain.Endpoint) (string, error) {
 	if !a.ethereum {
 		return urlSecp256k1, nil
 	}
-	names, err := a.keyTypes(ctx, e)
+	names, err := a.keyTypes(ctx, endpoint)
 	if err != nil {
 		return "", err
 	}
@@ -224,24 +228,25 @@ func (a *Adapter) keyType(ctx context.Context, e chain.Endpoint) (string, error)
 		a.ChainID())
 }
 
-// checkOtherDerivations returns an error if the operator key derives a funded account with another coinType
-// or operatorKey. On a chain with Ethereum accounts it tries only those, because wallets cannot spend from others.
-func (a *Adapter) checkOtherDerivations(ctx context.Context, e chain.Endpoint, op operator, denom string, needs *big.Int) error {
+// checkOtherDerivations returns an error if the operator key derives a funded account with another coinType or
+// operatorKey. On a chain with Ethereum accounts it tries only Ethereum-style derivations, because that chain's
+// wallets cannot spend from other accounts.
+func (a *Adapter) checkOtherDerivations(ctx context.Context, endpoint chain.Endpoint, op operator, denom string, required *big.Int) error {
 	ethereum := a.ethereum
 	if !a.keyIsSet {
 		var err error
-		if ethereum, err = a.hasEthereumKeys(ctx, e); err != nil {
+		if ethereum, err = a.hasEthereumKeys(ctx, endpoint); err != nil {
 			return err
 		}
 	}
-	for _, v := range a.variants(op, ethereum) {
-		has, err := a.balance(ctx, e, v.account, denom, 0)
+	for _, candidate := range a.variants(op, ethereum) {
+		balance, err := a.balance(ctx, endpoint, candidate.account, denom, atLatestHeight)
 		if err != nil {
 			return err
 		}
-		if has.Cmp(needs) >= 0 {
+		if balance.Cmp(required) >= 0 {
 			return fault.New(fault.Config, "the chain option %s: with that setting, the operator key derives account %s, which has the funds",
-				v.options, v.wallet())
+				candidate.options, candidate.wallet())
 		}
 	}
 	return nil

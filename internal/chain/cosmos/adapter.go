@@ -15,11 +15,12 @@ type Adapter struct {
 	*comet.Nodes
 	settings
 	maxJailWait time.Duration // longest wait for the end of a jail period
-	// previewing is true for the copy that Preview makes, which must not wait for a jail period.
+	// previewing is true in the copy of the adapter that Preview uses. That copy must not wait for a jail period to
+	// end.
 	previewing bool
 
 	mu        sync.Mutex
-	places    map[string]int64    // voting power by operator address, for validators with a reserved place in the active set
+	places    map[string]int64    // voting power by operator address, for validators with a reserved slot in the active set
 	operators map[string]operator // cache of derived keys, by consensus address
 }
 
@@ -31,40 +32,40 @@ var (
 // New returns an adapter for the chain chainID, whose nodes serve RPC at endpoints. The package
 // documentation lists the options, which are all optional. An error is a fault.Config that lists every
 // problem. New sends no request.
-func New(options map[string]string, chainID string, endpoints []chain.Endpoint, client ...comet.Option) (*Adapter, error) {
-	s, err := parseSettings(options)
+func New(options map[string]string, chainID string, endpoints []chain.Endpoint, clientOptions ...comet.Option) (*Adapter, error) {
+	parsed, err := parseSettings(options)
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := comet.NewNodes(chainID, endpoints, s.haltAfter, client...)
+	nodes, err := comet.NewNodes(chainID, endpoints, parsed.haltAfter, clientOptions...)
 	if err != nil {
 		return nil, err
 	}
-	nodes.OnDemand = s.onDemand
+	nodes.OnDemand = parsed.onDemand
 	return &Adapter{
-		Nodes: nodes, settings: s, maxJailWait: 2 * time.Minute,
+		Nodes: nodes, settings: parsed, maxJailWait: 2 * time.Minute,
 		places: map[string]int64{}, operators: map[string]operator{},
 	}, nil
 }
 
 // Identity implements chain.Adapter.
-func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
-	op, err := a.operator(k)
+func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
+	op, err := a.operator(validatorKeys)
 	if err != nil {
 		return chain.Identity{}, err
 	}
 	return op.identity(), nil
 }
 
-// operator returns the account that signs for a validator. It caches the derived key.
-func (a *Adapter) operator(k keys.Validator) (operator, error) {
+// operatorFor returns the account that signs for a validator. It caches the derived key.
+func (a *Adapter) operator(validatorKeys keys.Validator) (operator, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	address := keys.Address(k.Consensus)
-	if op, ok := a.operators[address]; ok && reflect.DeepEqual(op.from, k) {
+	address := keys.Address(validatorKeys.Consensus)
+	if op, ok := a.operators[address]; ok && reflect.DeepEqual(op.from, validatorKeys) {
 		return op, nil
 	}
-	op, err := a.settings.operator(k)
+	op, err := a.settings.operator(validatorKeys)
 	if err == nil {
 		a.operators[address] = op
 	}

@@ -15,6 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// This file compares the chain options (spec.chain.options) with the running chain, so that a wrong prefix,
+// denomination or key is reported before any transaction is sent.
+
 const (
 	pathAccountPrefix = "/cosmos.auth.v1beta1.Query/Bech32Prefix"
 	pathSigningInfos  = "/cosmos.slashing.v1beta1.Query/SigningInfos"
@@ -25,48 +28,48 @@ func (a *Adapter) Check(ctx context.Context, validators []chain.Identity) error 
 	if a.stakeless {
 		return a.Use(ctx, a.checkStakeless)
 	}
-	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		s, err := a.readStaking(ctx, e)
+	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		staking, err := a.readStaking(ctx, endpoint)
 		if err != nil {
 			return err
 		}
-		if _, err := a.keyType(ctx, e); err != nil {
+		if _, err := a.keyType(ctx, endpoint); err != nil {
 			return err
 		}
-		problems, err := a.checkPrefixes(ctx, e, s.records)
+		problems, err := a.checkPrefixes(ctx, endpoint, staking.records)
 		if err != nil {
 			return err
 		}
-		if s.denom != a.denom {
-			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", s.denom, a.denom))
+		if staking.denom != a.denom {
+			problems = append(problems, fmt.Sprintf("denom must be %s, not %s", staking.denom, a.denom))
 		}
 		if a.gasPrice != nil {
-			m, err := a.queryFeeMarket(ctx, e, markets)
+			feeMarket, err := a.queryFeeMarket(ctx, endpoint, markets)
 			if err != nil {
 				return err
 			}
-			if problem := m.priceProblem(*a.gasPrice); problem != "" {
+			if problem := feeMarket.priceProblem(*a.gasPrice); problem != "" {
 				problems = append(problems, problem)
 			}
 		}
-		problems = append(problems, a.checkReduction(s.records, s.set)...)
-		hint := "correct spec.chain.options of the ValidatorNetwork"
-		if operators := a.checkOperators(s.records, validators); operators != nil {
-			problems = append(problems, operators...)
-			hint += ", or put the operator key that owns the stake into the validator's Secret"
+		problems = append(problems, a.checkReduction(staking.records, staking.set)...)
+		advice := "correct spec.chain.options of the ValidatorNetwork"
+		if operatorProblems := a.checkOperators(staking.records, validators); operatorProblems != nil {
+			problems = append(problems, operatorProblems...)
+			advice += ", or put the operator key that owns the stake into the validator's Secret"
 		}
 		if problems != nil {
 			return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
-				Hint("%s", hint)
+				Hint("%s", advice)
 		}
-		if err := a.checkSetFromStaking(ctx, e, s.records, s.height); err != nil {
+		if err := a.checkSetFromStaking(ctx, endpoint, staking.records, staking.height); err != nil {
 			return err
 		}
-		return a.checkAccounts(ctx, e, s.records, validators)
+		return a.checkAccounts(ctx, endpoint, staking.records, validators)
 	})
 }
 
-// stakingState is the staking module's state at one height, with the validator set of the next.
+// stakingState is the state of x/staking at one height, with the consensus set of the next height.
 type stakingState struct {
 	params
 	height  int64
@@ -74,55 +77,55 @@ type stakingState struct {
 	set     chain.Set
 }
 
-func (a *Adapter) readStaking(ctx context.Context, e chain.Endpoint) (s stakingState, err error) {
-	if s.params, s.height, err = queryAs(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
-		return s, err
+func (a *Adapter) readStaking(ctx context.Context, endpoint chain.Endpoint) (staking stakingState, err error) {
+	if staking.params, staking.height, err = queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams); err != nil {
+		return staking, err
 	}
-	if s.records, err = a.validators(ctx, e, s.height); err != nil {
-		return s, err
+	if staking.records, err = a.validators(ctx, endpoint, staking.height); err != nil {
+		return staking, err
 	}
-	s.set, err = a.Client.Set(ctx, e, s.height+1)
-	return s, err
+	staking.set, err = a.Client.Set(ctx, endpoint, staking.height+1)
+	return staking, err
 }
 
 // addressPrefixes are a chain's Bech32 prefixes. A prefix is empty if the chain does not report it.
 type addressPrefixes struct{ account, operator, consensus string }
 
-func (a *Adapter) queryPrefixes(ctx context.Context, e chain.Endpoint, records []validator) (p addressPrefixes, err error) {
-	p.account, _, err = queryAs(ctx, a, e, pathAccountPrefix, nil, 0, stringAt(fieldQueryResult))
+func (a *Adapter) queryPrefixes(ctx context.Context, endpoint chain.Endpoint, records []validator) (prefixes addressPrefixes, err error) {
+	prefixes.account, _, err = queryAs(ctx, a, endpoint, pathAccountPrefix, nil, atLatestHeight, stringAt(fieldQueryResult))
 	if err != nil && !fault.Is(err, fault.Chain) {
-		return p, err
+		return prefixes, err
 	}
 	firstInfo := message(nil).embed(fieldSigningInfosPagination, message(nil).uint(fieldPageLimit, 1))
-	info, _, err := queryAs(ctx, a, e, pathSigningInfos, firstInfo, 0, stringAt(fieldQueryResult, fieldSigningAddress))
+	info, _, err := queryAs(ctx, a, endpoint, pathSigningInfos, firstInfo, atLatestHeight, stringAt(fieldQueryResult, fieldSigningAddress))
 	if err != nil && !fault.Is(err, fault.Chain) {
-		return p, err
+		return prefixes, err
 	}
-	p.consensus = prefixOf(info)
+	prefixes.consensus = prefixOf(info)
 	if len(records) > 0 {
-		p.operator = prefixOf(records[0].operator)
+		prefixes.operator = prefixOf(records[0].operator)
 	}
-	return p, nil
+	return prefixes, nil
 }
 
 // checkPrefixes compares the configured Bech32 prefixes with the chain's.
-func (a *Adapter) checkPrefixes(ctx context.Context, e chain.Endpoint, records []validator) (problems []string, err error) {
-	p, err := a.queryPrefixes(ctx, e, records)
+func (a *Adapter) checkPrefixes(ctx context.Context, endpoint chain.Endpoint, records []validator) (problems []string, err error) {
+	prefixes, err := a.queryPrefixes(ctx, endpoint, records)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range []struct{ option, configured, actual, derived string }{
-		{"bech32Prefix", a.prefix, p.account, a.prefix},
-		{"validatorPrefix", a.valPrefix, p.operator, p.account + "valoper"},
-		{"consensusPrefix", a.consPrefix, p.consensus, p.account + "valcons"},
+	for _, comparison := range []struct{ option, configured, actual, derived string }{
+		{"bech32Prefix", a.prefix, prefixes.account, a.prefix},
+		{"validatorPrefix", a.valPrefix, prefixes.operator, prefixes.account + "valoper"},
+		{"consensusPrefix", a.consPrefix, prefixes.consensus, prefixes.account + "valcons"},
 	} {
-		if c.actual == "" || c.actual == c.configured {
+		if comparison.actual == "" || comparison.actual == comparison.configured {
 			continue
 		}
 		// Correcting bech32Prefix also corrects the prefixes that are derived from it.
-		accountPrefixWrong := p.account != "" && p.account != a.prefix
-		if !accountPrefixWrong || c.actual != c.derived {
-			problems = append(problems, fmt.Sprintf("%s must be %s, not %s", c.option, c.actual, c.configured))
+		accountPrefixWrong := prefixes.account != "" && prefixes.account != a.prefix
+		if !accountPrefixWrong || comparison.actual != comparison.derived {
+			problems = append(problems, fmt.Sprintf("%s must be %s, not %s", comparison.option, comparison.actual, comparison.configured))
 		}
 	}
 	return problems, nil
@@ -137,34 +140,34 @@ func prefixOf(address string) string {
 	return prefix
 }
 
-// bondedMembers maps each bonded validator that is in the consensus set to its member of the set.
+// bondedMembers maps each bonded validator that is in the consensus set to its entry in that set.
 func bondedMembers(records []validator, set chain.Set) map[*validator]chain.Member {
-	all := map[*validator]chain.Member{}
+	members := map[*validator]chain.Member{}
 	for i := range records {
-		r := &records[i]
-		if r.status != bondBonded || r.jailed || len(r.pubKey) == 0 {
+		record := &records[i]
+		if record.status != bondBonded || record.jailed || len(record.pubKey) == 0 {
 			continue
 		}
-		if m, ok := set.Find(keys.Address(r.pubKey)); ok {
-			all[r] = m
+		if member, ok := set.Find(keys.Address(record.pubKey)); ok {
+			members[record] = member
 		}
 	}
-	return all
+	return members
 }
 
-// reduction returns the power reduction that converts the validators' tokens to their power in the set.
-// It tries the option powerReduction, and then the powers of ten; nil if none fits. A majority of the
-// validators must fit, not all, because some stakes may have changed since the set was computed.
+// detectPowerReduction returns the power reduction that converts the validators' tokens to their power in the set. It
+// tries the option powerReduction, and then the powers of ten. It returns nil if no value fits. A value needs to fit
+// only a majority of the validators, because some stakes may have changed since the set was computed.
 func (a *Adapter) reduction(records []validator, set chain.Set) *big.Int {
 	members := bondedMembers(records, set)
 	fits := func(reduction *big.Int) bool {
-		agree := 0
-		for r, m := range members {
-			if new(big.Int).Quo(r.tokens, reduction).Cmp(big.NewInt(m.Power)) == 0 {
-				agree++
+		matching := 0
+		for record, member := range members {
+			if new(big.Int).Quo(record.tokens, reduction).Cmp(big.NewInt(member.Power)) == 0 {
+				matching++
 			}
 		}
-		return 2*agree > len(members)
+		return 2*matching > len(members)
 	}
 	if fits(a.powerReduction) {
 		return a.powerReduction
@@ -175,10 +178,10 @@ func (a *Adapter) reduction(records []validator, set chain.Set) *big.Int {
 		}
 		reduction = new(big.Int).Mul(reduction, big.NewInt(10))
 	}
-	return nil // the stakes are changing
+	return nil // no value fits, for example because the stakes are changing
 }
 
-// checkReduction compares the option powerReduction with the reduction that the set shows.
+// checkPowerReduction compares the option powerReduction with the reduction that the set shows.
 func (a *Adapter) checkReduction(records []validator, set chain.Set) []string {
 	if actual := a.reduction(records, set); actual != nil && actual.Cmp(a.powerReduction) != 0 {
 		return []string{fmt.Sprintf("powerReduction must be %s, not %s", actual, a.powerReduction)}
@@ -188,30 +191,30 @@ func (a *Adapter) checkReduction(records []validator, set chain.Set) []string {
 
 // checkOperators finds validators whose operator on the chain differs from the operator that Rollcall has derived.
 func (a *Adapter) checkOperators(records []validator, validators []chain.Identity) (problems []string) {
-	var others []string // problems that no change of an option explains
+	var unexplained []string // problems that no change of an option explains
 	for _, id := range validators {
 		i := indexOfKey(records, id.Address)
 		if i < 0 || records[i].operator == id.Operator || prefixOf(records[i].operator) != prefixOf(id.Operator) {
 			continue
 		}
-		staker := records[i].operator
-		if problem := a.optionsForStaker(id.Address, staker); problem != "" {
+		chainOperator := records[i].operator
+		if problem := a.optionsForStaker(id.Address, chainOperator); problem != "" {
 			if !slices.Contains(problems, problem) {
 				problems = append(problems, problem)
 			}
 			continue
 		}
 		if op, ok := a.cachedOperator(id.Address); ok && op.key == nil {
-			others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, but spec.stake.validators or the roster has operator %s",
-				id.Address, records[i].moniker, staker, id.Operator))
+			unexplained = append(unexplained, fmt.Sprintf("consensus key %s (%s) is staked by %s, but spec.stake.validators or the roster has operator %s",
+				id.Address, records[i].moniker, chainOperator, id.Operator))
 			continue
 		}
-		others = append(others, fmt.Sprintf("consensus key %s (%s) is staked by %s, "+
+		unexplained = append(unexplained, fmt.Sprintf("consensus key %s (%s) is staked by %s, "+
 			"but the operator key in its Secret derives %s with coinType %d",
-			id.Address, records[i].moniker, staker, id.Operator, a.coinType))
+			id.Address, records[i].moniker, chainOperator, id.Operator, a.coinType))
 	}
-	if others != nil {
-		problems = append(problems, fault.Several(others))
+	if unexplained != nil {
+		problems = append(problems, fault.Several(unexplained))
 	}
 	return problems
 }
@@ -224,31 +227,32 @@ func (a *Adapter) cachedOperator(address string) (operator, bool) {
 	return op, ok
 }
 
-// optionsForStaker describes the option values with which a validator's operator key derives the operator
-// address staker. The result is empty if there are none, or if Identity was not called with that key.
-func (a *Adapter) optionsForStaker(address, staker string) string {
-	op, ok := a.cachedOperator(address)
+// optionsForOperator describes the option values with which a validator's operator key would derive the address
+// chainOperator, for example "coinType must be 60, not 118". The result is empty if there are no such values, or if
+// Identity was not called with that key.
+func (a *Adapter) optionsForStaker(consensusAddress, chainOperator string) string {
+	op, ok := a.cachedOperator(consensusAddress)
 	if !ok {
 		return ""
 	}
-	for _, v := range append(a.variants(op, a.ethereum), a.variants(op, !a.ethereum)...) {
-		if v.valoper == staker {
-			return v.options
+	for _, candidate := range append(a.variants(op, a.ethereum), a.variants(op, !a.ethereum)...) {
+		if candidate.valoper == chainOperator {
+			return candidate.options
 		}
 	}
 	return ""
 }
 
 // checkAccounts runs checkWalletAddress for the operators that have neither a validator nor funds.
-func (a *Adapter) checkAccounts(ctx context.Context, e chain.Endpoint, records []validator, validators []chain.Identity) error {
+func (a *Adapter) checkAccounts(ctx context.Context, endpoint chain.Endpoint, records []validator, validators []chain.Identity) error {
 	staked := map[string]bool{"": true} // an unknown operator has no account to check
-	for _, r := range records {
-		staked[r.operator] = true
+	for _, record := range records {
+		staked[record.operator] = true
 	}
 	if a.keyIsSet || !slices.ContainsFunc(validators, func(id chain.Identity) bool { return !staked[id.Operator] }) {
 		return nil
 	}
-	if ethereum, err := a.hasEthereumKeys(ctx, e); err != nil || !ethereum {
+	if ethereum, err := a.hasEthereumKeys(ctx, endpoint); err != nil || !ethereum {
 		return err
 	}
 	for _, id := range validators {
@@ -259,37 +263,38 @@ func (a *Adapter) checkAccounts(ctx context.Context, e chain.Endpoint, records [
 		if err != nil {
 			return err
 		}
-		has, err := a.balance(ctx, e, account, a.denom, 0)
+		balance, err := a.balance(ctx, endpoint, account, a.denom, atLatestHeight)
 		if err != nil {
 			return err
 		}
-		if has.Sign() > 0 { // the user has funded the account, and so has the right address
+		if balance.Sign() > 0 { // the user has funded the account, and so has the right address
 			continue
 		}
-		if err := a.checkWalletAddress(ctx, e, account); err != nil {
+		if err := a.checkWalletAddress(ctx, endpoint, account); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkSetFromStaking checks that at least half of the consensus set is bonded in x/staking. Some chains take
-// their set from elsewhere, such as a provider chain. A stake would be locked there and never join the set.
-func (a *Adapter) checkSetFromStaking(ctx context.Context, e chain.Endpoint, records []validator, height int64) error {
+// checkSetFromStaking checks that at least half of the consensus set is bonded in x/staking. Some chains take their
+// set from elsewhere, such as a provider chain. On such a chain a stake would lock the tokens, and the validator would
+// never join the set.
+func (a *Adapter) checkSetFromStaking(ctx context.Context, endpoint chain.Endpoint, records []validator, height int64) error {
 	// Only ed25519 keys are parsed. A bonded validator with another key type is assumed to be in the set.
-	unread := 0
-	for _, r := range records {
-		if r.status == bondBonded && !r.jailed && len(r.pubKey) == 0 {
-			unread++
+	otherKeyTypes := 0
+	for _, record := range records {
+		if record.status == bondBonded && !record.jailed && len(record.pubKey) == 0 {
+			otherKeyTypes++
 		}
 	}
 	for retried := false; ; retried = true {
-		set, err := a.Client.Set(ctx, e, height+1)
+		set, err := a.Client.Set(ctx, endpoint, height+1)
 		if err != nil {
 			return err
 		}
 		bonded := len(bondedMembers(records, set))
-		if 2*(bonded+unread) >= len(set.Members) {
+		if 2*(bonded+otherKeyTypes) >= len(set.Members) {
 			return nil
 		}
 		if retried {
@@ -299,13 +304,13 @@ func (a *Adapter) checkSetFromStaking(ctx context.Context, e chain.Endpoint, rec
 				Hint(stakelessHint)
 		}
 		// A change in x/staking reaches the set two blocks later, so wait and compare once more.
-		want := height + comet.ChangeDelay
-		if err := a.AwaitBlock(ctx, comet.ChangeDelay+1, func(ctx context.Context, e chain.Endpoint) (bool, error) {
-			n, err := a.Status(ctx, e)
-			return n.Height >= want, err
+		targetHeight := height + comet.ChangeDelay
+		if err := a.AwaitBlock(ctx, comet.ChangeDelay+1, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
+			node, err := a.Status(ctx, endpoint)
+			return node.Height >= targetHeight, err
 		}); err != nil {
 			return err
 		}
-		height = want - 1
+		height = targetHeight - 1
 	}
 }

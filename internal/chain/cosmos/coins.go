@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// coins are positive amounts by denomination.
+// coins are positive amounts by denomination, like sdk.Coins.
 type coins map[string]*big.Int
 
 // plus returns the sum without changing c.
@@ -45,60 +45,60 @@ func (c coins) String() string {
 	return strings.Join(parts, ",")
 }
 
-// coins adds a repeated field of cosmos.base.v1beta1.Coin.
-func (m message) coins(n protowire.Number, c coins) message {
-	for _, denom := range c.denoms() {
-		m = m.embed(n, coin(denom, c[denom]))
+// addCoins adds a repeated field of cosmos.base.v1beta1.Coin.
+func (m message) coins(fieldNumber protowire.Number, amounts coins) message {
+	for _, denom := range amounts.denoms() {
+		m = m.embed(fieldNumber, coin(denom, amounts[denom]))
 	}
 	return m
 }
 
 // parseCoins reads a comma-separated list. Every amount needs its denomination, because 100 could mean ATOM or uatom.
-func (s settings) parseCoins(text string) (all coins, _ error) {
+func (s settings) parseCoins(text string) (parsed coins, _ error) {
 	for part := range strings.SplitSeq(text, ",") {
-		m := amountPattern.FindStringSubmatch(strings.TrimSpace(part))
-		if len(m) == 0 || m[2] == "" {
+		match := amountPattern.FindStringSubmatch(strings.TrimSpace(part))
+		if len(match) == 0 || match[2] == "" {
 			return nil, fault.New(fault.Config, "amount %.40q is not an integer with a denomination", part).
 				Hint("use the form 100000000%s", s.denom)
 		}
-		amount, _ := parseInt(m[1]) // amountPattern admits only digits
-		all = all.plus(m[2], amount)
+		amount, _ := parseInt(match[1]) // amountPattern admits only digits
+		parsed = parsed.plus(match[2], amount)
 	}
-	return all, nil
+	return parsed, nil
 }
 
 // requireFunds checks that an account has the needed coins. purpose, such as "the deposit", is for the error.
-func (a *Adapter) requireFunds(ctx context.Context, e chain.Endpoint, op operator, needs coins, purpose string) error {
-	for _, denom := range needs.denoms() {
-		has, err := a.balance(ctx, e, op.account, denom, 0)
+func (a *Adapter) requireFunds(ctx context.Context, endpoint chain.Endpoint, op operator, required coins, purpose string) error {
+	for _, denom := range required.denoms() {
+		balance, err := a.balance(ctx, endpoint, op.account, denom, atLatestHeight)
 		if err != nil {
 			return err
 		}
-		if has.Cmp(needs[denom]) < 0 {
-			return a.insufficientFunds(ctx, e, op, denom, has, needs[denom], fmt.Sprintf("%s needs %s%s", purpose, needs[denom], denom))
+		if balance.Cmp(required[denom]) < 0 {
+			return a.insufficientFunds(ctx, endpoint, op, denom, balance, required[denom], fmt.Sprintf("%s needs %s%s", purpose, required[denom], denom))
 		}
 	}
 	return nil
 }
 
-// refuseOlder returns an error if a node's state is older than minHeight. Such a state may not show an
-// included transaction yet, which would then be sent twice.
-func refuseOlder(e chain.Endpoint, height, minHeight int64) error {
+// requireMinHeight returns an error if a node's state is older than minHeight. Such a state may not show an included
+// transaction yet, and the transaction would then be sent twice.
+func refuseOlder(endpoint chain.Endpoint, height, minHeight int64) error {
 	if height < minHeight {
-		return fault.New(fault.Transient, "the state of %s is from height %d, below height %d", e, height, minHeight)
+		return fault.New(fault.Transient, "the state of %s is from height %d, below height %d", endpoint, height, minHeight)
 	}
 	return nil
 }
 
-// simulateCosts simulates a plan's transaction on a node, and returns its fee. The account must afford the
-// plan's transfers, that fee, and the fee for laterGas, the gas of later transactions.
-func (a *Adapter) simulateCosts(ctx context.Context, op operator, p plan, laterGas uint64, purpose string) (fee coins, _ error) {
-	tx, err := a.draft(ctx, op, p, chain.Origin{})
+// simulateCosts simulates a planned transaction on a node, and returns its fee. The account must afford the
+// transaction's transfers, that fee, and the fee for laterGas, which is the gas of later transactions.
+func (a *Adapter) simulateCosts(ctx context.Context, op operator, txPlan plan, laterGas uint64, purpose string) (fee coins, _ error) {
+	tx, err := a.draft(ctx, op, txPlan, chain.Origin{})
 	if err != nil {
 		return nil, err
 	}
-	needs := p.transfers.plus(tx.feeDenom, feeFor(tx.gas+laterGas, tx.gasPrice()))
-	return fee.plus(tx.feeDenom, tx.fee), a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		return a.requireFunds(ctx, e, op, needs, purpose)
+	required := txPlan.transfers.plus(tx.feeDenom, feeFor(tx.gas+laterGas, tx.gasPrice()))
+	return fee.plus(tx.feeDenom, tx.fee), a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		return a.requireFunds(ctx, endpoint, op, required, purpose)
 	})
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// SigningCommands returns the arguments of a chain's CLI that sign a transaction with one key, sign
-// it as a member of a multisig, and combine the members' signatures. They use the amino sign mode,
-// the only one that both multisig accounts and hardware wallets support.
+// SigningCommands returns three command lines for a chain's CLI, without the binary's name. The first signs a
+// transaction with a single key. The second signs it as one signer of a multisig. The third combines the signatures of
+// a multisig. They use the amino sign mode, the only mode that both multisig accounts and hardware wallets support.
 func SigningCommands(chainID string, tx chain.Unsigned) [3]string {
 	flags := fmt.Sprintf("--offline --sign-mode amino-json --chain-id %s --account-number %s --sequence %s --output-document",
 		shellWord(chainID), shellWord(tx.AccountNumber), shellWord(tx.Sequence))
@@ -23,7 +23,7 @@ func SigningCommands(chainID string, tx chain.Unsigned) [3]string {
 
 var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 
-// shellWord quotes text for a POSIX shell.
+// shellQuote quotes text for a POSIX shell.
 func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text

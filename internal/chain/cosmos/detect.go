@@ -15,21 +15,22 @@ const otherApplicationHint = "check that the endpoint is a node of a Cosmos SDK 
 	"set spec.chain.adapter to cometbft, with only the chain option " + SetOption + ": " + fromConsensus
 
 // UsesSDK reports whether the chain's application is built with the Cosmos SDK. Other applications may accept an
-// unknown query, or reject it with any error. So only the SDK's codespace or valid staking parameters count.
-func (a *Adapter) UsesSDK(ctx context.Context) (uses bool, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+// unknown query, or reject it with any error. Only two responses therefore count as proof: an error in the SDK's
+// codespace, and valid staking parameters.
+func (a *Adapter) UsesSDK(ctx context.Context) (usesSDK bool, err error) {
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		for _, path := range []string{pathParams, pathVersion} {
-			q, err := a.ABCIQuery(ctx, e, path, nil, 0)
+			result, err := a.ABCIQuery(ctx, endpoint, path, nil, atLatestHeight)
 			if err != nil && !errors.Is(err, comet.ErrInternal) { // the SDK returns every failure as a code
 				return err
 			}
-			_, parseErr := parseParams(q.Value)
-			uses = q.Codespace == spaceSDK || parseErr == nil
-			if uses {
+			_, parseErr := parseParams(result.Value)
+			usesSDK = result.Codespace == spaceSDK || parseErr == nil
+			if usesSDK {
 				break
 			}
 		}
 		return nil
 	})
-	return uses, err
+	return usesSDK, err
 }

@@ -9,13 +9,13 @@ import (
 
 // DowntimeAt returns how many blocks the key with a consensus address has missed and may miss. It
 // queries one node and needs none of the chain's options.
-func DowntimeAt(ctx context.Context, client *comet.Client, e chain.Endpoint, address string) (chain.Downtime, error) {
-	a := &Adapter{Nodes: &comet.Nodes{Client: client}}
-	p, _, err := queryAs(ctx, a, e, pathSlashing, nil, 0, parseSlashingParams)
+func DowntimeAt(ctx context.Context, client *comet.Client, endpoint chain.Endpoint, address string) (chain.Downtime, error) {
+	adapter := &Adapter{Nodes: &comet.Nodes{Client: client}}
+	slashing, _, err := queryAs(ctx, adapter, endpoint, pathSlashing, nil, atLatestHeight, parseSlashingParams)
 	if err != nil {
 		return chain.Downtime{}, err
 	}
-	prefixes, err := a.queryPrefixes(ctx, e, nil)
+	prefixes, err := adapter.queryPrefixes(ctx, endpoint, nil)
 	if err != nil {
 		return chain.Downtime{}, err
 	}
@@ -23,6 +23,6 @@ func DowntimeAt(ctx context.Context, client *comet.Client, e chain.Endpoint, add
 	if err != nil {
 		return chain.Downtime{}, err
 	}
-	missed, _, err := queryAs(ctx, a, e, pathSigning, signingRequest(valcons), 0, parseMissed)
-	return chain.Downtime{Missed: missed, Allowed: p.maxMissed(), Window: p.window}, unlessNotFound(err)
+	missed, _, err := queryAs(ctx, adapter, endpoint, pathSigning, signingRequest(valcons), atLatestHeight, parseMissed)
+	return chain.Downtime{Missed: missed, Allowed: slashing.maxMissed(), Window: slashing.window}, unlessNotFound(err)
 }

@@ -15,12 +15,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file determines the gas price of a transaction, from the chain's fee module and from the node's
+// minimum-gas-prices.
+
 const pathNodeConfig = "/cosmos.base.node.v1beta1.Service/Config"
 
-// market holds the gas prices that a chain's fee module enforces, in addition to each node's minimum-gas-prices.
+// feeMarketPrices holds the gas prices that a chain's fee module enforces, in addition to each node's minimum-gas-prices.
 type market struct {
 	prices []price
-	// complete means that fees in other denominations are refused.
+	// rejectsOtherDenoms means that the chain accepts fees only in the denominations of prices.
 	complete bool
 	// nodeDefault is the price that a node without minimum-gas-prices requires. No query reports it.
 	nodeDefault string
@@ -33,12 +36,12 @@ type feeModule struct {
 	// denomPath queries the denomination if the price has none. The default is the bond denomination.
 	denomPath  string
 	parseDenom func([]byte) (string, error)
-	// complete and nodeDefault are copied to the market.
+	// rejectsOtherDenoms and nodeDefault are copied to the feeMarketPrices.
 	complete    bool
 	nodeDefault string
 }
 
-// markets are the modules whose price changes with the load.
+// dynamicFeeModules are the modules whose price changes with the load.
 var markets = []feeModule{
 	{path: "/feemarket.feemarket.v1.Query/GasPrices", parse: parseDecCoins, complete: true},
 	{path: "/atomone.dynamicfee.v1.Query/GasPrices", parse: parseDecCoins, complete: true},
@@ -57,42 +60,42 @@ var markets = []feeModule{
 	},
 }
 
-// minimums are the modules with a fixed minimum price. It is far below the price of most nodes, so it
-// cannot show whether the option gasPrice is enough.
+// fixedFeeModules are the modules with a fixed minimum price. That minimum is far below the price that most nodes
+// require, so it cannot show whether the option gasPrice is enough.
 var minimums = []feeModule{
 	// nodeDefault is appconsts.DefaultMinGasPrice of celestia-app v6.
 	{path: "/celestia.minfee.v1.Query/NetworkMinGasPrice", parse: parseSinglePrice, nodeDefault: "0.004utia"},
 }
 
 // decodeDec decodes an SDK decimal, which is encoded as its value times 10^18.
-func decodeDec(b []byte) (*big.Rat, error) {
-	n, err := decodeInt(b)
+func decodeDec(raw []byte) (*big.Rat, error) {
+	scaled, err := decodeInt(raw)
 	if err != nil {
 		return nil, err
 	}
-	return new(big.Rat).SetFrac(n, new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil)), nil
+	return new(big.Rat).SetFrac(scaled, new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil)), nil
 }
 
 // parseDecCoins reads a response with a list of DecCoin.
-func parseDecCoins(raw []byte) (all []price, err error) {
+func parseDecCoins(raw []byte) (prices []price, err error) {
 	err = forEachField(raw, func(f field) error {
 		if !f.is(fieldQueryResult, protowire.BytesType) {
 			return nil
 		}
-		p := price{amount: new(big.Rat)}
+		parsed := price{amount: new(big.Rat)}
 		err := forEachField(f.bytes, func(f field) (err error) {
 			switch {
 			case f.is(fieldCoinDenom, protowire.BytesType):
-				p.denom = string(f.bytes)
+				parsed.denom = string(f.bytes)
 			case f.is(fieldCoinAmount, protowire.BytesType):
-				p.amount, err = decodeDec(f.bytes)
+				parsed.amount, err = decodeDec(f.bytes)
 			}
 			return err
 		})
-		all = append(all, p)
+		prices = append(prices, parsed)
 		return err
 	})
-	return all, err
+	return prices, err
 }
 
 // parseSinglePrice reads a response with one decimal. The decimal is absent while a chain's base fee is disabled.
@@ -116,12 +119,12 @@ func parseEVMMinGasPrice(raw []byte) ([]price, error) {
 }
 
 // queryFeeMarket returns the prices of the first of the modules that the chain has. Most chains have none.
-func (a *Adapter) queryFeeMarket(ctx context.Context, e chain.Endpoint, modules []feeModule) (m market, err error) {
+func (a *Adapter) queryFeeMarket(ctx context.Context, endpoint chain.Endpoint, modules []feeModule) (result market, err error) {
 	prices := make([][]price, len(modules))
 	queries := make([]func() error, len(modules))
 	for i, module := range modules {
 		queries[i] = func() error {
-			found, _, err := queryAs(ctx, a, e, module.path, nil, 0, module.parse)
+			found, _, err := queryAs(ctx, a, endpoint, module.path, nil, atLatestHeight, module.parse)
 			if fault.Is(err, fault.Chain) { // the chain does not have this module
 				return nil
 			}
@@ -130,20 +133,20 @@ func (a *Adapter) queryFeeMarket(ctx context.Context, e chain.Endpoint, modules 
 		}
 	}
 	if err := concurrent.All(queries...); err != nil {
-		return m, err
+		return result, err
 	}
 	for i, module := range modules {
 		if len(prices[i]) == 0 {
 			continue
 		}
-		m = market{prices: prices[i], complete: module.complete, nodeDefault: module.nodeDefault}
-		m.prices[0].denom = cmp.Or(m.prices[0].denom, a.denom)
+		result = market{prices: prices[i], complete: module.complete, nodeDefault: module.nodeDefault}
+		result.prices[0].denom = cmp.Or(result.prices[0].denom, a.denom)
 		if module.denomPath != "" {
-			if m.prices[0].denom, _, err = queryAs(ctx, a, e, module.denomPath, nil, 0, module.parseDenom); err != nil {
+			if result.prices[0].denom, _, err = queryAs(ctx, a, endpoint, module.denomPath, nil, atLatestHeight, module.parseDenom); err != nil {
 				return market{}, err
 			}
 		}
-		return m, nil
+		return result, nil
 	}
 	return market{}, nil
 }
@@ -173,35 +176,38 @@ func (p price) String() string {
 }
 
 // priceProblem returns why the chain would refuse a configured gas price; empty if it accepts the price.
-func (m market) priceProblem(p price) string {
-	asked, ok := m.priceIn(p.denom)
+func (m market) priceProblem(configured price) string {
+	required, hasDenom := m.priceIn(configured.denom)
 	switch {
-	case ok && p.amount.Cmp(asked.amount) < 0:
-		return fmt.Sprintf("gasPrice must be at least %s, not %s (omit gasPrice to follow the chain's fee market)", asked, p)
-	case !ok && m.complete && len(m.prices) > 0:
-		return fmt.Sprintf("gasPrice must be at least %s, not %s: the chain accepts fees in no other denomination", m, p)
+	case hasDenom && configured.amount.Cmp(required.amount) < 0:
+		return fmt.Sprintf("gasPrice must be at least %s, not %s (omit gasPrice to follow the chain's fee market)", required, configured)
+	case !hasDenom && m.complete && len(m.prices) > 0:
+		return fmt.Sprintf("gasPrice must be at least %s, not %s: the chain accepts fees in no other denomination", m, configured)
 	}
 	return ""
 }
 
-// headroom allows a fee market's price to rise before the transaction is included. Such markets move by up
-// to an eighth in a block, and the factor covers about two blocks.
+// priceHeadroom is the factor that allows a fee market's price to rise before the transaction is included. Such
+// markets move by up to an eighth in a block, so the factor covers about two blocks.
 var headroom = big.NewRat(5, 4)
 
 // currentGasPrice returns the option gasPrice if it is set. Otherwise it returns the higher of the chain's
 // fee market price and the node's minimum-gas-prices. A node that does not report its minimum is assumed to
 // have none. If that is wrong, the node's refusal names the required fee.
-func (a *Adapter) currentGasPrice(ctx context.Context, e chain.Endpoint) (price, error) {
+func (a *Adapter) currentGasPrice(ctx context.Context, endpoint chain.Endpoint) (price, error) {
 	if a.gasPrice != nil {
 		return *a.gasPrice, nil
 	}
-	free := price{amount: new(big.Rat), denom: a.denom}
-	var m market
+	zeroPrice := price{amount: new(big.Rat), denom: a.denom}
+	var feeMarket market
 	var nodePrices string
 	err := concurrent.All(
-		func() (err error) { m, err = a.queryFeeMarket(ctx, e, slices.Concat(markets, minimums)); return err },
 		func() (err error) {
-			nodePrices, _, err = queryAs(ctx, a, e, pathNodeConfig, nil, 0, stringAt(fieldConfigMinGasPrice))
+			feeMarket, err = a.queryFeeMarket(ctx, endpoint, slices.Concat(markets, minimums))
+			return err
+		},
+		func() (err error) {
+			nodePrices, _, err = queryAs(ctx, a, endpoint, pathNodeConfig, nil, atLatestHeight, stringAt(fieldConfigMinGasPrice))
 			if fault.Is(err, fault.Chain) {
 				return nil
 			}
@@ -209,37 +215,37 @@ func (a *Adapter) currentGasPrice(ctx context.Context, e chain.Endpoint) (price,
 		},
 	)
 	if err != nil {
-		return free, err
+		return zeroPrice, err
 	}
-	if len(m.prices) == 0 {
-		return choosePrice(nodePrices, free), nil
+	if len(feeMarket.prices) == 0 {
+		return choosePrice(nodePrices, zeroPrice), nil
 	}
-	chosen, ok := m.priceIn(a.denom)
+	chosen, ok := feeMarket.priceIn(a.denom)
 	if !ok {
-		chosen = m.prices[0]
+		chosen = feeMarket.prices[0]
 	}
 	chosen.amount = new(big.Rat).Mul(chosen.amount, headroom)
-	node := choosePrice(cmp.Or(nodePrices, m.nodeDefault), price{amount: new(big.Rat), denom: chosen.denom})
-	if node.denom == chosen.denom && node.amount.Cmp(chosen.amount) > 0 {
-		return node, nil
+	nodePrice := choosePrice(cmp.Or(nodePrices, feeMarket.nodeDefault), price{amount: new(big.Rat), denom: chosen.denom})
+	if nodePrice.denom == chosen.denom && nodePrice.amount.Cmp(chosen.amount) > 0 {
+		return nodePrice, nil
 	}
 	return chosen, nil
 }
 
-// choosePrice selects a price from a node's minimum-gas-prices, any of which is sufficient. It prefers the
-// denomination of free, and otherwise takes the first price. It returns free if the list has no valid price.
-func choosePrice(list string, free price) price {
-	chosen := free
+// choosePrice selects a price from a node's minimum-gas-prices, in which any one price is sufficient. It prefers the
+// denomination of fallback, and otherwise takes the first price. It returns fallback if the list has no valid price.
+func choosePrice(list string, fallback price) price {
+	chosen := fallback
 	for _, text := range strings.Split(list, ",") {
-		p, err := parsePrice(strings.TrimSpace(text))
+		parsed, err := parsePrice(strings.TrimSpace(text))
 		if err != nil {
 			continue
 		}
-		if p.denom == free.denom {
-			return p
+		if parsed.denom == fallback.denom {
+			return parsed
 		}
-		if chosen.denom == free.denom {
-			chosen = p
+		if chosen.denom == fallback.denom {
+			chosen = parsed
 		}
 	}
 	return chosen

@@ -11,6 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// This file sends tokens from a funded account to the operator accounts of new validators, so that they can pay their
+// stake and fees.
+
 const (
 	urlSend = "/cosmos.bank.v1beta1.MsgSend"
 
@@ -20,9 +23,9 @@ const (
 	reserveDivisor = 100
 )
 
-// Funding is a payment to the operators of new validators, in one transaction.
+// FundRequest is a payment to the operators of new validators, in one transaction.
 type Funding struct {
-	// From has the operator key of the account that pays, and needs no consensus key. Without a key, Quote
+	// From has the operator key of the account that pays, and needs no consensus key. Without a key, QuoteFunding
 	// checks only the recipients.
 	From keys.Validator
 	To   []keys.Validator
@@ -35,7 +38,7 @@ type Funding struct {
 	Origin    chain.Origin
 }
 
-// Quote is what a Funding would pay.
+// FundingQuote is what a FundRequest would pay.
 type Quote struct {
 	// Unfunded lists the recipients that get Amount, by their validators' StatefulSet ordinals.
 	Unfunded []int
@@ -44,119 +47,120 @@ type Quote struct {
 	Funder, Fee string
 }
 
-// Quote finds everything that would make Fund fail, and sends nothing.
-func (a *Adapter) Quote(ctx context.Context, f Funding) (q Quote, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		amount, err := a.fundingAmount(ctx, e, f)
+// QuoteFunding returns what Fund would pay, or the error with which Fund would fail. It sends nothing.
+func (a *Adapter) Quote(ctx context.Context, request Funding) (quote Quote, err error) {
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		amount, err := a.fundingAmount(ctx, endpoint, request)
 		if err != nil {
 			return err
 		}
-		recipients, err := a.unfunded(ctx, e, f, 0)
-		q = Quote{Amount: amount.String()}
+		recipients, err := a.unfunded(ctx, endpoint, request, atLatestHeight)
+		quote = Quote{Amount: amount.String()}
 		for _, op := range recipients {
-			q.Unfunded = append(q.Unfunded, op.from.Ordinal)
-			err = cmp.Or(err, a.checkWalletAddress(ctx, e, op.account))
+			quote.Unfunded = append(quote.Unfunded, op.from.Ordinal)
+			err = cmp.Or(err, a.checkWalletAddress(ctx, endpoint, op.account))
 		}
 		return err
 	})
-	if err != nil || len(q.Unfunded) == 0 || len(f.From.Operator) == 0 {
-		return q, err
+	if err != nil || len(quote.Unfunded) == 0 || len(request.From.Operator) == 0 {
+		return quote, err
 	}
-	funder, err := a.signer(f.From)
+	funder, err := a.signer(request.From)
 	if err != nil {
-		return q, err
+		return quote, err
 	}
-	f.Amount, q.Funder = q.Amount, funder.wallet()
-	_, err = a.transact(ctx, funder, a.fundPlanner(funder, f), func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
-		fee, err := a.simulateCosts(ctx, funder, p, 0, "the payment with its fee")
-		q.Fee = fee.String()
+	request.Amount, quote.Funder = quote.Amount, funder.wallet()
+	_, err = a.transact(ctx, funder, a.fundPlanner(funder, request), func(ctx context.Context, txPlan plan, _ bool) (chain.Receipt, error) {
+		fee, err := a.simulateCosts(ctx, funder, txPlan, 0, "the payment with its fee")
+		quote.Fee = fee.String()
 		return chain.Receipt{}, err
 	})
-	return q, err
+	return quote, err
 }
 
 // Fund pays the recipients that are unfunded. It sends nothing if there are none.
-func (a *Adapter) Fund(ctx context.Context, f Funding) (chain.Receipt, error) {
-	funder, err := a.signer(f.From)
+func (a *Adapter) Fund(ctx context.Context, request Funding) (chain.Receipt, error) {
+	funder, err := a.signer(request.From)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, funder, a.fundPlanner(funder, f), a.sender(funder, f.Origin))
+	return a.transact(ctx, funder, a.fundPlanner(funder, request), a.sender(funder, request.Origin))
 }
 
-func (a *Adapter) fundPlanner(funder operator, f Funding) planner {
-	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		amount, err := a.fundingAmount(ctx, e, f)
+func (a *Adapter) fundPlanner(funder operator, request Funding) planner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+		amount, err := a.fundingAmount(ctx, endpoint, request)
 		if err != nil {
 			return plan{}, err
 		}
-		acc, err := a.queryAccount(ctx, e, funder.account)
+		acc, err := a.queryAccount(ctx, endpoint, funder.account)
 		if err == nil {
-			err = refuseOlder(e, acc.height, f.MinHeight)
+			err = refuseOlder(endpoint, acc.height, request.MinHeight)
 		}
 		if unlessNotFound(err) != nil { // requireFunds explains an account that does not exist
 			return plan{}, err
 		}
-		recipients, err := a.unfunded(ctx, e, f, acc.height)
+		recipients, err := a.unfunded(ctx, endpoint, request, acc.height)
 		if err != nil || len(recipients) == 0 {
 			return nothingToDo("the operators are already funded"), err
 		}
-		p := plan{action: "MsgSend", sequence: &acc.sequence}
+		txPlan := plan{action: "MsgSend", sequence: &acc.sequence}
 		for _, to := range recipients {
 			send := message(nil).str(fieldSendFrom, funder.account).str(fieldSendTo, to.account).coins(fieldSendAmount, amount)
-			p.msgs = append(p.msgs, packAny(urlSend, send))
+			txPlan.msgs = append(txPlan.msgs, packAny(urlSend, send))
 			for denom, part := range amount {
-				p.transfers = p.transfers.plus(denom, part)
+				txPlan.transfers = txPlan.transfers.plus(denom, part)
 			}
 		}
-		return p, a.requireFunds(ctx, e, funder, p.transfers, "the payment")
+		return txPlan, a.requireFunds(ctx, endpoint, funder, txPlan.transfers, "the payment")
 	}
 }
 
-// unfunded returns the recipients that cannot afford their stake at a height.
-func (a *Adapter) unfunded(ctx context.Context, e chain.Endpoint, f Funding, height int64) (all []operator, _ error) {
-	stake, err := a.amount(f.Stake)
+// unfundedRecipients returns the recipients that cannot afford their stake at a height.
+func (a *Adapter) unfunded(ctx context.Context, endpoint chain.Endpoint, request Funding, height int64) (recipients []operator, _ error) {
+	stake, err := a.amount(request.Stake)
 	if err != nil {
 		return nil, err
 	}
-	for _, k := range f.To {
-		op, err := a.operator(k)
+	for _, validatorKeys := range request.To {
+		op, err := a.operator(validatorKeys)
 		if err != nil {
 			return nil, err
 		}
-		has, err := a.balance(ctx, e, op.account, a.denom, height)
+		balance, err := a.balance(ctx, endpoint, op.account, a.denom, height)
 		if err != nil {
 			return nil, err
 		}
-		if has.Cmp(stake) < 0 {
-			all = append(all, op)
+		if balance.Cmp(stake) < 0 {
+			recipients = append(recipients, op)
 		}
 	}
-	return all, nil
+	return recipients, nil
 }
 
-// fundingAmount returns what each recipient gets. It always covers the stake, so a paid recipient is not unfunded.
-func (a *Adapter) fundingAmount(ctx context.Context, e chain.Endpoint, f Funding) (coins, error) {
-	params, _, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
+// fundingAmount returns what each recipient gets. The amount always covers the stake, so a recipient that was paid
+// once is not paid again.
+func (a *Adapter) fundingAmount(ctx context.Context, endpoint chain.Endpoint, request Funding) (coins, error) {
+	params, _, err := queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams)
 	if err == nil {
 		err = a.checkBondDenom(params)
 	}
 	if err != nil {
 		return nil, err
 	}
-	stake, err := a.amount(f.Stake)
+	stake, err := a.amount(request.Stake)
 	if err != nil {
 		return nil, err
 	}
-	if f.Amount == "" {
-		cost, err := a.currentGasPrice(ctx, e)
+	if request.Amount == "" {
+		gasPrice, err := a.currentGasPrice(ctx, endpoint)
 		if err != nil {
 			return nil, err
 		}
 		reserve := new(big.Int).Quo(stake, big.NewInt(reserveDivisor))
-		return coins{a.denom: stake}.plus(a.denom, reserve).plus(cost.denom, feeFor(reserveGas, cost)), nil
+		return coins{a.denom: stake}.plus(a.denom, reserve).plus(gasPrice.denom, feeFor(reserveGas, gasPrice)), nil
 	}
-	amount, err := a.parseCoins(f.Amount)
+	amount, err := a.parseCoins(request.Amount)
 	if err != nil || amount.of(a.denom).Cmp(stake) >= 0 {
 		return amount, err
 	}
@@ -164,6 +168,6 @@ func (a *Adapter) fundingAmount(ctx context.Context, e chain.Endpoint, f Funding
 	if amount[a.denom] == nil {
 		cause = fmt.Sprintf("the bond denomination of chain %s is %s", a.ChainID(), a.denom)
 	}
-	return nil, fault.New(fault.Config, "amount %s does not cover the stake", f.Amount).Because("%s", cause).
+	return nil, fault.New(fault.Config, "amount %s does not cover the stake", request.Amount).Because("%s", cause).
 		Hint("omit --amount, or specify at least %s%s and the fees", stake, a.denom)
 }

@@ -31,60 +31,60 @@ type GenesisStake struct {
 //
 // The chain converts the JSON to protobuf before it verifies the signature. The signed bytes must therefore
 // match the chain's own encoding: fields in numerical order, and only empty fields omitted.
-func (a *Adapter) GenesisTx(k keys.Validator, g GenesisStake) (json.RawMessage, error) {
+func (a *Adapter) GenesisTx(validatorKeys keys.Validator, stake GenesisStake) (json.RawMessage, error) {
 	keyType := urlSecp256k1
 	if a.ethereum {
-		keyType = g.KeyType
+		keyType = stake.KeyType
 	}
 	if keyType == "" {
 		return nil, fault.New(fault.Config, "cannot generate a genesis for operators with Ethereum keys").
 			Hint("set the chain option operatorKey to secp256k1 if the chain also accepts that key type")
 	}
-	op, err := a.operator(k)
+	op, err := a.operator(validatorKeys)
 	if err != nil {
 		return nil, err
 	}
-	amount, err := a.amount(g.Amount)
+	amount, err := a.amount(stake.Amount)
 	if err != nil {
 		return nil, err
 	}
-	s := a.settings
-	if minimum, ok := parseDec(g.MinCommission); ok {
-		s.commission = s.commission.atLeast(minimum)
+	genesisSettings := a.settings
+	if minimum, ok := parseDec(stake.MinCommission); ok {
+		genesisSettings.commission = genesisSettings.commission.atLeast(minimum)
 	}
-	tx := unsigned{chainID: a.ChainID(), msgs: []message{s.msgCreateValidator(op, g.Moniker, amount)}, gas: genesisGas, keyType: keyType}
+	tx := unsigned{chainID: a.ChainID(), msgs: []message{genesisSettings.msgCreateValidator(op, stake.Moniker, amount)}, gas: genesisGas, keyType: keyType}
 	fee := []map[string]string{}
-	if g.Fee != "" {
-		p, err := parsePrice(g.Fee) // a fee has the syntax of a price, but must be an integer
-		if err != nil || !p.amount.IsInt() {
-			return nil, fault.New(fault.Config, "the genesis transaction fee %q is not an amount such as 500utia", g.Fee)
+	if stake.Fee != "" {
+		parsedFee, err := parsePrice(stake.Fee) // a fee has the syntax of a price, but must be an integer
+		if err != nil || !parsedFee.amount.IsInt() {
+			return nil, fault.New(fault.Config, "the genesis transaction fee %q is not an amount such as 500utia", stake.Fee)
 		}
-		tx.fee, tx.feeDenom = p.amount.Num(), p.denom
-		fee = append(fee, map[string]string{"denom": p.denom, "amount": tx.fee.String()})
+		tx.fee, tx.feeDenom = parsedFee.amount.Num(), parsedFee.denom
+		fee = append(fee, map[string]string{"denom": parsedFee.denom, "amount": tx.fee.String()})
 	}
-	key := func(url string, pub []byte) map[string]string {
+	keyJSON := func(url string, pub []byte) map[string]string {
 		return map[string]string{"@type": url, "key": base64.StdEncoding.EncodeToString(pub)}
 	}
 	raw, err := json.Marshal(map[string]any{
 		"body": map[string]any{
 			"messages": []any{map[string]any{
 				"@type":       urlCreateValidator,
-				"description": map[string]string{"moniker": g.Moniker},
+				"description": map[string]string{"moniker": stake.Moniker},
 				"commission": map[string]string{
-					"rate":            s.commission.rate.FloatString(18),
-					"max_rate":        s.commission.maxRate.FloatString(18),
-					"max_change_rate": s.commission.maxChange.FloatString(18),
+					"rate":            genesisSettings.commission.rate.FloatString(18),
+					"max_rate":        genesisSettings.commission.maxRate.FloatString(18),
+					"max_change_rate": genesisSettings.commission.maxChange.FloatString(18),
 				},
-				"min_self_delegation": s.minSelf.String(),
+				"min_self_delegation": genesisSettings.minSelf.String(),
 				"delegator_address":   op.account,
 				"validator_address":   op.valoper,
-				"pubkey":              key(urlEd25519, op.consensus),
-				"value":               map[string]string{"denom": s.denom, "amount": amount.String()},
+				"pubkey":              keyJSON(urlEd25519, op.consensus),
+				"value":               map[string]string{"denom": genesisSettings.denom, "amount": amount.String()},
 			}},
 		},
 		"auth_info": map[string]any{
 			"signer_infos": []any{map[string]any{
-				"public_key": key(keyType, op.pub),
+				"public_key": keyJSON(keyType, op.pub),
 				"mode_info":  map[string]any{"single": map[string]string{"mode": "SIGN_MODE_DIRECT"}},
 				"sequence":   "0",
 			}},

@@ -15,14 +15,14 @@ var _ chain.Halter = (*Adapter)(nil)
 
 var variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
 
-// validVariable reports whether a name may be a chain binary's environment variable.
+// isValidVariableName reports whether a name may be a chain binary's environment variable.
 func validVariable(name string) bool {
 	return variablePattern.MatchString(name) && !strings.HasPrefix(name, "ROLLCALL_")
 }
 
 // HaltHeight implements chain.Halter. It uses the SDK's node service, which needs the gRPC or REST server.
-func (a *Adapter) HaltHeight(ctx context.Context, e chain.Endpoint) (int64, error) {
-	config, _, err := queryAs(ctx, a, e, pathNodeConfig, nil, 0, parseNodeConfig)
+func (a *Adapter) HaltHeight(ctx context.Context, endpoint chain.Endpoint) (int64, error) {
+	config, _, err := queryAs(ctx, a, endpoint, pathNodeConfig, nil, atLatestHeight, parseNodeConfig)
 	switch {
 	case isUnknownPath(err):
 		return 0, fault.New(fault.Chain, "%w, which requires grpc.enable or api.enable in app.toml", chain.ErrHaltUnreported)
@@ -35,25 +35,26 @@ func (a *Adapter) HaltHeight(ctx context.Context, e chain.Endpoint) (int64, erro
 // nodeConfig is a cosmos.base.node.v1beta1.ConfigResponse.
 type nodeConfig struct {
 	haltHeight int64
-	// complete is false if the SDK is so old that it reports only the gas price. A halt height of 0 is omitted
-	// from the response, so the pruning settings show this: they are strings, and are sent even if they are "0".
+	// reportsHaltHeight is false if the SDK is so old that it reports only the gas price. The halt height's own field
+	// cannot show this, because a value of 0 is omitted from the response. The pruning settings show it instead: they
+	// are strings, and are sent even if they are "0".
 	complete bool
 }
 
-func parseNodeConfig(raw []byte) (c nodeConfig, err error) {
+func parseNodeConfig(raw []byte) (config nodeConfig, err error) {
 	err = forEachField(raw, func(f field) error {
 		if f.is(fieldConfigHaltHeight, protowire.VarintType) {
-			c.haltHeight = int64(f.varint)
+			config.haltHeight = int64(f.varint)
 		}
-		c.complete = c.complete || f.num > fieldConfigMinGasPrice
+		config.complete = config.complete || f.num > fieldConfigMinGasPrice
 		return nil
 	})
-	return c, err
+	return config, err
 }
 
 // HaltVariable implements chain.Halter. The SDK prefixes its variables with the executable's file name.
-func (a *Adapter) HaltVariable(ctx context.Context, e chain.Endpoint) (string, error) {
-	binary, err := a.queryBinary(ctx, e)
+func (a *Adapter) HaltVariable(ctx context.Context, endpoint chain.Endpoint) (string, error) {
+	binary, err := a.queryBinary(ctx, endpoint)
 	name := strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(binary.name)) + "_HALT_HEIGHT"
 	if err != nil || binary.name == "" || !validVariable(name) {
 		return "", err

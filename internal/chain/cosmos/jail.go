@@ -13,6 +13,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file reads from x/slashing how many blocks a validator may still miss before it is jailed for downtime.
+
 const pathSlashing = "/cosmos.slashing.v1beta1.Query/Params"
 
 var errNoSlashing = errors.New("no x/slashing module")
@@ -27,33 +29,33 @@ type slashingParams struct {
 }
 
 func parseSlashingParams(raw []byte) (slashingParams, error) {
-	p := slashingParams{minSigned: new(big.Int)}
+	slashing := slashingParams{minSigned: new(big.Int)}
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
-		return p, err
+		return slashing, err
 	}
 	err = forEachField(inner, func(f field) (err error) {
 		switch {
 		case f.is(fieldSlashingWindow, protowire.VarintType):
-			p.window = int64(f.varint)
+			slashing.window = int64(f.varint)
 		case f.is(fieldSlashingMinSigned, protowire.BytesType):
-			p.minSigned, err = decodeInt(f.bytes)
+			slashing.minSigned, err = decodeInt(f.bytes)
 		}
 		return err
 	})
-	if err == nil && p.window <= 0 {
+	if err == nil && slashing.window <= 0 {
 		err = fmt.Errorf("%w: no signed blocks window", errMalformed)
 	}
-	return p, err
+	return slashing, err
 }
 
 // maxMissed returns how many blocks of the window a validator may miss.
 func (p slashingParams) maxMissed() int64 {
-	one := new(big.Int).Exp(big.NewInt(10), big.NewInt(decimals), nil)
-	need := new(big.Int).Mul(p.minSigned, big.NewInt(p.window))
+	decimalOne := new(big.Int).Exp(big.NewInt(10), big.NewInt(decimals), nil)
+	requiredBlocks := new(big.Int).Mul(p.minSigned, big.NewInt(p.window))
 	// Round the required blocks up, so that the result never exceeds what the chain allows.
-	need.Add(need, new(big.Int).Sub(one, big.NewInt(1))).Div(need, one)
-	return p.window - need.Int64()
+	requiredBlocks.Add(requiredBlocks, new(big.Int).Sub(decimalOne, big.NewInt(1))).Div(requiredBlocks, decimalOne)
+	return p.window - requiredBlocks.Int64()
 }
 
 // parseMissed reads how many blocks of the window a validator has missed.
@@ -71,46 +73,47 @@ func parseMissed(raw []byte) (missed int64, err error) {
 	return missed, err
 }
 
-// MayMiss implements chain.Jailer. The result is a lower bound, because earlier misses may leave the
+// MissableBlocks implements chain.DowntimeLimiter. The result is a lower bound, because earlier misses may leave the
 // window in the meantime.
 func (a *Adapter) MayMiss(ctx context.Context, id chain.Identity) (blocks int64, err error) {
-	d, err := a.Downtime(ctx, id)
+	downtime, err := a.Downtime(ctx, id)
 	if errors.Is(err, errNoSlashing) {
 		return -1, nil
 	}
-	return d.Left(), transientIfImplemented(err)
+	return downtime.Left(), transientIfImplemented(err)
 }
 
 // Downtime implements chain.DowntimeReporter.
-func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (d chain.Downtime, err error) {
+func (a *Adapter) Downtime(ctx context.Context, id chain.Identity) (downtime chain.Downtime, err error) {
 	valcons, err := a.valcons(id.Address)
 	if err != nil {
-		return d, err
+		return downtime, err
 	}
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		p, height, err := queryAs(ctx, a, e, pathSlashing, nil, 0, parseSlashingParams)
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		slashing, height, err := queryAs(ctx, a, endpoint, pathSlashing, nil, atLatestHeight, parseSlashingParams)
 		if isUnknownPath(err) {
 			return fault.New(fault.Chain, "chain %s has %w", a.ChainID(), errNoSlashing)
 		}
 		if err != nil {
 			return err
 		}
-		missed, _, err := queryAs(ctx, a, e, pathSigning, signingRequest(valcons), height, parseMissed)
-		d = chain.Downtime{Missed: missed, Allowed: p.maxMissed(), Window: p.window}
+		missed, _, err := queryAs(ctx, a, endpoint, pathSigning, signingRequest(valcons), height, parseMissed)
+		downtime = chain.Downtime{Missed: missed, Allowed: slashing.maxMissed(), Window: slashing.window}
 		return unlessNotFound(err)
 	})
-	return d, err
+	return downtime, err
 }
 
-// transientIfImplemented converts the failure of a query to a fault.Transient, unless the application lacks
-// that query. Otherwise a restart would continue as if the validator could not be jailed.
+// transientIfImplemented converts the failure of a query to a fault.Transient, unless the application lacks that
+// query. Callers take any other failure to mean that the chain jails no validator, and would restart the validator
+// without a deadline.
 func transientIfImplemented(err error) error {
-	r, refused := errors.AsType[*Refusal](err)
+	rejection, refused := errors.AsType[*Refusal](err)
 	if !refused || !fault.Is(err, fault.Chain) {
 		return err
 	}
-	if !isUnknownPath(err) && !strings.Contains(r.Log, "code = Unimplemented") {
-		return fault.New(fault.Transient, "%w", r)
+	if !isUnknownPath(err) && !strings.Contains(rejection.Log, "code = Unimplemented") {
+		return fault.New(fault.Transient, "%w", rejection)
 	}
 	return err
 }

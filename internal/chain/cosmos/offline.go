@@ -15,16 +15,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file supports operator keys that are kept outside the cluster. The adapter prepares an unsigned transaction, a
+// user signs it with the chain's CLI, and the adapter then verifies and sends the signed file.
+
 var _ chain.OfflineSigner = (*Adapter)(nil)
 
-// signersGas is added to the gas of a simulation without signatures. It covers the size, verification and
+// signatureGasAllowance is added to the gas of a simulation without signatures. It covers the size, verification and
 // storage of seven keys and signatures, which is the default tx_sig_limit of x/auth.
 const signersGas = 40_000
 
-// prepareAgain is the hint for a prepared transaction that can no longer be sent.
+// prepareAgainAdvice is the advice for a prepared transaction that can no longer be sent.
 var prepareAgain = remedy.New("%s; it prepares a new transaction if one is still needed", remedy.OperationAgain)
 
-// withoutSignature encodes a transaction for a simulation, which verifies no signature. The
+// encodeForSimulation encodes a transaction for a simulation, which verifies no signature. The
 // sign mode must fit the account's key. An account that has never signed gets a placeholder key.
 func (u unsigned) withoutSignature(acc account) []byte {
 	var key message
@@ -34,16 +37,16 @@ func (u unsigned) withoutSignature(acc account) []byte {
 		placeholder := secp256k1.PrivKeyFromBytes([]byte{1}).PubKey().SerializeCompressed()
 		key = packAny(u.keyType, message(nil).bytes(fieldPubKeyKey, placeholder))
 	case urlMultisig:
-		// From SDK 0.55, the bit array must have one bit for each member, even if none has signed.
+		// From SDK 0.55 on, the bit array must have one bit for each key of the multisig, even if no key has signed.
 		bits := message(nil).uint(fieldBitArrayExtraBits, acc.members%8).bytes(fieldBitArrayElems, make([]byte, (acc.members+7)/8))
 		mode = message(nil).embed(fieldModeInfoMulti, message(nil).embed(fieldMultiBitArray, bits))
 	}
 	return txRaw(u.body(), u.authInfo(signerInfo(key, mode, u.sequence)), nil)
 }
 
-// prepare builds a plan's transaction for offline signing, and returns it in a chain.SignatureRequired error.
-func (a *Adapter) prepare(ctx context.Context, op operator, p plan, origin chain.Origin) error {
-	tx, err := a.draft(ctx, op, p, origin)
+// prepareOffline builds a planned transaction for offline signing, and returns it in a chain.SignatureRequiredError.
+func (a *Adapter) prepare(ctx context.Context, op operator, txPlan plan, origin chain.Origin) error {
+	tx, err := a.draft(ctx, op, txPlan, origin)
 	if err != nil {
 		return err
 	}
@@ -67,26 +70,27 @@ func (a *Adapter) prepare(ctx context.Context, op operator, p plan, origin chain
 	return &chain.SignatureRequired{Unsigned: fresh}
 }
 
-// stillValid reports whether a transaction that was prepared earlier has the same messages, account and
-// sequence as a fresh one, and whether its fee still meets the current gas price.
-func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, now unsigned) bool {
-	tx, changes, err := restore(earlier, now.msgs)
-	earlier.JSON = fresh.JSON
+// isStillValid reports whether the transaction earlier can still be used. It must have the same messages, account and
+// sequence as the transaction fresh, and its fee must still meet the current gas price. freshTx is fresh before its
+// conversion to JSON.
+func (a *Adapter) stillValid(earlier, fresh chain.Unsigned, freshTx unsigned) bool {
+	tx, changes, err := restore(earlier, freshTx.msgs)
+	earlier.JSON = fresh.JSON // compare all fields but the JSON
 	if err != nil || changes != "" || earlier != fresh {
 		return false
 	}
-	if now.fee.Sign() == 0 {
+	if freshTx.fee.Sign() == 0 {
 		return true
 	}
 	// The fee was rounded up. Subtract one token, so that the computed minimum price is not too high.
-	least := new(big.Rat).SetFrac(new(big.Int).Sub(now.fee, big.NewInt(1)), new(big.Int).SetUint64(now.gas))
+	minPrice := new(big.Rat).SetFrac(new(big.Int).Sub(freshTx.fee, big.NewInt(1)), new(big.Int).SetUint64(freshTx.gas))
 	if a.gasPrice == nil {
-		least.Quo(least, headroom)
+		minPrice.Quo(minPrice, headroom)
 	}
-	return tx.feeDenom == now.feeDenom && tx.fee.Cmp(feeFor(tx.gas, price{amount: least})) >= 0
+	return tx.feeDenom == freshTx.feeDenom && tx.fee.Cmp(feeFor(tx.gas, price{amount: minPrice})) >= 0
 }
 
-// restore builds a transaction from msgs and from the memo and fee of a prepared transaction.
+// rebuildPrepared builds a transaction from msgs and from the memo and fee of a prepared transaction.
 // changes describes how the prepared messages differ from msgs; it is empty if they are the same.
 func restore(prepared chain.Unsigned, msgs []message) (tx unsigned, changes string, err error) {
 	var file txJSON
@@ -101,9 +105,9 @@ func restore(prepared chain.Unsigned, msgs []message) (tx unsigned, changes stri
 	if err != nil {
 		return tx, "", fmt.Errorf("encode the transaction: %w", err)
 	}
-	was, errWas := signedFields([]byte(prepared.JSON))
-	is, errIs := signedFields(text)
-	return tx, differences(was, is), errors.Join(errWas, errIs)
+	preparedFields, preparedErr := signedFields([]byte(prepared.JSON))
+	rebuiltFields, rebuiltErr := signedFields(text)
+	return tx, differences(preparedFields, rebuiltFields), errors.Join(preparedErr, rebuiltErr)
 }
 
 // CheckSigned implements chain.OfflineSigner.
@@ -123,12 +127,12 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, cont
 	if err != nil {
 		return nil, err
 	}
-	return file, a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		switch acc, err := a.queryAccount(ctx, e, prepared.Account); {
+	return file, a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		switch acc, err := a.queryAccount(ctx, endpoint, prepared.Account); {
 		case err != nil:
 			return err
 		case acc.sequence < file.tx.AuthInfo.Signers[0].Sequence:
-			return fault.New(fault.Transient, "%s is behind: it has sequence %d for account %s", e, acc.sequence, prepared.Account)
+			return fault.New(fault.Transient, "%s is behind: it has sequence %d for account %s", endpoint, acc.sequence, prepared.Account)
 		case acc.sequence > file.tx.AuthInfo.Signers[0].Sequence:
 			return fault.New(fault.Refused, "the transaction is stale, or was already used").
 				Because("it is signed for sequence %s, but account %s is now at sequence %d",
@@ -139,15 +143,15 @@ func (a *Adapter) checkSigned(ctx context.Context, prepared chain.Unsigned, cont
 	})
 }
 
-// sendSigned sends the plan's transaction with the signatures of a file. The bytes are built from
-// the plan, so nothing else in the file can reach the chain.
-func (a *Adapter) sendSigned(ctx context.Context, op operator, p plan, origin chain.Origin) (chain.Receipt, error) {
+// sendSigned sends a planned transaction with the signatures from the signed file. The bytes are built from the plan,
+// so nothing else in the file can reach the chain.
+func (a *Adapter) sendSigned(ctx context.Context, op operator, txPlan plan, origin chain.Origin) (chain.Receipt, error) {
 	prepared := *origin.Offline.Prepared
 	file, err := a.checkSigned(ctx, prepared, origin.Offline.Signed)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	tx, changes, err := restore(prepared, p.msgs)
+	tx, changes, err := restore(prepared, txPlan.msgs)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
@@ -156,29 +160,29 @@ func (a *Adapter) sendSigned(ctx context.Context, op operator, p plan, origin ch
 			Because("the chain or the spec has changed since it was prepared: %s", changes).Hint("%s", prepareAgain)
 	}
 	var node chain.Node
-	if err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
-		node, err = a.Status(ctx, e)
+	if err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+		node, err = a.Status(ctx, endpoint)
 		return err
 	}); err != nil {
 		return chain.Receipt{}, err
 	}
-	ready := encoded(txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0]))
-	ready.signer, ready.sequence = op.account, file.tx.AuthInfo.Signers[0].Sequence
-	ready.timeout, ready.noTimeoutHeight = node.Height+a.timeoutBlocks, true
-	receipt, err := a.include(ctx, ready, p, origin)
+	finalTx := encoded(txRaw(tx.body(), tx.authInfo(file.signer), file.tx.Signatures[0]))
+	finalTx.signer, finalTx.sequence = op.account, file.tx.AuthInfo.Signers[0].Sequence
+	finalTx.timeout, finalTx.noTimeoutHeight = node.Height+a.timeoutBlocks, true
+	receipt, err := a.include(ctx, finalTx, txPlan, origin)
 	return receipt, a.explainSigned(err, prepared)
 }
 
-// explainSigned rewrites the chain's refusal of an offline-signed transaction. The result is no *Refusal, so
-// that transact does not retry: a retry would need a new signature.
+// explainSignedRejection rewrites the chain's rejection of an offline-signed transaction. The result does not wrap an
+// *ABCIError, so that transact does not retry. A retry would need a new signature.
 func (a *Adapter) explainSigned(err error, prepared chain.Unsigned) error {
-	var r *Refusal
+	var rejection *Refusal
 	switch {
-	case !errors.As(err, &r):
+	case !errors.As(err, &rejection):
 		return err
-	case r.Stage == StageCheck && (r.isSDK(codeUnauthorized) || r.isSDK(codeInvalidPubKey)):
+	case rejection.Stage == StageCheck && (rejection.isSDK(codeUnauthorized) || rejection.isSDK(codeInvalidPubKey)):
 		return fault.New(fault.Refused, "the signature is for another chain, account or transaction").
-			Because("the node did not admit it to its mempool: %s", r.Log).
+			Because("the node did not admit it to its mempool: %s", rejection.Log).
 			Hint("sign again with the key of %s and --chain-id %s --account-number %s --sequence %s",
 				prepared.Account, a.ChainID(), prepared.AccountNumber, prepared.Sequence)
 	}

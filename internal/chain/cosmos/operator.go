@@ -24,6 +24,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// This file derives an operator's private key and addresses from a mnemonic or a hex key, and signs with that key.
+
 // operator is the account that owns a validator. key is nil if only the address is known.
 // account and valoper are empty if the address is unknown too.
 type operator struct {
@@ -42,39 +44,40 @@ type operator struct {
 // Format keeps the private key out of anything that is printed.
 func (operator) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, "[operator]") }
 
-func (s settings) operator(k keys.Validator) (operator, error) {
-	if len(k.Consensus) != ed25519.PublicKeySize {
-		return operator{}, fault.New(fault.Config, "%s: no consensus key", k.Source)
+// deriveOperator derives a validator's operator account, and adds its consensus addresses.
+func (s settings) operator(validatorKeys keys.Validator) (operator, error) {
+	if len(validatorKeys.Consensus) != ed25519.PublicKeySize {
+		return operator{}, fault.New(fault.Config, "%s: no consensus key", validatorKeys.Source)
 	}
-	op, err := s.signer(k)
+	op, err := s.signer(validatorKeys)
 	if err != nil {
 		return operator{}, err
 	}
-	op.consensus, op.address = k.Consensus, keys.Address(k.Consensus)
+	op.consensus, op.address = validatorKeys.Consensus, keys.Address(validatorKeys.Consensus)
 	op.valcons, err = s.valcons(op.address)
 	return op, err
 }
 
-// signer derives the key and the addresses of an account. Unlike operator, it needs no consensus key.
-func (s settings) signer(k keys.Validator) (operator, error) {
-	op := operator{ethereum: s.ethereum, from: k}
+// deriveSigner derives the key and the addresses of an account. Unlike deriveOperator, it needs no consensus key.
+func (s settings) signer(validatorKeys keys.Validator) (operator, error) {
+	op := operator{ethereum: s.ethereum, from: validatorKeys}
 	var err error
-	if op.raw, err = s.operatorBytes(k.OperatorAddress); err != nil {
+	if op.raw, err = s.operatorBytes(validatorKeys.OperatorAddress); err != nil {
 		return operator{}, err
 	}
-	if len(k.Operator) > 0 {
+	if len(validatorKeys.Operator) > 0 {
 		index := s.index
 		if s.indexIsOrdinal {
-			index = uint32(k.Ordinal)
+			index = uint32(validatorKeys.Ordinal)
 		}
-		if op.key, err = privateKey(k.Operator, s.coinType, index); err != nil {
-			return operator{}, fault.New(fault.Config, "%s: operator key: %w", k.Source, err)
+		if op.key, err = privateKey(validatorKeys.Operator, s.coinType, index); err != nil {
+			return operator{}, fault.New(fault.Config, "%s: operator key: %w", validatorKeys.Source, err)
 		}
 		op.pub = op.key.PubKey().SerializeCompressed()
 		expected := op.raw
 		op.raw = op.accountBytes()
 		if expected != nil && !bytes.Equal(expected, op.raw) {
-			return operator{}, fault.New(fault.Config, "%s holds the key of another operator than %s", k.Source, k.OperatorAddress).
+			return operator{}, fault.New(fault.Config, "%s holds the key of another operator than %s", validatorKeys.Source, validatorKeys.OperatorAddress).
 				Hint("store that operator's key, or correct the chain options coinType, operatorKey and operatorIndex")
 		}
 	}
@@ -90,7 +93,7 @@ func (s settings) signer(k keys.Validator) (operator, error) {
 	return op, nil
 }
 
-// operatorBytes decodes an account address or a validator address; nil for an empty text.
+// decodeOperatorAddress decodes an account address or a validator address; nil for an empty text.
 func (s settings) operatorBytes(address string) ([]byte, error) {
 	address = strings.TrimSpace(address)
 	if address == "" {
@@ -107,7 +110,7 @@ func (s settings) operatorBytes(address string) ([]byte, error) {
 	return raw, nil
 }
 
-// accountBytes returns the key's address: RIPEMD-160 of SHA-256 of the compressed public key. For an
+// deriveAddressBytes returns the key's address: RIPEMD-160 of SHA-256 of the compressed public key. For an
 // Ethereum-style key it is the last 20 bytes of Keccak-256 of the uncompressed coordinates.
 func (o operator) accountBytes() []byte {
 	if o.ethereum {
@@ -126,7 +129,7 @@ func keccak(data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// wallet formats the account address as wallets show it, including the 0x form of an Ethereum-style account.
+// walletAddress formats the account address as wallets show it, including the 0x form of an Ethereum-style account.
 func (o operator) wallet() string {
 	if o.ethereum {
 		return fmt.Sprintf("%s (0x%x)", o.account, o.raw)
@@ -134,25 +137,25 @@ func (o operator) wallet() string {
 	return o.account
 }
 
-// privateKey parses a key in 64 hex digits, or derives it from a BIP39 mnemonic.
+// privateKeyFromSecret parses a key in 64 hex digits, or derives it from a BIP39 mnemonic.
 func privateKey(secret keys.Secret, coinType, index uint32) (*secp256k1.PrivateKey, error) {
-	normal, err := keys.ParseOperator(secret)
+	normalized, err := keys.ParseOperator(secret)
 	if err != nil {
 		return nil, err
 	}
-	if !strings.Contains(string(normal), " ") {
-		raw, err := hex.DecodeString(string(normal))
+	if !strings.Contains(string(normalized), " ") {
+		raw, err := hex.DecodeString(string(normalized))
 		if err != nil {
 			return nil, errors.New("not hex")
 		}
 		return parsePrivateKey(raw)
 	}
-	seed, err := seedOf(normal)
+	seed, err := seedOf(normalized)
 	if err != nil {
 		return nil, err
 	}
 	const hardened = 1 << 31
-	return derive(seed, []uint32{44 | hardened, coinType | hardened, hardened, 0, index})
+	return derive(seed, []uint32{44 | hardened, coinType | hardened, hardened, 0, index}) // m/44'/coinType'/0'/0/index
 }
 
 // ethereumCoinType is Ethereum's SLIP-44 coin type.
@@ -161,36 +164,37 @@ const ethereumCoinType = 60
 // coinTypes are the SLIP-44 coin types that Cosmos SDK chains use, the most common first.
 var coinTypes = []uint32{118, 60, 330, 394, 459, 494, 529, 564, 639, 852, 880, 990, 234, 371, 505, 931}
 
-// variant is the operator that the same secret derives with other chain options.
+// derivationVariant is the operator that the same secret derives with other chain options.
 type variant struct {
 	operator
 	options string // the options to change, such as "coinType must be 60, not 118"
 }
 
-// variants derives the operator again with a key type and each known coin type. It omits the current address.
-func (s settings) variants(o operator, ethereum bool) (all []variant) {
-	seen := map[string]bool{o.valoper: true}
-	for _, t := range append([]uint32{s.coinType}, coinTypes...) {
+// derivationVariants derives the operator again with each known coin type, and with an Ethereum-style key if ethereum
+// is true. It omits the current address.
+func (s settings) variants(current operator, ethereum bool) (found []variant) {
+	seen := map[string]bool{current.valoper: true}
+	for _, coinType := range append([]uint32{s.coinType}, coinTypes...) {
 		other := s
-		other.ethereum, other.coinType = ethereum, t
-		op, err := other.signer(o.from)
+		other.ethereum, other.coinType = ethereum, coinType
+		op, err := other.signer(current.from)
 		if err != nil || seen[op.valoper] { // a hex key has the same address for every coin type
 			continue
 		}
 		seen[op.valoper] = true
-		var must []string
+		var optionChanges []string
 		if ethereum != s.ethereum {
-			must = append(must, fmt.Sprintf("operatorKey must be %s, not %s", keyNames[ethereum], keyNames[s.ethereum]))
+			optionChanges = append(optionChanges, fmt.Sprintf("operatorKey must be %s, not %s", keyNames[ethereum], keyNames[s.ethereum]))
 		}
-		if t != s.coinType {
-			must = append(must, fmt.Sprintf("coinType must be %d, not %d", t, s.coinType))
+		if coinType != s.coinType {
+			optionChanges = append(optionChanges, fmt.Sprintf("coinType must be %d, not %d", coinType, s.coinType))
 		}
-		all = append(all, variant{op, strings.Join(must, ", ")})
+		found = append(found, variant{op, strings.Join(optionChanges, ", ")})
 	}
-	return all
+	return found
 }
 
-// keyNames maps whether a key is Ethereum-style to the value of the option operatorKey.
+// operatorKeyOptionValues maps whether a key is Ethereum-style to the value of the option operatorKey.
 var keyNames = map[bool]string{true: ethsecp256k1, false: secp256k1Key}
 
 // parsePrivateKey parses 32 bytes as a secp256k1 private key, which must be positive and below the curve's order.
@@ -198,11 +202,11 @@ func parsePrivateKey(raw []byte) (*secp256k1.PrivateKey, error) {
 	if len(raw) != 32 {
 		return nil, fmt.Errorf("not a secp256k1 private key: %d bytes instead of 32", len(raw))
 	}
-	var s secp256k1.ModNScalar
-	if overflow := s.SetByteSlice(raw); overflow || s.IsZero() {
+	var scalar secp256k1.ModNScalar
+	if overflow := scalar.SetByteSlice(raw); overflow || scalar.IsZero() {
 		return nil, errors.New("not a secp256k1 private key: out of range")
 	}
-	return secp256k1.NewPrivateKey(&s), nil
+	return secp256k1.NewPrivateKey(&scalar), nil
 }
 
 // seedOf derives the BIP39 seed of a mnemonic, without a passphrase.
@@ -215,15 +219,15 @@ func seedOf(mnemonic keys.Secret) ([]byte, error) {
 	return seed, nil
 }
 
-// derive derives the BIP32 private key at a path.
+// deriveBIP32 derives the BIP32 private key at a path.
 func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 	mac := func(key, data []byte) []byte {
 		h := hmac.New(sha512.New, key)
 		_, _ = h.Write(data) // a hash's Write doesn't fail
 		return h.Sum(nil)
 	}
-	node := mac([]byte("Bitcoin seed"), seed)
-	key, err := parsePrivateKey(node[:32])
+	extendedKey := mac([]byte("Bitcoin seed"), seed) // the key, followed by the chain code
+	key, err := parsePrivateKey(extendedKey[:32])
 	if err != nil {
 		return nil, err
 	}
@@ -234,9 +238,9 @@ func derive(seed []byte, path []uint32) (*secp256k1.PrivateKey, error) {
 		} else {
 			data = key.PubKey().SerializeCompressed()
 		}
-		node = mac(node[32:], binary.BigEndian.AppendUint32(data, index))
+		extendedKey = mac(extendedKey[32:], binary.BigEndian.AppendUint32(data, index))
 		var sum secp256k1.ModNScalar
-		if sum.SetByteSlice(node[:32]) {
+		if sum.SetByteSlice(extendedKey[:32]) {
 			return nil, errors.New("the BIP32 derivation path yields no valid key (probability 1 in 2^127)")
 		}
 		sum.Add(&key.Key)

@@ -13,7 +13,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// defaults lists every option with its default value. The package documentation describes the options.
+// optionDefaults lists every option with its default value. The package documentation describes the options.
 var defaults = map[string]string{
 	"bech32Prefix":            "cosmos",
 	"validatorPrefix":         "",
@@ -36,7 +36,7 @@ var defaults = map[string]string{
 	chain.HaltVariableOption:  "",
 }
 
-// Ordinal is the value of the option operatorIndex that uses each validator's StatefulSet ordinal as its address index.
+// OrdinalPlaceholder is the value of the option operatorIndex that uses each validator's StatefulSet ordinal as its address index.
 const Ordinal = "{ordinal}"
 
 // The values of the option operatorKey.
@@ -53,7 +53,7 @@ var (
 	decPattern    = regexp.MustCompile(`^[0-9]{1,20}(\.[0-9]{1,18})?$`)
 )
 
-// price is what one unit of gas costs; it may be a fraction.
+// coinPrice is what one unit of gas costs; it may be a fraction.
 type price struct {
 	amount *big.Rat
 	denom  string
@@ -69,7 +69,7 @@ type settings struct {
 	keyIsSet       bool // the option operatorKey is set
 	coinType       uint32
 	index          uint32 // address index in the derivation path
-	indexIsOrdinal bool   // use the validator's ordinal instead of index
+	indexIsOrdinal bool   // use the validator's StatefulSet ordinal instead of addressIndex
 	gasPrice       *price // nil: follow the chain's fee market and the node's minimum
 	gasAdjustment  *big.Rat
 	powerReduction *big.Int
@@ -87,150 +87,150 @@ type commission struct{ rate, maxRate, maxChange *big.Rat }
 
 // parseSettings parses the chain options. Its error lists every problem.
 func parseSettings(options map[string]string) (settings, error) {
-	known := defaults
+	defaultValues := defaults
 	if strings.TrimSpace(options["operatorKey"]) == ethsecp256k1 {
-		known = maps.Clone(defaults)
-		known["coinType"] = "60"
+		defaultValues = maps.Clone(defaults)
+		defaultValues["coinType"] = "60"
 	}
-	o := chain.ReadOptions(options, known)
-	s := settings{
-		denom: o.Text("denom"), gasAdjustment: decimal(o, "gasAdjustment", 1, 10),
-		powerReduction: positiveInt(o, "powerReduction"), minSelf: positiveInt(o, "minSelfDelegation"),
-		timeoutBlocks: o.Number("txTimeoutBlocks", 2, 10000), haltAfter: o.Duration("haltAfter"),
-		onDemand: !o.Bool("createEmptyBlocks"),
+	parser := chain.ReadOptions(options, defaultValues)
+	parsed := settings{
+		denom: parser.Text("denom"), gasAdjustment: decimal(parser, "gasAdjustment", 1, 10),
+		powerReduction: positiveInt(parser, "powerReduction"), minSelf: positiveInt(parser, "minSelfDelegation"),
+		timeoutBlocks: parser.Number("txTimeoutBlocks", 2, 10000), haltAfter: parser.Duration("haltAfter"),
+		onDemand: !parser.Bool("createEmptyBlocks"),
 		commission: commission{
-			rate:      decimal(o, "commissionRate", 0, 1),
-			maxRate:   decimal(o, "commissionMaxRate", 0, 1),
-			maxChange: decimal(o, "commissionMaxChangeRate", 0, 1),
+			rate:      decimal(parser, "commissionRate", 0, 1),
+			maxRate:   decimal(parser, "commissionMaxRate", 0, 1),
+			maxChange: decimal(parser, "commissionMaxChangeRate", 0, 1),
 		},
 	}
-	s.readAddresses(o)
-	s.stakeless = Stakeless(options)
-	if !s.stakeless && o.Text(SetOption) != fromStaking {
-		o.Bad(SetOption, fromStaking+" or "+fromConsensus)
+	parsed.readAddresses(parser)
+	parsed.stakeless = Stakeless(options)
+	if !parsed.stakeless && parser.Text(SetOption) != fromStaking {
+		parser.Bad(SetOption, fromStaking+" or "+fromConsensus)
 	}
-	if name := o.Text(chain.HaltVariableOption); name != "" && !validVariable(name) {
-		o.Bad(chain.HaltVariableOption, "an environment variable such as GAIAD_HALT_HEIGHT")
+	if name := parser.Text(chain.HaltVariableOption); name != "" && !validVariable(name) {
+		parser.Bad(chain.HaltVariableOption, "an environment variable such as GAIAD_HALT_HEIGHT")
 	}
-	if !denomPattern.MatchString(s.denom) {
-		o.Bad("denom", "a denomination such as stake")
+	if !denomPattern.MatchString(parsed.denom) {
+		parser.Bad("denom", "a denomination such as stake")
 	}
-	if text := o.Text("gasPrice"); text != "" {
-		p, err := parsePrice(text)
+	if text := parser.Text("gasPrice"); text != "" {
+		gasPrice, err := parsePrice(text)
 		if err != nil {
-			o.Bad("gasPrice", "a price such as 0.025stake")
+			parser.Bad("gasPrice", "a price such as 0.025stake")
 		}
-		s.gasPrice = &p
+		parsed.gasPrice = &gasPrice
 	}
-	if s.commission.rate.Cmp(s.commission.maxRate) > 0 {
-		o.Bad("commissionRate", "at most commissionMaxRate")
+	if parsed.commission.rate.Cmp(parsed.commission.maxRate) > 0 {
+		parser.Bad("commissionRate", "at most commissionMaxRate")
 	}
-	if s.commission.maxChange.Cmp(s.commission.maxRate) > 0 {
-		o.Bad("commissionMaxChangeRate", "at most commissionMaxRate")
+	if parsed.commission.maxChange.Cmp(parsed.commission.maxRate) > 0 {
+		parser.Bad("commissionMaxChangeRate", "at most commissionMaxRate")
 	}
-	return s, o.Err()
+	return parsed, parser.Err()
 }
 
 // readAddresses reads the options that determine a key's addresses.
-func (s *settings) readAddresses(o *chain.Options) {
-	s.prefix = o.Text("bech32Prefix")
-	s.valPrefix = cmp.Or(o.Text("validatorPrefix"), s.prefix+"valoper")
-	s.consPrefix = cmp.Or(o.Text("consensusPrefix"), s.prefix+"valcons")
+func (s *settings) readAddresses(parser *chain.Options) {
+	s.prefix = parser.Text("bech32Prefix")
+	s.valPrefix = cmp.Or(parser.Text("validatorPrefix"), s.prefix+"valoper")
+	s.consPrefix = cmp.Or(parser.Text("consensusPrefix"), s.prefix+"valcons")
 	for name, prefix := range map[string]string{"bech32Prefix": s.prefix, "validatorPrefix": s.valPrefix, "consensusPrefix": s.consPrefix} {
-		if !prefixPattern.MatchString(prefix) && (name == "bech32Prefix" || o.Text(name) != "") {
-			o.Bad(name, "a prefix such as cosmos")
+		if !prefixPattern.MatchString(prefix) && (name == "bech32Prefix" || parser.Text(name) != "") {
+			parser.Bad(name, "a prefix such as cosmos")
 		}
 	}
-	switch text := o.Text("operatorKey"); text {
+	switch text := parser.Text("operatorKey"); text {
 	case "":
 	case secp256k1Key, ethsecp256k1:
 		s.ethereum, s.keyIsSet = text == ethsecp256k1, true
 	default:
-		o.Bad("operatorKey", "secp256k1, or ethsecp256k1 for accounts that wallets show with 0x")
+		parser.Bad("operatorKey", "secp256k1, or ethsecp256k1 for accounts that wallets show with 0x")
 	}
-	s.coinType = uint32(o.Number("coinType", 0, 1<<31-1))
-	s.indexIsOrdinal = o.Text("operatorIndex") == Ordinal
+	s.coinType = uint32(parser.Number("coinType", 0, 1<<31-1))
+	s.indexIsOrdinal = parser.Text("operatorIndex") == Ordinal
 	if !s.indexIsOrdinal {
-		s.index = uint32(o.Number("operatorIndex", 0, 1<<31-1))
+		s.index = uint32(parser.Number("operatorIndex", 0, 1<<31-1))
 	}
 }
 
-// decimal reads an option with at most 18 digits after the point.
-func decimal(o *chain.Options, name string, low, high int64) *big.Rat {
-	r, ok := parseDec(o.Text(name))
-	if !ok || r.Cmp(big.NewRat(low, 1)) < 0 || r.Cmp(big.NewRat(high, 1)) > 0 {
-		o.Bad(name, fmt.Sprintf("a number from %d to %d", low, high))
+// decimalOption reads an option with at most 18 digits after the point.
+func decimal(parser *chain.Options, name string, low, high int64) *big.Rat {
+	value, ok := parseDec(parser.Text(name))
+	if !ok || value.Cmp(big.NewRat(low, 1)) < 0 || value.Cmp(big.NewRat(high, 1)) > 0 {
+		parser.Bad(name, fmt.Sprintf("a number from %d to %d", low, high))
 		return new(big.Rat)
 	}
-	return r
+	return value
 }
 
-// positiveInt reads an option that is a positive integer, which may exceed 64 bits.
-func positiveInt(o *chain.Options, name string) *big.Int {
-	n, ok := parseInt(o.Text(name))
-	if !ok || n.Sign() == 0 {
-		o.Bad(name, "a positive integer")
+// positiveIntOption reads an option that is a positive integer, which may exceed 64 bits.
+func positiveInt(parser *chain.Options, name string) *big.Int {
+	value, ok := parseInt(parser.Text(name))
+	if !ok || value.Sign() == 0 {
+		parser.Bad(name, "a positive integer")
 		return big.NewInt(1)
 	}
-	return n
+	return value
 }
 
-func parseDec(s string) (*big.Rat, bool) {
-	if !decPattern.MatchString(s) {
+func parseDec(text string) (*big.Rat, bool) {
+	if !decPattern.MatchString(text) {
 		return nil, false
 	}
-	return new(big.Rat).SetString(s)
+	return new(big.Rat).SetString(text)
 }
 
 // parseInt parses a non-negative integer of at most 77 digits, which fits the SDK's 256-bit integers.
-func parseInt(s string) (*big.Int, bool) {
-	if len(s) == 0 || len(s) > 77 || strings.Trim(s, "0123456789") != "" {
+func parseInt(text string) (*big.Int, bool) {
+	if len(text) == 0 || len(text) > 77 || strings.Trim(text, "0123456789") != "" {
 		return nil, false
 	}
-	return new(big.Int).SetString(s, 10)
+	return new(big.Int).SetString(text, 10)
 }
 
-func parsePrice(s string) (price, error) {
-	m := pricePattern.FindStringSubmatch(s)
-	if m == nil {
-		return price{}, fmt.Errorf("%q is not a price", s)
+func parsePrice(text string) (price, error) {
+	match := pricePattern.FindStringSubmatch(text)
+	if match == nil {
+		return price{}, fmt.Errorf("%q is not a price", text)
 	}
-	r, ok := parseDec(m[1])
+	amount, ok := parseDec(match[1])
 	if !ok {
-		return price{}, fmt.Errorf("%q is not a price", s)
+		return price{}, fmt.Errorf("%q is not a price", text)
 	}
-	return price{amount: r, denom: m[2]}, nil
+	return price{amount: amount, denom: match[2]}, nil
 }
 
-// amount reads a stake, with or without the denomination.
+// parseStakeAmount reads a stake, with or without the denomination.
 func (s settings) amount(text string) (*big.Int, error) {
-	m := amountPattern.FindStringSubmatch(strings.TrimSpace(text))
-	if m == nil {
+	match := amountPattern.FindStringSubmatch(strings.TrimSpace(text))
+	if match == nil {
 		return nil, fault.New(fault.Config, "stake amount %q is not an integer with an optional denomination", text).
 			Hint("use the form 100000000%s", s.denom)
 	}
-	if m[2] != "" && m[2] != s.denom {
+	if match[2] != "" && match[2] != s.denom {
 		return nil, fault.New(fault.Config, "stake amount %q has the denomination %s, but the chain option denom is %s",
-			text, m[2], s.denom)
+			text, match[2], s.denom)
 	}
-	n, _ := parseInt(m[1])
-	if n.Sign() == 0 {
+	tokens, _ := parseInt(match[1])
+	if tokens.Sign() == 0 {
 		return nil, fault.New(fault.Config, "stake amount %q is zero", text)
 	}
-	return n, nil
+	return tokens, nil
 }
 
 // maxPower is the most voting power that a whole set may have (CometBFT,
 // types.MaxTotalVotingPower).
 const maxPower = int64(1<<63-1) / 8
 
-// power converts tokens to voting power, capped at maxPower.
+// tokensToPower converts tokens to voting power, capped at maxPower.
 func (s settings) power(tokens *big.Int) int64 {
-	p := new(big.Int).Quo(tokens, s.powerReduction)
-	if !p.IsInt64() || p.Int64() > maxPower {
+	votingPower := new(big.Int).Quo(tokens, s.powerReduction)
+	if !votingPower.IsInt64() || votingPower.Int64() > maxPower {
 		return maxPower
 	}
-	return p.Int64()
+	return votingPower.Int64()
 }
 
 // Power converts a stake amount to voting power, using the option powerReduction. An error is a fault.Config.
@@ -242,13 +242,13 @@ func (s settings) Power(amount string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	p := s.power(tokens)
-	if p == maxPower {
+	votingPower := s.power(tokens)
+	if votingPower == maxPower {
 		return 0, fault.New(fault.Config, "%s%s exceeds the maximum voting power, at one unit per %s%s",
 			tokens, s.denom, s.powerReduction, s.denom).
 			Hint("set the chain option powerReduction: it is 1000000000000000000 on most chains whose token has 18 decimals")
 	}
-	return p, nil
+	return votingPower, nil
 }
 
 // encodeDec encodes a decimal as the SDK does in protobuf: its value times 10^18.

@@ -8,21 +8,21 @@ import (
 
 // Outcome implements chain.Adapter. It decides from the account's sequence at one committed height, so it
 // works without a transaction index.
-func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (o chain.Outcome, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		acc, err := a.queryAccount(ctx, e, tx.Account)
-		o = chain.Outcome{State: chain.TxPending, Height: acc.height}
+func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (outcome chain.Outcome, err error) {
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		acc, err := a.queryAccount(ctx, endpoint, tx.Account)
+		outcome = chain.Outcome{State: chain.TxPending, Height: acc.height}
 		switch {
 		case err != nil:
 		case acc.sequence > tx.Sequence:
-			o.State = chain.TxSequenceUsed
-			if _, err := a.Tx(ctx, e, tx.Hash); err == nil {
-				o.State = chain.TxIncluded
+			outcome.State = chain.TxSequenceUsed
+			if _, err := a.Tx(ctx, endpoint, tx.Hash); err == nil {
+				outcome.State = chain.TxIncluded
 			}
 		case tx.Expires && acc.height >= tx.Until: // the ante handler rejects it above its timeout height
-			o.State = chain.TxExpired
+			outcome.State = chain.TxExpired
 		}
 		return err
 	})
-	return o, err
+	return outcome, err
 }

@@ -10,11 +10,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// latestTxs is how many of an account's latest transactions are searched.
+// Some chains queue staking messages until the end of an epoch. This file detects a stake that is still queued, so
+// that it is not sent a second time.
+
+// searchedTxCount is how many of an account's latest transactions are searched.
 const latestTxs = 10
 
-// These maps list the messages that add stake to a validator or remove it. The value is the field with the
-// validator's address.
+// These maps list the messages that add stake to a validator or remove it. Each maps the type URL of a message to the
+// number of the field that has the validator's address.
 var (
 	addingMessages = map[string]protowire.Number{
 		urlCreateValidator: fieldCreateValidator,
@@ -26,11 +29,11 @@ var (
 	}
 )
 
-// refusePendingStake returns an error if the operator's last stake succeeded, but x/staking does not show it yet.
-// Some chains queue staking messages until the end of an epoch, and a second stake would lock the tokens twice.
-// The check is skipped if a query fails, as it does on a node without a transaction index.
-func (a *Adapter) refusePendingStake(ctx context.Context, e chain.Endpoint, state validatorState, op operator) error {
-	txs, err := a.LatestTxs(ctx, e, fmt.Sprintf("message.sender='%s'", op.account), latestTxs)
+// requireNoPendingStake returns an error if the operator's last stake succeeded, but x/staking does not show it yet. A
+// second stake would lock the tokens twice. The check is skipped if a query fails, as it does on a node without a
+// transaction index.
+func (a *Adapter) refusePendingStake(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
+	txs, err := a.LatestTxs(ctx, endpoint, fmt.Sprintf("message.sender='%s'", op.account), latestTxs)
 	if err != nil {
 		return ctx.Err()
 	}
@@ -42,9 +45,9 @@ func (a *Adapter) refusePendingStake(ctx context.Context, e chain.Endpoint, stat
 		case removes, tx.Height >= state.height: // the state that was read may be older than the transaction
 			return nil
 		}
-		at, err := a.Time(ctx, e, tx.Height)
+		stakedAt, err := a.Time(ctx, endpoint, tx.Height)
 		// A stake that is older than the unbonding time may have been withdrawn in a way that this search misses.
-		if err != nil || state.now.Sub(at) >= state.params.unbondingTime {
+		if err != nil || state.now.Sub(stakedAt) >= state.params.unbondingTime {
 			return ctx.Err()
 		}
 		return fault.New(fault.TimedOut, "the stake of validator %s was accepted in block %d (transaction %s) but is not "+

@@ -12,27 +12,31 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// plan is the transaction that a method such as Stake decided to send, after it read the chain's state.
+// This file decides, from a validator's current state, which messages a stake, an unstake or an unjail needs, and
+// rejects the changes that would fail or do harm.
+
+// plannedTx is the transaction that a method such as Stake decided to send, after it read the chain's state.
 type plan struct {
 	action string // names of the messages; empty if no transaction is needed
 	detail string // one line for the receipt
 	msgs   []message
 	spends *big.Int // tokens of the bond denomination that the messages take from the account, without the fee
-	// transfers replaces spends for messages that may move any denomination.
+	// transfers replaces bondDenomCost for messages that may move any denomination.
 	transfers coins
-	// sequence, if set, is the account sequence in the state that was read, and the only one that may be signed.
-	// It protects messages that the chain would execute a second time, such as MsgSend.
+	// sequence, if set, is the account sequence in the state that was read. The transaction may be signed only with
+	// this sequence. That prevents a duplicate of a message that the chain would execute twice, such as MsgSend.
 	sequence *uint64
 }
 
+// noTxNeeded returns a plan without a transaction. The text explains why none is needed.
 func nothingToDo(format string, args ...any) plan {
 	return plan{detail: fmt.Sprintf(format, args...), spends: new(big.Int)}
 }
 
 // planStake plans MsgCreateValidator for a new validator, or MsgDelegate for a validator that has withdrawn
 // its stake.
-func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, r chain.StakeRequest, amount *big.Int) (plan, error) {
-	state, err := a.readState(ctx, e, op.identity())
+func (a *Adapter) planStake(ctx context.Context, endpoint chain.Endpoint, op operator, request chain.StakeRequest, amount *big.Int) (plan, error) {
+	state, err := a.readState(ctx, endpoint, op.identity())
 	if err != nil {
 		return plan{}, err
 	}
@@ -45,7 +49,7 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 	case state.hasOtherKey(op.identity()):
 		return plan{}, refuseOtherKey(op)
 	case state.record == nil:
-		return a.planCreate(ctx, e, state, op, r, amount)
+		return a.planCreate(ctx, endpoint, state, op, request, amount)
 	case state.record.jailed && !state.leftVoluntarily():
 		return plan{}, fault.New(fault.Refused, "validator %s is jailed for misbehavior or downtime, not unstaked, and still has %s%s staked",
 			op.valoper, state.selfDelegation, a.denom).
@@ -54,7 +58,7 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 		return nothingToDo("validator %s already has %s%s staked", op.valoper, state.record.tokens, a.denom), nil
 	}
 
-	if err := a.refusePendingStake(ctx, e, state, op); err != nil {
+	if err := a.refusePendingStake(ctx, endpoint, state, op); err != nil {
 		return plan{}, err
 	}
 	total := new(big.Int).Add(state.selfDelegation, amount)
@@ -62,14 +66,14 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 		return plan{}, fault.New(fault.Config, "%s%s is less than the validator's minimum self-delegation of %s%s",
 			amount, a.denom, state.record.minSelf, a.denom)
 	}
-	if err := a.checkBalance(ctx, e, state, op, amount); err != nil {
+	if err := a.checkBalance(ctx, endpoint, state, op, amount); err != nil {
 		return plan{}, err
 	}
 	tokens := new(big.Int).Add(state.record.tokens, amount)
-	if err := a.reservePlace(ctx, e, state, entrant{operator: op, tokens: tokens, displace: r.Displace}); err != nil {
+	if err := a.reservePlace(ctx, endpoint, state, entrant{operator: op, tokens: tokens, displace: request.Displace}); err != nil {
 		return plan{}, err
 	}
-	p := plan{
+	txPlan := plan{
 		action: "MsgDelegate", msgs: []message{a.msgDelegate(op, amount)}, spends: amount,
 		detail: fmt.Sprintf("staked %s%s again for validator %s", amount, a.denom, op.valoper),
 	}
@@ -78,33 +82,33 @@ func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, op operator, 
 		if err := a.awaitRelease(ctx, state, op); err != nil {
 			return plan{}, err
 		}
-		p.action, p.msgs = "MsgDelegate+MsgUnjail", append(p.msgs, msgUnjail(op))
+		txPlan.action, txPlan.msgs = "MsgDelegate+MsgUnjail", append(txPlan.msgs, msgUnjail(op))
 	}
-	return p, nil
+	return txPlan, nil
 }
 
 func (a *Adapter) planCreate(
-	ctx context.Context, e chain.Endpoint, state validatorState, op operator, r chain.StakeRequest, amount *big.Int,
+	ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator, request chain.StakeRequest, amount *big.Int,
 ) (plan, error) {
 	if amount.Cmp(a.minSelf) < 0 {
 		return plan{}, fault.New(fault.Config, "stake of %s%s is less than the chain option minSelfDelegation %s",
 			amount, a.denom, a.minSelf)
 	}
-	described, err := a.withProfile(r.Moniker, r.Profile, state.params)
+	withDescription, err := a.withProfile(request.Moniker, request.Profile, state.params)
 	if err != nil {
 		return plan{}, err
 	}
-	if err := a.refusePendingStake(ctx, e, state, op); err != nil {
+	if err := a.refusePendingStake(ctx, endpoint, state, op); err != nil {
 		return plan{}, err
 	}
-	if err := a.checkBalance(ctx, e, state, op, amount); err != nil {
+	if err := a.checkBalance(ctx, endpoint, state, op, amount); err != nil {
 		return plan{}, err
 	}
-	if err := a.reservePlace(ctx, e, state, entrant{operator: op, tokens: amount, displace: r.Displace}); err != nil {
+	if err := a.reservePlace(ctx, endpoint, state, entrant{operator: op, tokens: amount, displace: request.Displace}); err != nil {
 		return plan{}, err
 	}
 	return plan{
-		action: "MsgCreateValidator", msgs: []message{described.msgCreateValidator(op, r.Moniker, amount)}, spends: amount,
+		action: "MsgCreateValidator", msgs: []message{withDescription.msgCreateValidator(op, request.Moniker, amount)}, spends: amount,
 		detail: fmt.Sprintf("created validator %s with %s%s", op.valoper, amount, a.denom),
 	}, nil
 }
@@ -120,34 +124,34 @@ func refuseOtherKey(op operator) error {
 		Hint("check that the consensus key and the operator key in the Secret belong to the same validator")
 }
 
-func (a *Adapter) checkBondDenom(p params) error {
-	if p.denom != a.denom {
+func (a *Adapter) checkBondDenom(stakingParams params) error {
+	if stakingParams.denom != a.denom {
 		return fault.New(fault.Config, "the bond denomination of chain %s is %q, but the chain option denom is %q",
-			a.ChainID(), p.denom, a.denom)
+			a.ChainID(), stakingParams.denom, a.denom)
 	}
 	return nil
 }
 
 // checkBalance checks that the account can pay the stake. The fee is not known yet.
-func (a *Adapter) checkBalance(ctx context.Context, e chain.Endpoint, state validatorState, op operator, amount *big.Int) error {
-	has, err := a.balance(ctx, e, op.account, a.denom, state.height)
+func (a *Adapter) checkBalance(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator, amount *big.Int) error {
+	balance, err := a.balance(ctx, endpoint, op.account, a.denom, state.height)
 	if err != nil {
 		return err
 	}
-	return a.checkStakeAndFee(ctx, e, op, has, amount, new(big.Int))
+	return a.checkStakeAndFee(ctx, endpoint, op, balance, amount, new(big.Int))
 }
 
-func (a *Adapter) checkStakeAndFee(ctx context.Context, e chain.Endpoint, op operator, has, amount, fee *big.Int) error {
-	if total := new(big.Int).Add(amount, fee); has.Cmp(total) < 0 {
-		return a.insufficientFunds(ctx, e, op, a.denom, has, total,
+func (a *Adapter) checkStakeAndFee(ctx context.Context, endpoint chain.Endpoint, op operator, balance, amount, fee *big.Int) error {
+	if total := new(big.Int).Add(amount, fee); balance.Cmp(total) < 0 {
+		return a.insufficientFunds(ctx, endpoint, op, a.denom, balance, total,
 			fmt.Sprintf("the stake is %s%s and the fee is %s%s", amount, a.denom, fee, a.denom))
 	}
 	return nil
 }
 
 // planUnstake plans the MsgUndelegate that withdraws a validator's whole self-delegation.
-func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator) (plan, error) {
-	state, err := a.readState(ctx, e, op.identity())
+func (a *Adapter) planUnstake(ctx context.Context, endpoint chain.Endpoint, op operator) (plan, error) {
+	state, err := a.readState(ctx, endpoint, op.identity())
 	if err != nil {
 		return plan{}, err
 	}
@@ -178,10 +182,10 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 		return plan{}, err
 	}
 	if state.record.bonded() {
-		if err := a.refuseLast(ctx, e, state, op); err != nil {
+		if err := a.refuseLast(ctx, endpoint, state, op); err != nil {
 			return plan{}, err
 		}
-		if err := a.checkUnbondingTime(ctx, e, state, op); err != nil {
+		if err := a.checkUnbondingTime(ctx, endpoint, state, op); err != nil {
 			return plan{}, err
 		}
 	}
@@ -192,14 +196,14 @@ func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, op operator
 	}, nil
 }
 
-// refuseLast refuses the withdrawal of the only validator in the set.
-func (a *Adapter) refuseLast(ctx context.Context, e chain.Endpoint, state validatorState, op operator) error {
-	if a.previewing && len(a.places) > 0 { // in a preview, a reserved place means that another validator is staked first
+// requireAnotherValidator returns an error if the operator's validator is the only validator in the set.
+func (a *Adapter) refuseLast(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
+	if a.previewing && len(a.places) > 0 { // in a preview, a reserved slot means that another validator is staked first
 		return nil
 	}
-	all, err := a.validators(ctx, e, state.height)
-	other := func(v validator) bool { return v.operator != op.valoper && v.bonded() }
-	if err != nil || slices.ContainsFunc(all, other) {
+	validators, err := a.validators(ctx, endpoint, state.height)
+	isOtherBonded := func(v validator) bool { return v.operator != op.valoper && v.bonded() }
+	if err != nil || slices.ContainsFunc(validators, isOtherBonded) {
 		return err
 	}
 	return fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently",
@@ -210,8 +214,8 @@ func (a *Adapter) refuseLast(ctx context.Context, e chain.Endpoint, state valida
 const clockSkew = 2 * time.Second
 
 // planUnjail plans the MsgUnjail of a jailed validator.
-func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator, displace chain.Displace) (plan, error) {
-	state, err := a.readState(ctx, e, op.identity())
+func (a *Adapter) planUnjail(ctx context.Context, endpoint chain.Endpoint, op operator, displace chain.Displace) (plan, error) {
+	state, err := a.readState(ctx, endpoint, op.identity())
 	if err != nil {
 		return plan{}, err
 	}
@@ -229,8 +233,8 @@ func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator,
 			op.valoper, state.selfDelegation, a.denom, state.record.minSelf, a.denom).
 			Hint("delegate the difference from the operator account first")
 	}
-	released := entrant{operator: op, tokens: state.record.tokens, displace: displace, mayWait: true}
-	if err := a.reservePlace(ctx, e, state, released); err != nil {
+	joining := entrant{operator: op, tokens: state.record.tokens, displace: displace, mayWait: true}
+	if err := a.reservePlace(ctx, endpoint, state, joining); err != nil {
 		return plan{}, err
 	}
 	if err := a.awaitRelease(ctx, state, op); err != nil {
@@ -242,27 +246,27 @@ func (a *Adapter) planUnjail(ctx context.Context, e chain.Endpoint, op operator,
 	}, nil
 }
 
-// awaitRelease waits until a validator's jail period has ended, by the chain's clock. It returns a
-// chain.Temporary instead if the wait would exceed maxJailWait or the context's deadline.
+// awaitJailEnd waits until a validator's jail period has ended, by the chain's clock. It returns a
+// chain.TemporaryError instead if the wait would exceed maxJailWait or the context's deadline.
 func (a *Adapter) awaitRelease(ctx context.Context, state validatorState, op operator) error {
-	until := state.signing.jailedUntil
-	left := until.Sub(state.now)
-	if left <= 0 {
+	jailedUntil := state.signing.jailedUntil
+	remaining := jailedUntil.Sub(state.now)
+	if remaining <= 0 {
 		return nil
 	}
-	if a.previewing && left <= a.maxJailWait {
+	if a.previewing && remaining <= a.maxJailWait {
 		return errWouldWait
 	}
-	deadline, ok := ctx.Deadline()
-	if left > a.maxJailWait || ok && time.Until(deadline) < left {
-		refusal := fault.New(fault.Chain, "validator %s is jailed until %s, for another %s",
-			op.valoper, until.Format(time.RFC3339), left.Round(time.Second)).
+	deadline, hasDeadline := ctx.Deadline()
+	if remaining > a.maxJailWait || hasDeadline && time.Until(deadline) < remaining {
+		jailedErr := fault.New(fault.Chain, "validator %s is jailed until %s, for another %s",
+			op.valoper, jailedUntil.Format(time.RFC3339), remaining.Round(time.Second)).
 			Hint("rerun after that time")
-		return &chain.Temporary{Err: refusal, Left: left - a.maxJailWait}
+		return &chain.Temporary{Err: jailedErr, Left: remaining - a.maxJailWait}
 	}
-	return a.AwaitBlock(ctx, chain.NoLimit, func(ctx context.Context, e chain.Endpoint) (bool, error) {
-		n, err := a.Status(ctx, e)
+	return a.AwaitBlock(ctx, chain.NoLimit, func(ctx context.Context, endpoint chain.Endpoint) (bool, error) {
+		node, err := a.Status(ctx, endpoint)
 		// An idle chain's last block time does not advance. Its next block gets the current time, so use the local clock.
-		return n.BlockTime.After(until) || a.OnDemand && time.Now().After(until.Add(clockSkew)), err
+		return node.BlockTime.After(jailedUntil) || a.OnDemand && time.Now().After(jailedUntil.Add(clockSkew)), err
 	})
 }

@@ -11,7 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// proposalPaths are the variants of the Proposals query. They agree in all field numbers that are read here.
+// This file finds the software upgrade proposals in x/gov.
+
+// proposalPaths are the variants of the Proposals query. All variants have the same numbers for the fields that are
+// read here.
 var proposalPaths = []string{pathProposals, "/atomone.gov.v1.Query/Proposals", "/cosmos.gov.v1beta1.Query/Proposals"}
 
 const (
@@ -20,9 +23,10 @@ const (
 	urlSoftwareUpgrade = "/cosmos.upgrade.v1beta1.MsgSoftwareUpgrade"
 	urlUpgradeProposal = "/cosmos.upgrade.v1beta1.SoftwareUpgradeProposal"
 
-	// runMetadata starts the metadata of Rollcall's proposals. The UID of the workflow run follows it.
+	// runMetadataPrefix starts the metadata of Rollcall's proposals. It is followed by the UID of the run, that is, of
+	// the execution of the operation that has submitted the proposal.
 	runMetadata = "rollcall run="
-	// recentProposals limits the search. x/gov decodes every proposal to filter by status, and the
+	// maxRecentProposals limits the search. x/gov decodes every proposal to filter by status, and the
 	// query blocks the node's consensus meanwhile.
 	recentProposals = 100
 )
@@ -30,9 +34,9 @@ const (
 var _ chain.Governed = (*Adapter)(nil)
 
 // ProposedUpgradesAt implements chain.Governed for the newest proposals of x/gov.
-func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]chain.Proposal, error) {
+func (a *Adapter) ProposedUpgradesAt(ctx context.Context, endpoint chain.Endpoint) ([]chain.Proposal, error) {
 	for _, path := range proposalPaths {
-		page, height, err := queryAs(ctx, a, e, path, newestProposals(1), 0, parseProposals)
+		page, height, err := queryAs(ctx, a, endpoint, path, newestProposals(1), atLatestHeight, parseProposals)
 		if isUnknownPath(err) {
 			continue
 		}
@@ -40,20 +44,20 @@ func (a *Adapter) ProposedUpgradesAt(ctx context.Context, e chain.Endpoint) ([]c
 			return nil, err
 		}
 		// x/gov stores proposals by big-endian ID, so this page key skips all but the recent proposals.
-		from := binary.BigEndian.AppendUint64(nil, page.next-min(page.next, recentProposals))
-		pagination := message(nil).bytes(fieldPageKey, from).uint(fieldPageLimit, recentProposals)
-		voting := message(nil).uint(fieldProposalsStatus, uint64(chain.InVotingPeriod)).embed(fieldProposalsPagination, pagination)
-		page, _, err = queryAs(ctx, a, e, path, voting, height, parseProposals)
-		var all []chain.Proposal
-		for _, p := range page.upgrades {
-			all = append(all, p.Proposal)
+		startKey := binary.BigEndian.AppendUint64(nil, page.next-min(page.next, recentProposals))
+		pagination := message(nil).bytes(fieldPageKey, startKey).uint(fieldPageLimit, recentProposals)
+		request := message(nil).uint(fieldProposalsStatus, uint64(chain.InVotingPeriod)).embed(fieldProposalsPagination, pagination)
+		page, _, err = queryAs(ctx, a, endpoint, path, request, height, parseProposals)
+		var proposals []chain.Proposal
+		for _, proposal := range page.upgrades {
+			proposals = append(proposals, proposal.Proposal)
 		}
-		return all, err
+		return proposals, err
 	}
 	return nil, nil
 }
 
-// newestProposals builds a request for the newest proposals, at most limit.
+// newestProposalsRequest builds a request for the newest proposals, at most limit.
 func newestProposals(limit uint64) message {
 	return message(nil).embed(fieldProposalsPagination, message(nil).uint(fieldPageLimit, limit).uint(fieldPageReverse, 1))
 }
@@ -68,11 +72,11 @@ func parseProposals(raw []byte) (page proposalPage, err error) {
 		if !f.is(fieldQueryResult, protowire.BytesType) {
 			return nil
 		}
-		p, plans, err := parseProposal(f.bytes)
-		page.next = max(page.next, p.ID+1)
+		proposal, plans, err := parseProposal(f.bytes)
+		page.next = max(page.next, proposal.ID+1)
 		for _, upgrade := range plans {
-			p.Upgrade = upgrade
-			page.upgrades = append(page.upgrades, p)
+			proposal.Upgrade = upgrade
+			page.upgrades = append(page.upgrades, proposal)
 		}
 		return err
 	})
@@ -80,37 +84,37 @@ func parseProposals(raw []byte) (page proposalPage, err error) {
 }
 
 // parseProposal reads a cosmos.gov.v1.Proposal, and the upgrade plans in its messages.
-func parseProposal(raw []byte) (p chain.ProposalRecord, plans []chain.Upgrade, err error) {
+func parseProposal(raw []byte) (proposal chain.ProposalRecord, plans []chain.Upgrade, err error) {
 	err = forEachField(raw, func(f field) (err error) {
 		switch {
 		case f.is(fieldProposalID, protowire.VarintType):
-			p.ID = f.varint
+			proposal.ID = f.varint
 		case f.is(fieldProposalMessages, protowire.BytesType):
-			var u chain.Upgrade
-			u, err = proposedPlan(f.bytes)
-			if u.Height > 0 {
-				plans = append(plans, u)
+			var upgrade chain.Upgrade
+			upgrade, err = proposedPlan(f.bytes)
+			if upgrade.Height > 0 {
+				plans = append(plans, upgrade)
 			}
-			p.Messages++
+			proposal.Messages++
 		case f.is(fieldProposalStatus, protowire.VarintType):
-			p.Status = chain.ProposalStatus(f.varint)
+			proposal.Status = chain.ProposalStatus(f.varint)
 		case f.is(fieldProposalVotingEnd, protowire.BytesType):
-			p.VotingEnd, err = decodeTimestamp(f.bytes)
+			proposal.VotingEnd, err = decodeTimestamp(f.bytes)
 		case f.is(fieldProposalMetadata, protowire.BytesType):
 			if run, marked := strings.CutPrefix(string(f.bytes), runMetadata); marked {
-				p.Run = run
+				proposal.Run = run
 			}
 		case f.is(fieldProposalProposer, protowire.BytesType):
-			p.Proposer = string(f.bytes)
+			proposal.Proposer = string(f.bytes)
 		case f.is(fieldProposalFailedReason, protowire.BytesType):
-			p.Reason = fault.Clip(string(f.bytes), 500)
+			proposal.Reason = fault.Clip(string(f.bytes), 500)
 		}
 		return err
 	})
-	return p, plans, err
+	return proposal, plans, err
 }
 
-// proposedPlan returns the plan in a proposal's message or legacy content; zero if there is none.
+// parseProposedPlan returns the plan in a proposal's message or legacy content; zero if there is none.
 func proposedPlan(packed []byte) (chain.Upgrade, error) {
 	url, value, err := unpackAny(packed)
 	if err == nil && strings.HasSuffix(url, ".gov.v1.MsgExecLegacyContent") {

@@ -18,6 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file submits a software upgrade proposal to x/gov, and votes for it with a validator's operator account.
+
 const (
 	pathGovParams = "/cosmos.gov.v1.Query/Params"
 	pathProposal  = "/cosmos.gov.v1.Query/Proposal"
@@ -27,32 +29,33 @@ const (
 	urlVote           = "/cosmos.gov.v1.MsgVote"
 	voteYes           = 1
 
-	// voteGas is more than a vote uses. A node cannot simulate a vote before its proposal exists.
+	// voteGas is an upper bound for the gas of a vote. The gas cannot be measured in advance, because a node cannot
+	// simulate a vote before its proposal exists.
 	voteGas = 300_000
 )
 
 var _ chain.Proposer = (*Adapter)(nil)
 
-// governance holds the parameters of x/gov and x/upgrade that a proposal needs.
+// governanceParams holds the parameters of x/gov and x/upgrade that a proposal needs.
 type governance struct {
 	chain.VoteRules
 	deposit   coins
 	authority string
 }
 
-func (a *Adapter) governance(ctx context.Context, e chain.Endpoint) (governance, error) {
+func (a *Adapter) governance(ctx context.Context, endpoint chain.Endpoint) (governance, error) {
 	// SDK 0.47 requires params_type in the request, although it returns all parameters.
-	g, _, err := queryAs(ctx, a, e, pathGovParams, message(nil).str(fieldGovParamsType, "voting"), 0, parseGovParams)
-	hasTally := g.Quorum != nil && g.Threshold != nil && g.Veto != nil
-	incomplete := err == nil && (g.Period <= 0 || !hasTally)
+	gov, _, err := queryAs(ctx, a, endpoint, pathGovParams, message(nil).str(fieldGovParamsType, "voting"), atLatestHeight, parseGovParams)
+	hasTally := gov.Quorum != nil && gov.Threshold != nil && gov.Veto != nil
+	incomplete := err == nil && (gov.Period <= 0 || !hasTally)
 	if isUnknownPath(err) || incomplete || a.stakeless {
-		return g, a.refuseProposal("that needs x/staking and the standard x/gov of Cosmos SDK 0.47 or later")
+		return gov, a.refuseProposal("that needs x/staking and the standard x/gov of Cosmos SDK 0.47 or later")
 	}
 	if err != nil {
-		return g, err
+		return gov, err
 	}
-	g.authority, err = a.upgradeAuthority(ctx, e)
-	return g, err
+	gov.authority, err = a.upgradeAuthority(ctx, endpoint)
+	return gov, err
 }
 
 func (a *Adapter) refuseProposal(cause string) *fault.Error {
@@ -61,12 +64,12 @@ func (a *Adapter) refuseProposal(cause string) *fault.Error {
 }
 
 // parseGovParams reads the cosmos.gov.v1.Params of a response, which has none before SDK 0.47.
-func parseGovParams(raw []byte) (g governance, err error) {
+func parseGovParams(raw []byte) (gov governance, err error) {
 	params, err := bytesField(raw, fieldGovParams)
 	if err != nil {
-		return g, err
+		return gov, err
 	}
-	shares := map[protowire.Number]**big.Rat{fieldGovQuorum: &g.Quorum, fieldGovThreshold: &g.Threshold, fieldGovVetoThreshold: &g.Veto}
+	shares := map[protowire.Number]**big.Rat{fieldGovQuorum: &gov.Quorum, fieldGovThreshold: &gov.Threshold, fieldGovVetoThreshold: &gov.Veto}
 	err = forEachField(params, func(f field) error {
 		switch {
 		case f.typ != protowire.BytesType:
@@ -76,168 +79,169 @@ func parseGovParams(raw []byte) (g governance, err error) {
 			if err != nil {
 				return err
 			}
-			g.deposit = g.deposit.plus(string(denom), amount)
+			gov.deposit = gov.deposit.plus(string(denom), amount)
 		case f.num == fieldGovVotingPeriod:
 			sinceEpoch, err := decodeTimestamp(f.bytes) // a Duration has the same fields
-			g.Period = sinceEpoch.Sub(time.Unix(0, 0))
+			gov.Period = sinceEpoch.Sub(time.Unix(0, 0))
 			return err
 		case shares[f.num] != nil:
 			*shares[f.num], _ = parseDec(string(f.bytes)) // the caller refuses a missing share
 		}
 		return nil
 	})
-	g.Deposit = g.deposit.String()
-	return g, err
+	gov.Deposit = gov.deposit.String()
+	return gov, err
 }
 
 // VoteRules implements chain.Proposer.
 func (a *Adapter) VoteRules(ctx context.Context) (rules chain.VoteRules, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		g, err := a.governance(ctx, e)
-		rules = g.VoteRules
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		gov, err := a.governance(ctx, endpoint)
+		rules = gov.VoteRules
 		return err
 	})
 	return rules, err
 }
 
 // UpgradeProposals implements chain.Proposer.
-func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (all []chain.ProposalRecord, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		page, height, err := queryAs(ctx, a, e, pathProposals, newestProposals(recentProposals), 0, parseProposals)
+func (a *Adapter) UpgradeProposals(ctx context.Context, minHeight int64) (proposals []chain.ProposalRecord, err error) {
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		page, height, err := queryAs(ctx, a, endpoint, pathProposals, newestProposals(recentProposals), atLatestHeight, parseProposals)
 		if err != nil {
 			return err
 		}
-		all = page.upgrades
-		return refuseOlder(e, height, minHeight)
+		proposals = page.upgrades
+		return refuseOlder(endpoint, height, minHeight)
 	})
-	return all, err
+	return proposals, err
 }
 
 // PreflightProposal implements chain.Proposer.
-func (a *Adapter) PreflightProposal(ctx context.Context, r chain.ProposeRequest) error {
-	op, err := a.operator(r.Keys)
+func (a *Adapter) PreflightProposal(ctx context.Context, request chain.ProposeRequest) error {
+	op, err := a.operator(request.Keys)
 	if err != nil {
 		return err
 	}
-	_, err = a.transact(ctx, op, a.proposalPlanner(op, r), func(ctx context.Context, p plan, _ bool) (chain.Receipt, error) {
-		_, err := a.simulateCosts(ctx, op, p, voteGas, "the deposit with the fees")
+	_, err = a.transact(ctx, op, a.proposalPlanner(op, request), func(ctx context.Context, txPlan plan, _ bool) (chain.Receipt, error) {
+		_, err := a.simulateCosts(ctx, op, txPlan, voteGas, "the deposit with the fees")
 		return chain.Receipt{}, err
 	})
 	return err
 }
 
 // Propose implements chain.Proposer.
-func (a *Adapter) Propose(ctx context.Context, r chain.ProposeRequest) (chain.Receipt, error) {
-	op, err := a.operator(r.Keys)
+func (a *Adapter) Propose(ctx context.Context, request chain.ProposeRequest) (chain.Receipt, error) {
+	op, err := a.operator(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, op, a.proposalPlanner(op, r), a.sender(op, r.Origin))
+	return a.transact(ctx, op, a.proposalPlanner(op, request), a.sender(op, request.Origin))
 }
 
-func (a *Adapter) proposalPlanner(op operator, r chain.ProposeRequest) planner {
-	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		acc, err := a.operatorAccount(ctx, e, op.account)
+func (a *Adapter) proposalPlanner(op operator, request chain.ProposeRequest) planner {
+	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+		acc, err := a.operatorAccount(ctx, endpoint, op.account)
 		if err != nil {
 			return plan{}, err
 		}
 		var (
-			g       governance
+			gov     governance
 			page    proposalPage
 			planned chain.Upgrade
 		)
 		err = concurrent.All(
-			func() error { return refuseOlder(e, acc.height, r.MinHeight) },
-			func() (err error) { g, err = a.governance(ctx, e); return err },
+			func() error { return refuseOlder(endpoint, acc.height, request.MinHeight) },
+			func() (err error) { gov, err = a.governance(ctx, endpoint); return err },
 			func() (err error) {
-				page, _, err = queryAs(ctx, a, e, pathProposals, newestProposals(recentProposals), acc.height, parseProposals)
+				page, _, err = queryAs(ctx, a, endpoint, pathProposals, newestProposals(recentProposals), acc.height, parseProposals)
 				return err
 			},
 			func() (err error) {
-				planned, _, err = queryAs(ctx, a, e, pathUpgrade, nil, acc.height, parseUpgrade)
+				planned, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, acc.height, parseUpgrade)
 				return err
 			},
 		)
 		if err != nil {
 			return plan{}, err
 		}
-		name := r.Upgrade.Name
-		// Any account can submit a proposal without the full deposit. In the deposit period, only this proposer's counts.
-		same := func(p chain.ProposalRecord) bool {
-			ownOpen := p.Open() && p.Proposer == op.account
-			return p.Name == name && (p.Status == chain.InVotingPeriod || ownOpen)
+		name := request.Upgrade.Name
+		// Any account can submit a proposal without the full deposit, and such a proposal may never reach a vote. A
+		// proposal in its deposit period therefore counts only if this operator has submitted it.
+		isSameUpgrade := func(proposal chain.ProposalRecord) bool {
+			isOwnAndOpen := proposal.Open() && proposal.Proposer == op.account
+			return proposal.Name == name && (proposal.Status == chain.InVotingPeriod || isOwnAndOpen)
 		}
-		if planned.Name == name || slices.ContainsFunc(page.upgrades, same) {
+		if planned.Name == name || slices.ContainsFunc(page.upgrades, isSameUpgrade) {
 			return nothingToDo("upgrade %q is already proposed", name), nil
 		}
-		p := plan{action: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, g, r)}, transfers: g.deposit, sequence: &acc.sequence}
-		return p, a.requireFunds(ctx, e, op, g.deposit, "the deposit")
+		txPlan := plan{action: "MsgSubmitProposal", msgs: []message{msgProposeUpgrade(op, gov, request)}, transfers: gov.deposit, sequence: &acc.sequence}
+		return txPlan, a.requireFunds(ctx, endpoint, op, gov.deposit, "the deposit")
 	}
 }
 
 // msgProposeUpgrade encodes the proposal. It omits the container image, because a proposal is public and the registry may be private.
-func msgProposeUpgrade(op operator, g governance, r chain.ProposeRequest) message {
-	u := r.Upgrade
-	upgradePlan := message(nil).str(fieldPlanName, u.Name).uint(fieldPlanHeight, uint64(u.Height))
-	upgrade := message(nil).str(fieldUpgradeAuthority, g.authority).embed(fieldUpgradePlan, upgradePlan)
+func msgProposeUpgrade(op operator, gov governance, request chain.ProposeRequest) message {
+	requested := request.Upgrade
+	upgradePlan := message(nil).str(fieldPlanName, requested.Name).uint(fieldPlanHeight, uint64(requested.Height))
+	upgrade := message(nil).str(fieldUpgradeAuthority, gov.authority).embed(fieldUpgradePlan, upgradePlan)
 	return packAny(urlSubmitProposal, message(nil).
 		embed(fieldSubmitMessages, packAny(urlSoftwareUpgrade, upgrade)).
-		coins(fieldSubmitDeposit, g.deposit).
+		coins(fieldSubmitDeposit, gov.deposit).
 		str(fieldSubmitProposer, op.account).
-		str(fieldSubmitMetadata, runMetadata+r.Origin.Run).
-		str(fieldSubmitTitle, "Upgrade "+u.Name).
-		str(fieldSubmitSummary, fmt.Sprintf("Software upgrade %s at height %d.", u.Name, u.Height)))
+		str(fieldSubmitMetadata, runMetadata+request.Origin.Run).
+		str(fieldSubmitTitle, "Upgrade "+requested.Name).
+		str(fieldSubmitSummary, fmt.Sprintf("Software upgrade %s at height %d.", requested.Name, requested.Height)))
 }
 
 // PreflightVote implements chain.Proposer.
-func (a *Adapter) PreflightVote(ctx context.Context, k keys.Validator) error {
-	op, err := a.operator(k)
+func (a *Adapter) PreflightVote(ctx context.Context, validatorKeys keys.Validator) error {
+	op, err := a.operator(validatorKeys)
 	if err != nil {
 		return err
 	}
-	return a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		cost, err := a.currentGasPrice(ctx, e)
+	return a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		gasPrice, err := a.currentGasPrice(ctx, endpoint)
 		if err != nil {
 			return err
 		}
-		return a.requireFunds(ctx, e, op, coins{}.plus(cost.denom, feeFor(voteGas, cost)), "the fee of a vote")
+		return a.requireFunds(ctx, endpoint, op, coins{}.plus(gasPrice.denom, feeFor(voteGas, gasPrice)), "the fee of a vote")
 	})
 }
 
 // Vote implements chain.Proposer.
-func (a *Adapter) Vote(ctx context.Context, r chain.VoteRequest) (chain.Receipt, error) {
-	op, err := a.operator(r.Keys)
+func (a *Adapter) Vote(ctx context.Context, request chain.VoteRequest) (chain.Receipt, error) {
+	op, err := a.operator(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	return a.transact(ctx, op, func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		return a.planVote(ctx, e, op, r.Proposal)
-	}, a.sender(op, r.Origin))
+	return a.transact(ctx, op, func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+		return a.planVote(ctx, endpoint, op, request.Proposal)
+	}, a.sender(op, request.Origin))
 }
 
-func (a *Adapter) planVote(ctx context.Context, e chain.Endpoint, op operator, id uint64) (plan, error) {
+func (a *Adapter) planVote(ctx context.Context, endpoint chain.Endpoint, op operator, proposalID uint64) (plan, error) {
 	// A QueryProposalResponse is encoded like a list with one proposal.
-	page, height, err := queryAs(ctx, a, e, pathProposal, message(nil).uint(fieldProposalRequestID, id), 0, parseProposals)
+	page, height, err := queryAs(ctx, a, endpoint, pathProposal, message(nil).uint(fieldProposalRequestID, proposalID), atLatestHeight, parseProposals)
 	switch {
 	case isNotFound(err):
-		return plan{}, fault.New(fault.Transient, "%s does not have proposal %d", e, id)
+		return plan{}, fault.New(fault.Transient, "%s does not have proposal %d", endpoint, proposalID)
 	case err != nil:
 		return plan{}, err
 	case len(page.upgrades) == 0 || page.upgrades[0].Status != chain.InVotingPeriod:
-		return nothingToDo("proposal %d is not in its voting period", id), nil
+		return nothingToDo("proposal %d is not in its voting period", proposalID), nil
 	}
-	voter := message(nil).uint(fieldVoteProposalID, id).str(fieldVoteVoter, op.account)
-	switch _, _, err := a.query(ctx, e, pathVote, voter, height); {
+	voteFields := message(nil).uint(fieldVoteProposalID, proposalID).str(fieldVoteVoter, op.account)
+	switch _, _, err := a.query(ctx, endpoint, pathVote, voteFields, height); {
 	case err == nil:
 		return nothingToDo("%s has already voted", op.account), nil
 	case !isMissingVote(err):
 		return plan{}, err
 	}
-	return plan{action: "MsgVote", msgs: []message{packAny(urlVote, voter.uint(fieldVoteOption, voteYes))}}, nil
+	return plan{action: "MsgVote", msgs: []message{packAny(urlVote, voteFields.uint(fieldVoteOption, voteYes))}}, nil
 }
 
 // isMissingVote matches the error text, because x/gov reports a missing vote as an invalid argument.
 func isMissingVote(err error) bool {
-	var r *Refusal
-	return isNotFound(err) || errors.As(err, &r) && strings.Contains(r.Log, "not found for proposal")
+	var rejection *Refusal
+	return isNotFound(err) || errors.As(err, &rejection) && strings.Contains(rejection.Log, "not found for proposal")
 }

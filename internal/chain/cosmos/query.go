@@ -15,6 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file sends ABCI queries, and parses the protobuf responses of x/staking, x/slashing and x/bank.
+
 const (
 	pathParams     = "/cosmos.staking.v1beta1.Query/Params"
 	pathValidator  = "/cosmos.staking.v1beta1.Query/Validator"
@@ -23,46 +25,49 @@ const (
 	pathUnbonding  = "/cosmos.staking.v1beta1.Query/UnbondingDelegation"
 	pathSigning    = "/cosmos.slashing.v1beta1.Query/SigningInfo"
 	pathBalance    = "/cosmos.bank.v1beta1.Query/Balance"
-	// Every SDK application serves this path. The gRPC Simulate service needs the node's gRPC or
-	// REST server, and loses the code of a refusal.
+	// Every SDK application serves this path. The gRPC Simulate service is no alternative: it needs the node's gRPC or
+	// REST server, and it drops the error code of a rejection.
 	pathSimulate = "/app/simulate"
 
 	validatorsPerPage = 200
 	maxValidatorPages = 100
+
+	// atLatestHeight is the height argument that selects a node's latest state.
+	atLatestHeight = 0
 )
 
 // query sends an ABCI query to one node; height 0 selects its latest state. It also returns the
 // height of the state that was read.
-func (a *Adapter) query(ctx context.Context, e chain.Endpoint, path string, request message, height int64) ([]byte, int64, error) {
-	q, err := a.ABCIQuery(ctx, e, path, request, height)
+func (a *Adapter) query(ctx context.Context, endpoint chain.Endpoint, path string, request message, height int64) ([]byte, int64, error) {
+	result, err := a.ABCIQuery(ctx, endpoint, path, request, height)
 	if err != nil {
 		return nil, 0, err
 	}
-	if q.Code != 0 {
+	if result.Code != 0 {
 		stage := StageQuery
 		if path == pathSimulate {
 			stage = StageSimulate
 		}
-		return nil, q.Height, (&Refusal{Stage: stage, What: path, Codespace: q.Codespace, Code: q.Code, Log: q.Log}).fault()
+		return nil, result.Height, (&Refusal{Stage: stage, What: path, Codespace: result.Codespace, Code: result.Code, Log: result.Log}).fault()
 	}
-	return q.Value, q.Height, nil
+	return result.Value, result.Height, nil
 }
 
-// queryAs runs query, and parses the response.
+// queryAs runs query, and parses the response. It also returns the height of the state that was read.
 func queryAs[T any](
-	ctx context.Context, a *Adapter, e chain.Endpoint, path string, request message, height int64, parse func([]byte) (T, error),
+	ctx context.Context, adapter *Adapter, endpoint chain.Endpoint, path string, request message, height int64, parse func([]byte) (T, error),
 ) (T, int64, error) {
-	raw, at, err := a.query(ctx, e, path, request, height)
+	raw, stateHeight, err := adapter.query(ctx, endpoint, path, request, height)
 	if err != nil {
-		var none T
-		return none, at, err
+		var zero T
+		return zero, stateHeight, err
 	}
-	v, err := parse(raw)
+	parsed, err := parse(raw)
 	if err != nil {
-		return v, at, fault.New(fault.Chain, "%s %w (%s): %w", e, comet.ErrInvalidResponse, path, err).
+		return parsed, stateHeight, fault.New(fault.Chain, "%s %w (%s): %w", endpoint, comet.ErrInvalidResponse, path, err).
 			Hint(otherApplicationHint)
 	}
-	return v, at, nil
+	return parsed, stateHeight, nil
 }
 
 // validatorRequest encodes a QueryValidatorRequest.
@@ -75,7 +80,7 @@ func delegationRequest(account, valoper string) message {
 	return message(nil).str(fieldDelegationRequestDelegator, account).str(fieldDelegationRequestValidator, valoper)
 }
 
-// signingRequest encodes a QuerySigningInfoRequest.
+// signingInfoRequest encodes a QuerySigningInfoRequest.
 func signingRequest(valcons string) message {
 	return message(nil).str(fieldSigningRequestAddress, valcons)
 }
@@ -101,38 +106,38 @@ type validator struct {
 }
 
 func parseValidator(raw []byte) (validator, error) {
-	v := validator{tokens: new(big.Int), minSelf: new(big.Int)}
+	parsed := validator{tokens: new(big.Int), minSelf: new(big.Int)}
 	err := forEachField(raw, func(f field) (err error) {
 		switch {
 		case f.is(fieldValidatorOperator, protowire.BytesType):
-			v.operator = string(f.bytes)
+			parsed.operator = string(f.bytes)
 		case f.is(fieldValidatorConsensusPubKey, protowire.BytesType):
-			v.pubKey, err = ed25519Any(f.bytes)
+			parsed.pubKey, err = ed25519Any(f.bytes)
 		case f.is(fieldValidatorJailed, protowire.VarintType):
-			v.jailed = f.varint != 0
+			parsed.jailed = f.varint != 0
 		case f.is(fieldValidatorStatus, protowire.VarintType):
-			v.status = f.varint
+			parsed.status = f.varint
 		case f.is(fieldValidatorTokens, protowire.BytesType):
-			v.tokens, err = decodeInt(f.bytes)
+			parsed.tokens, err = decodeInt(f.bytes)
 		case f.is(fieldValidatorDescription, protowire.BytesType):
 			var moniker []byte
 			moniker, err = bytesField(f.bytes, fieldDescriptionMoniker)
-			v.moniker = string(moniker)
+			parsed.moniker = string(moniker)
 		case f.is(fieldValidatorUnbondingHeight, protowire.VarintType):
-			v.unbondingHeight = int64(f.varint)
+			parsed.unbondingHeight = int64(f.varint)
 		case f.is(fieldValidatorMinSelfDelegation, protowire.BytesType):
-			v.minSelf, err = decodeInt(f.bytes)
+			parsed.minSelf, err = decodeInt(f.bytes)
 		}
 		return err
 	})
-	validStatus := v.status >= bondUnbonded && v.status <= bondBonded
-	if err == nil && (v.operator == "" || !validStatus) {
+	validStatus := parsed.status >= bondUnbonded && parsed.status <= bondBonded
+	if err == nil && (parsed.operator == "" || !validStatus) {
 		err = fmt.Errorf("%w: a validator without address or status", errMalformed)
 	}
-	return v, err
+	return parsed, err
 }
 
-// ed25519Any unpacks an Any with an ed25519 key.
+// unpackEd25519Key unpacks an Any with an ed25519 key.
 func ed25519Any(raw []byte) ([]byte, error) {
 	url, value, err := unpackAny(raw)
 	if err != nil || url != urlEd25519 {
@@ -167,42 +172,42 @@ type validatorPage struct {
 	next       []byte
 }
 
-func parseValidatorsResponse(raw []byte) (p validatorPage, err error) {
+func parseValidatorsResponse(raw []byte) (page validatorPage, err error) {
 	err = forEachField(raw, func(f field) (err error) {
 		switch {
 		case f.is(fieldQueryResult, protowire.BytesType):
-			var v validator
-			v, err = parseValidator(f.bytes)
-			p.validators = append(p.validators, v)
+			var parsed validator
+			parsed, err = parseValidator(f.bytes)
+			page.validators = append(page.validators, parsed)
 		case f.is(fieldValidatorsPagination, protowire.BytesType):
-			p.next, err = bytesField(f.bytes, fieldPageNextKey)
+			page.next, err = bytesField(f.bytes, fieldPageNextKey)
 		}
 		return err
 	})
-	return p, err
+	return page, err
 }
 
-// validators returns all of x/staking's validators at a height, whatever their status.
-func (a *Adapter) validators(ctx context.Context, e chain.Endpoint, height int64) ([]validator, error) {
+// queryValidators returns all of x/staking's validators at a height, whatever their status.
+func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, height int64) ([]validator, error) {
 	var all []validator
-	var next []byte
+	var nextKey []byte
 	for range maxValidatorPages {
-		pagination := message(nil).bytes(fieldPageKey, next).uint(fieldPageLimit, validatorsPerPage)
+		pagination := message(nil).bytes(fieldPageKey, nextKey).uint(fieldPageLimit, validatorsPerPage)
 		request := message(nil).embed(fieldValidatorsPagination, pagination)
-		p, _, err := queryAs(ctx, a, e, pathValidators, request, height, parseValidatorsResponse)
+		page, _, err := queryAs(ctx, a, endpoint, pathValidators, request, height, parseValidatorsResponse)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, p.validators...)
-		next = p.next
-		if len(next) == 0 {
+		all = append(all, page.validators...)
+		nextKey = page.next
+		if len(nextKey) == 0 {
 			return all, nil
 		}
 	}
-	return nil, fault.New(fault.Chain, "%s lists more than %d validators", e, maxValidatorPages*validatorsPerPage)
+	return nil, fault.New(fault.Chain, "%s lists more than %d validators", endpoint, maxValidatorPages*validatorsPerPage)
 }
 
-// params are the parameters of x/staking.
+// stakingModuleParams are the parameters of x/staking.
 type params struct {
 	unbondingTime time.Duration
 	maxValidators int
@@ -211,38 +216,38 @@ type params struct {
 	minCommission *big.Rat
 }
 
-func parseParams(raw []byte) (p params, err error) {
-	p.minCommission = new(big.Rat)
+func parseParams(raw []byte) (parsed params, err error) {
+	parsed.minCommission = new(big.Rat)
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
-		return p, err
+		return parsed, err
 	}
 	err = forEachField(inner, func(f field) (err error) {
 		switch {
 		case f.is(fieldStakingUnbondingTime, protowire.BytesType):
-			var t time.Time
+			var sinceEpoch time.Time
 			// A Duration has the fields of a Timestamp.
-			t, err = decodeTimestamp(f.bytes)
-			p.unbondingTime = time.Duration(t.Unix())*time.Second + time.Duration(t.Nanosecond())
+			sinceEpoch, err = decodeTimestamp(f.bytes)
+			parsed.unbondingTime = time.Duration(sinceEpoch.Unix())*time.Second + time.Duration(sinceEpoch.Nanosecond())
 		case f.is(fieldStakingMaxValidators, protowire.VarintType):
-			p.maxValidators = int(min(f.varint, 1<<31))
+			parsed.maxValidators = int(min(f.varint, 1<<31))
 		case f.is(fieldStakingMaxEntries, protowire.VarintType):
-			p.maxEntries = int(min(f.varint, 1<<31))
+			parsed.maxEntries = int(min(f.varint, 1<<31))
 		case f.is(fieldStakingBondDenom, protowire.BytesType):
-			p.denom = string(f.bytes)
+			parsed.denom = string(f.bytes)
 		case f.is(fieldStakingMinCommissionRate, protowire.BytesType):
-			var n *big.Int
-			n, err = decodeInt(f.bytes)
+			var scaled *big.Int
+			scaled, err = decodeInt(f.bytes)
 			if err == nil {
-				p.minCommission.SetFrac(n, new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil))
+				parsed.minCommission.SetFrac(scaled, new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil))
 			}
 		}
 		return err
 	})
-	if err == nil && (p.denom == "" || p.maxValidators == 0) {
+	if err == nil && (parsed.denom == "" || parsed.maxValidators == 0) {
 		err = fmt.Errorf("%w: parameters without bond_denom or max_validators", errMalformed)
 	}
-	return p, err
+	return parsed, err
 }
 
 // parseDelegation returns a delegation's balance in tokens.
@@ -263,7 +268,7 @@ func parseDelegation(raw []byte) (*big.Int, error) {
 }
 
 // parseUnbonding returns the entries of an unbonding delegation.
-func parseUnbonding(raw []byte) (all []unbondingEntry, err error) {
+func parseUnbonding(raw []byte) (entries []unbondingEntry, err error) {
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
 		return nil, err
@@ -272,50 +277,50 @@ func parseUnbonding(raw []byte) (all []unbondingEntry, err error) {
 		if !f.is(fieldUnbondingEntries, protowire.BytesType) {
 			return nil
 		}
-		w := unbondingEntry{tokens: new(big.Int)}
+		entry := unbondingEntry{tokens: new(big.Int)}
 		err := forEachField(f.bytes, func(f field) (err error) {
 			switch {
 			case f.is(fieldEntryCreationHeight, protowire.VarintType):
-				w.height = int64(f.varint)
+				entry.height = int64(f.varint)
 			case f.is(fieldEntryCompletionTime, protowire.BytesType):
-				w.end, err = decodeTimestamp(f.bytes)
+				entry.end, err = decodeTimestamp(f.bytes)
 			case f.is(fieldEntryBalance, protowire.BytesType):
-				w.tokens, err = decodeInt(f.bytes)
+				entry.tokens, err = decodeInt(f.bytes)
 			}
 			return err
 		})
-		all = append(all, w)
+		entries = append(entries, entry)
 		return err
 	})
-	return all, err
+	return entries, err
 }
 
-// signing holds the fields of x/slashing's ValidatorSigningInfo that decide whether a validator can be unjailed.
+// signingInfo holds the fields of x/slashing's ValidatorSigningInfo that decide whether a validator can be unjailed.
 type signing struct {
 	jailedUntil time.Time
 	tombstoned  bool
 }
 
-func parseSigning(raw []byte) (s signing, err error) {
+func parseSigning(raw []byte) (info signing, err error) {
 	inner, err := bytesField(raw, fieldQueryResult)
 	if err != nil {
-		return s, err
+		return info, err
 	}
 	err = forEachField(inner, func(f field) (err error) {
 		switch {
 		case f.is(fieldSigningJailedUntil, protowire.BytesType):
-			s.jailedUntil, err = decodeTimestamp(f.bytes)
+			info.jailedUntil, err = decodeTimestamp(f.bytes)
 		case f.is(fieldSigningTombstoned, protowire.VarintType):
-			s.tombstoned = f.varint != 0
+			info.tombstoned = f.varint != 0
 		}
 		return err
 	})
-	return s, err
+	return info, err
 }
 
-func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address, denom string, height int64) (*big.Int, error) {
+func (a *Adapter) balance(ctx context.Context, endpoint chain.Endpoint, address, denom string, height int64) (*big.Int, error) {
 	request := message(nil).str(fieldBalanceRequestAddress, address).str(fieldBalanceRequestDenom, denom)
-	amount, _, err := queryAs(ctx, a, e, pathBalance, request, height, func(raw []byte) (*big.Int, error) {
+	amount, _, err := queryAs(ctx, a, endpoint, pathBalance, request, height, func(raw []byte) (*big.Int, error) {
 		balance, err := bytesField(raw, fieldQueryResult)
 		if err != nil {
 			return nil, err
@@ -328,16 +333,16 @@ func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address, denom 
 
 // parseSimulation returns the gas that a simulation used.
 func parseSimulation(raw []byte) (uint64, error) {
-	var r struct {
+	var response struct {
 		Gas struct {
 			Used string `json:"gas_used"`
 		} `json:"gas_info"`
 	}
-	if err := json.Unmarshal(raw, &r); err != nil {
+	if err := json.Unmarshal(raw, &response); err != nil {
 		return 0, fmt.Errorf("decode simulation: %w", err)
 	}
 	// 50 bits are far above any block's gas, and leave room for the adjustment.
-	used, err := strconv.ParseUint(r.Gas.Used, 10, 50)
+	used, err := strconv.ParseUint(response.Gas.Used, 10, 50)
 	if err != nil || used == 0 {
 		return 0, fmt.Errorf("simulation without gas_used")
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// This file reads a validator's state from x/staking and x/slashing, and derives its chain.Status from that state.
+
 // validatorState is a validator's state in x/staking and x/slashing at one height.
 type validatorState struct {
 	height         int64
@@ -33,8 +35,8 @@ type unbondingEntry struct {
 	tokens *big.Int
 }
 
-// readState reads a validator's state from one node.
-func (a *Adapter) readState(ctx context.Context, e chain.Endpoint, id chain.Identity) (validatorState, error) {
+// readValidatorState reads a validator's state from one node.
+func (a *Adapter) readState(ctx context.Context, endpoint chain.Endpoint, id chain.Identity) (validatorState, error) {
 	state := validatorState{selfDelegation: new(big.Int)}
 	valcons, err := a.valcons(id.Address)
 	if err != nil {
@@ -45,36 +47,36 @@ func (a *Adapter) readState(ctx context.Context, e chain.Endpoint, id chain.Iden
 		return state, err
 	}
 	// Read the parameters first. Their response fixes the height for the other queries.
-	if state.params, state.height, err = queryAs(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+	if state.params, state.height, err = queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams); err != nil {
 		return state, err
 	}
-	self := delegationRequest(account, id.Operator)
+	selfDelegationRequest := delegationRequest(account, id.Operator)
 	err = concurrent.All(
 		func() error {
-			n, err := a.Status(ctx, e)
-			state.now = n.BlockTime
+			node, err := a.Status(ctx, endpoint)
+			state.now = node.BlockTime
 			return err
 		},
 		func() error {
-			v, _, err := queryAs(ctx, a, e, pathValidator, validatorRequest(id.Operator), state.height, parseValidatorResponse)
+			record, _, err := queryAs(ctx, a, endpoint, pathValidator, validatorRequest(id.Operator), state.height, parseValidatorResponse)
 			if err == nil {
-				state.record = &v
+				state.record = &record
 			}
 			return unlessNotFound(err)
 		},
 		func() error {
-			own, _, err := queryAs(ctx, a, e, pathDelegation, self, state.height, parseDelegation)
+			amount, _, err := queryAs(ctx, a, endpoint, pathDelegation, selfDelegationRequest, state.height, parseDelegation)
 			if err == nil {
-				state.selfDelegation = own
+				state.selfDelegation = amount
 			}
 			return unlessNotFound(err)
 		},
 		func() (err error) {
-			state.unbonding, _, err = queryAs(ctx, a, e, pathUnbonding, self, state.height, parseUnbonding)
+			state.unbonding, _, err = queryAs(ctx, a, endpoint, pathUnbonding, selfDelegationRequest, state.height, parseUnbonding)
 			return unlessNotFound(err)
 		},
 		func() (err error) {
-			state.signing, _, err = queryAs(ctx, a, e, pathSigning, signingRequest(valcons), state.height, parseSigning)
+			state.signing, _, err = queryAs(ctx, a, endpoint, pathSigning, signingRequest(valcons), state.height, parseSigning)
 			if isUnknownPath(err) { // without x/slashing there is neither a jail time nor a tombstone
 				return nil
 			}
@@ -91,7 +93,7 @@ func unlessNotFound(err error) error {
 	return err
 }
 
-// valcons converts a consensus address from hex to Bech32.
+// valconsAddress converts a consensus address from hex to Bech32.
 func (s settings) valcons(address string) (string, error) {
 	raw, err := hex.DecodeString(address)
 	if err != nil || len(raw) != 20 {
@@ -106,8 +108,8 @@ func (s settings) valcons(address string) (string, error) {
 
 // accountOf converts an operator address to its account address, which has the same bytes and another prefix.
 func (s settings) accountOf(operator string) (string, error) {
-	hrp, raw, err := bech32.DecodeToBase256(operator)
-	if err != nil || hrp != s.valPrefix {
+	prefix, raw, err := bech32.DecodeToBase256(operator)
+	if err != nil || prefix != s.valPrefix {
 		return "", fault.New(fault.Config, "%q is not an operator address with prefix %s", operator, s.valPrefix)
 	}
 	text, err := bech32.EncodeFromBase256(s.prefix, raw)
@@ -118,11 +120,11 @@ func (s settings) accountOf(operator string) (string, error) {
 }
 
 // hasOtherKey reports whether the operator's validator has another consensus key than id.
-func (f validatorState) hasOtherKey(id chain.Identity) bool {
-	if f.record == nil {
+func (s validatorState) hasOtherKey(id chain.Identity) bool {
+	if s.record == nil {
 		return false
 	}
-	return keys.Address(f.record.pubKey) != id.Address
+	return keys.Address(s.record.pubKey) != id.Address
 }
 
 // leftVoluntarily reports whether the validator withdrew its self-delegation, fully or to below its minimum.
@@ -130,34 +132,34 @@ func (f validatorState) hasOtherKey(id chain.Identity) bool {
 //
 // Slashing can also push a self-delegation below the minimum. A slashed validator has a jail time in
 // x/slashing, and it left the active set at another height than that of any of its undelegations.
-func (f validatorState) leftVoluntarily() bool {
-	if f.record == nil || f.selfDelegation.Cmp(f.record.minSelf) >= 0 {
+func (s validatorState) leftVoluntarily() bool {
+	if s.record == nil || s.selfDelegation.Cmp(s.record.minSelf) >= 0 {
 		return false
 	}
-	if f.selfDelegation.Sign() == 0 {
+	if s.selfDelegation.Sign() == 0 {
 		return true
 	}
-	return slices.ContainsFunc(f.unbonding, func(w unbondingEntry) bool {
-		return f.signing.jailedUntil.Unix() <= 0 || w.height == f.record.unbondingHeight
+	return slices.ContainsFunc(s.unbonding, func(entry unbondingEntry) bool {
+		return s.signing.jailedUntil.Unix() <= 0 || entry.height == s.record.unbondingHeight
 	})
 }
 
 // status maps the state to a chain.Status. Bonded does not prove membership in the consensus set,
 // because a change takes effect two blocks later.
-func (f validatorState) status() chain.Status {
+func (s validatorState) status() chain.Status {
 	switch {
-	case f.signing.tombstoned:
+	case s.signing.tombstoned:
 		return chain.Tombstoned
-	case f.record == nil || f.leftVoluntarily():
-		if len(f.unbonding) > 0 {
+	case s.record == nil || s.leftVoluntarily():
+		if len(s.unbonding) > 0 {
 			return chain.Unstaking
 		}
 		return chain.Unstaked
-	case f.record.jailed:
+	case s.record.jailed:
 		return chain.Jailed
-	case f.record.tokens.Sign() == 0:
+	case s.record.tokens.Sign() == 0:
 		return chain.Unstaked
-	case f.record.status == bondBonded:
+	case s.record.status == bondBonded:
 		return chain.Bonded
 	}
 	return chain.Waiting
@@ -165,8 +167,8 @@ func (f validatorState) status() chain.Status {
 
 // Record implements chain.Adapter. All values come from one node at one height.
 //
-// One query is enough for a validator that is not jailed. The chain jails a validator that withdraws its
-// self-delegation, and never unjails a tombstoned validator.
+// One query is enough for a validator that is not jailed. Such a validator has not withdrawn its self-delegation and
+// is not tombstoned, because the chain keeps a validator jailed in both cases.
 func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, error) {
 	if _, err := a.valcons(id.Address); err != nil {
 		return chain.Record{}, err
@@ -181,43 +183,43 @@ func (a *Adapter) Record(ctx context.Context, id chain.Identity) (chain.Record, 
 		return chain.Record{}, err
 	}
 	var state validatorState
-	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		v, height, err := queryAs(ctx, a, e, pathValidator, validatorRequest(id.Operator), 0, parseValidatorResponse)
-		if err == nil && !v.jailed {
-			state = validatorState{height: height, record: &v, selfDelegation: v.tokens}
+	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		queried, height, err := queryAs(ctx, a, endpoint, pathValidator, validatorRequest(id.Operator), atLatestHeight, parseValidatorResponse)
+		if err == nil && !queried.jailed {
+			state = validatorState{height: height, record: &queried, selfDelegation: queried.tokens}
 			return nil
 		}
 		if unlessNotFound(err) != nil {
 			return err
 		}
-		state, err = a.readState(ctx, e, id)
+		state, err = a.readState(ctx, endpoint, id)
 		return err
 	})
 	if err != nil {
 		return chain.Record{}, err
 	}
-	r := chain.Record{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherKey(id)}
+	record := chain.Record{Status: state.status(), Tokens: "0", Height: state.height, Foreign: state.hasOtherKey(id)}
 	if state.record != nil && len(state.record.pubKey) > 0 {
-		r.Address = keys.Address(state.record.pubKey)
+		record.Address = keys.Address(state.record.pubKey)
 	}
 	if state.record != nil {
-		r.Operator, r.Tokens, r.Power = state.record.operator, state.record.tokens.String(), a.power(state.record.tokens)
+		record.Operator, record.Tokens, record.Power = state.record.operator, state.record.tokens.String(), a.power(state.record.tokens)
 	}
 	if state.signing.jailedUntil.Unix() > 0 {
-		r.JailedUntil = state.signing.jailedUntil
+		record.JailedUntil = state.signing.jailedUntil
 	}
-	return r, nil
+	return record, nil
 }
 
-// recordOfKey is Record for an identity without an operator. x/staking has no query by consensus
-// key, so all validators are listed.
+// recordByConsensusKey is Record for an identity without an operator. x/staking has no query by consensus key, so all
+// validators are listed.
 func (a *Adapter) recordOfKey(ctx context.Context, id chain.Identity) (chain.Record, error) {
 	var height int64
-	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
-		if _, height, err = queryAs(ctx, a, e, pathParams, nil, 0, parseParams); err != nil {
+	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+		if _, height, err = queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams); err != nil {
 			return err
 		}
-		all, err := a.validators(ctx, e, height)
+		all, err := a.validators(ctx, endpoint, height)
 		if i := indexOfKey(all, id.Address); i >= 0 {
 			id.Operator = all[i].operator
 		}
@@ -232,7 +234,7 @@ func (a *Adapter) recordOfKey(ctx context.Context, id chain.Identity) (chain.Rec
 	return a.Record(ctx, id)
 }
 
-// indexOfKey finds the record with a consensus address; -1 if there is none.
+// indexOfKey returns the index of the validator with a consensus address, or -1 if there is none.
 func indexOfKey(records []validator, address string) int {
 	return slices.IndexFunc(records, func(r validator) bool { return len(r.pubKey) > 0 && keys.Address(r.pubKey) == address })
 }

@@ -11,32 +11,34 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// urlRotate requires Cosmos SDK 0.55 or later.
+// This file replaces a validator's consensus key with MsgRotateConsPubKey.
+
+// urlRotateConsPubKey is the type URL of a message that exists from Cosmos SDK 0.55 on.
 const urlRotate = "/cosmos.staking.v1beta1.MsgRotateConsPubKey"
 
 // PreflightRotate implements chain.Rotator.
-func (a *Adapter) PreflightRotate(ctx context.Context, r chain.UnstakeRequest) error {
-	op, err := a.operator(r.Keys)
+func (a *Adapter) PreflightRotate(ctx context.Context, request chain.UnstakeRequest) error {
+	op, err := a.operator(request.Keys)
 	if err == nil {
-		_, err = a.transact(ctx, op, a.rotationPlanner(op), a.simulator(op, r.Origin))
+		_, err = a.transact(ctx, op, a.rotationPlanner(op), a.simulator(op, request.Origin))
 	}
 	return a.explainRotation(err)
 }
 
-// Rotate implements chain.Rotator. x/staking shows the new key two blocks later, and refuses a second
-// rotation until then. After such a refusal, transact reads the state again at the next block.
-func (a *Adapter) Rotate(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	op, err := a.operator(r.Keys)
+// Rotate implements chain.KeyRotator. x/staking shows the new key only two blocks later, and rejects a second rotation
+// until then. After such a rejection, transact reads the state again at the next block.
+func (a *Adapter) Rotate(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+	op, err := a.operator(request.Keys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt, err := a.transact(ctx, op, a.rotationPlanner(op), a.sender(op, r.Origin))
+	receipt, err := a.transact(ctx, op, a.rotationPlanner(op), a.sender(op, request.Origin))
 	return receipt, a.explainRotation(err)
 }
 
 func (a *Adapter) rotationPlanner(op operator) planner {
-	return func(ctx context.Context, e chain.Endpoint) (plan, error) {
-		state, err := a.readState(ctx, e, op.identity())
+	return func(ctx context.Context, endpoint chain.Endpoint) (plan, error) {
+		state, err := a.readState(ctx, endpoint, op.identity())
 		switch {
 		case err != nil:
 			return plan{}, err
@@ -64,24 +66,24 @@ func msgRotate(op operator) message {
 	return packAny(urlRotate, message(nil).str(fieldRotateValidator, op.valoper).embed(fieldRotateNewPubKey, key))
 }
 
-// explainRotation adds a hint to the error of a key rotation.
+// explainRotation adds advice to the error of a key rotation.
 func (a *Adapter) explainRotation(err error) error {
-	const back = "restore the old key in the Secret; the validator's pod still uses that key"
-	var r *Refusal
+	const restoreAdvice = "restore the old key in the Secret; the validator's pod still uses that key"
+	var rejection *Refusal
 	switch {
 	case a.stakeless:
-		return fault.ReplaceHints(err, "%s", back)
+		return fault.ReplaceHints(err, "%s", restoreAdvice)
 	case !fault.Is(err, fault.Chain):
 		return err
-	case !errors.As(err, &r): // insufficient funds for the fees
-		return fault.New(fault.Chain, "%w", err).Hint("or " + back)
-	case strings.Contains(r.Log, "unable to resolve type URL "+urlRotate):
+	case !errors.As(err, &rejection): // insufficient funds for the fees
+		return fault.New(fault.Chain, "%w", err).Hint("or " + restoreAdvice)
+	case strings.Contains(rejection.Log, "unable to resolve type URL "+urlRotate):
 		return fault.New(fault.Config, "chain %s does not support consensus key rotation, which requires Cosmos SDK 0.55 or later",
 			a.ChainID()).
 			Hint("%s; to replace the validator with one that has new keys, run %s",
 				remedy.RestoreKey.As("restore the old key"), remedy.Replace("NAME"))
-	case r.Codespace == spaceStaking:
-		return fault.New(fault.Chain, "%w", r).Hint(back)
+	case rejection.Codespace == spaceStaking:
+		return fault.New(fault.Chain, "%w", rejection).Hint(restoreAdvice)
 	}
-	return fault.New(fault.Chain, "%w", err).Hint("or " + back)
+	return fault.New(fault.Chain, "%w", err).Hint("or " + restoreAdvice)
 }

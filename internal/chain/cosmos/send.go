@@ -11,105 +11,109 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// indexLagBlocks is how many blocks the adapter still searches for a transaction after its sequence number was
-// used, because a node indexes a block after it commits the block. After that, another transaction has used the number.
+// This file turns planned messages into a transaction: it estimates the gas and the fee, signs, broadcasts, and waits
+// for the result.
+
+// indexLagBlocks is how many blocks the adapter still searches for a transaction after its sequence number was used,
+// because a node indexes a block after it commits the block. If the transaction is still not found then, another
+// transaction has used the number.
 const indexLagBlocks = 2
 
-// draft builds a plan's unsigned transaction. It queries the account number and the sequence, and derives
+// buildUnsignedTx builds a plan's unsigned transaction. It queries the account number and the sequence, and derives
 // the gas limit and the fee from a simulation.
-func (a *Adapter) draft(ctx context.Context, op operator, p plan, origin chain.Origin) (unsigned, error) {
-	tx := unsigned{chainID: a.ChainID(), msgs: p.msgs, memo: origin.Memo(), fee: new(big.Int)}
-	err := a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
+func (a *Adapter) draft(ctx context.Context, op operator, txPlan plan, origin chain.Origin) (unsigned, error) {
+	tx := unsigned{chainID: a.ChainID(), msgs: txPlan.msgs, memo: origin.Memo(), fee: new(big.Int)}
+	err := a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
 		var (
-			acc  account
-			cost price
-			used uint64
-			node chain.Node
+			acc      account
+			gasPrice price
+			gasUsed  uint64
+			node     chain.Node
 		)
 		err := concurrent.All(
-			func() (err error) { tx.keyType, err = a.keyType(ctx, e); return err },
-			func() (err error) { acc, err = a.operatorAccount(ctx, e, op.account); return err },
-			func() (err error) { cost, err = a.currentGasPrice(ctx, e); return err },
-			func() (err error) { node, err = a.Status(ctx, e); return err },
+			func() (err error) { tx.keyType, err = a.keyType(ctx, endpoint); return err },
+			func() (err error) { acc, err = a.operatorAccount(ctx, endpoint, op.account); return err },
+			func() (err error) { gasPrice, err = a.currentGasPrice(ctx, endpoint); return err },
+			func() (err error) { node, err = a.Status(ctx, endpoint); return err },
 		)
 		if err != nil {
 			return err
 		}
-		if p.sequence != nil { // if it is outdated, the simulation fails and transact plans again
-			acc.sequence = *p.sequence
+		if txPlan.sequence != nil { // if the sequence is outdated, the simulation fails and transact plans again
+			acc.sequence = *txPlan.sequence
 		}
 		tx.account, tx.sequence, tx.timeout = acc.number, acc.sequence, node.Height+a.timeoutBlocks
-		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), cost.denom
+		tx.gas, tx.fee, tx.feeDenom = 0, new(big.Int), gasPrice.denom
 		// A simulation checks the sequence but not the signature.
-		raw, uncounted := tx.withoutSignature(acc), uint64(signersGas)
+		raw, extraGas := tx.withoutSignature(acc), uint64(signersGas)
 		if op.key != nil {
-			raw, uncounted = tx.sign(op).raw, 0
+			raw, extraGas = tx.sign(op).raw, 0
 		}
-		if used, _, err = queryAs(ctx, a, e, pathSimulate, raw, 0, parseSimulation); err != nil {
+		if gasUsed, _, err = queryAs(ctx, a, endpoint, pathSimulate, raw, atLatestHeight, parseSimulation); err != nil {
 			return err
 		}
-		tx.gas = scale(used+uncounted, a.gasAdjustment)
-		tx.fee = feeFor(tx.gas, cost)
+		tx.gas = scale(gasUsed+extraGas, a.gasAdjustment)
+		tx.fee = feeFor(tx.gas, gasPrice)
 		return nil
 	})
 	return tx, err
 }
 
-// gasPrice is the price that a drafted transaction pays.
+// gasPrice returns the price that the transaction pays for one unit of gas.
 func (u unsigned) gasPrice() price {
 	return price{amount: new(big.Rat).SetFrac(u.fee, new(big.Int).SetUint64(u.gas)), denom: u.feeDenom}
 }
 
-func scale(gas uint64, by *big.Rat) uint64 {
-	r := new(big.Rat).Mul(new(big.Rat).SetInt(new(big.Int).SetUint64(gas)), by)
-	return ceil(r).Uint64()
+func scale(gas uint64, factor *big.Rat) uint64 {
+	scaled := new(big.Rat).Mul(new(big.Rat).SetInt(new(big.Int).SetUint64(gas)), factor)
+	return ceil(scaled).Uint64()
 }
 
-// feeFor rounds up: the chain refuses less than gas times price.
-func feeFor(gas uint64, p price) *big.Int {
-	return ceil(new(big.Rat).Mul(new(big.Rat).SetInt(new(big.Int).SetUint64(gas)), p.amount))
+// feeFor returns the fee for an amount of gas. It rounds up, because the chain rejects a fee below gas times price.
+func feeFor(gas uint64, gasPrice price) *big.Int {
+	return ceil(new(big.Rat).Mul(new(big.Rat).SetInt(new(big.Int).SetUint64(gas)), gasPrice.amount))
 }
 
-func ceil(r *big.Rat) *big.Int {
-	n := new(big.Int).Add(r.Num(), r.Denom())
-	return n.Sub(n, big.NewInt(1)).Quo(n, r.Denom())
+func ceil(fraction *big.Rat) *big.Int {
+	numerator := new(big.Int).Add(fraction.Num(), fraction.Denom())
+	return numerator.Sub(numerator, big.NewInt(1)).Quo(numerator, fraction.Denom())
 }
 
-// send signs a plan's transaction, and waits until a block includes it. moreGas doubles the gas limit and the fee.
-func (a *Adapter) send(ctx context.Context, op operator, p plan, origin chain.Origin, moreGas bool) (chain.Receipt, error) {
+// send signs a planned transaction, and waits until a block includes it. doubleGas doubles the gas limit and the fee.
+func (a *Adapter) send(ctx context.Context, op operator, txPlan plan, origin chain.Origin, doubleGas bool) (chain.Receipt, error) {
 	switch {
 	case origin.Offline != nil && origin.Offline.Signed != nil:
-		return a.sendSigned(ctx, op, p, origin)
+		return a.sendSigned(ctx, op, txPlan, origin)
 	case origin.Offline != nil:
-		return chain.Receipt{}, a.prepare(ctx, op, p, origin)
+		return chain.Receipt{}, a.prepare(ctx, op, txPlan, origin)
 	case op.key == nil:
 		return chain.Receipt{}, fault.New(fault.Config, "%s needs the operator key of %s, which is not in the cluster",
-			p.action, op.valoper).
+			txPlan.action, op.valoper).
 			Hint("store the key in a Secret, or set spec.keys.offline to sign outside the cluster")
 	}
-	tx, err := a.draft(ctx, op, p, origin)
+	tx, err := a.draft(ctx, op, txPlan, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if moreGas {
+	if doubleGas {
 		tx.gas, tx.fee = 2*tx.gas, feeFor(2*tx.gas, tx.gasPrice())
 	}
-	return a.include(ctx, tx.sign(op), p, origin)
+	return a.include(ctx, tx.sign(op), txPlan, origin)
 }
 
-// include delivers the signed transaction of a plan, and checks its result.
-func (a *Adapter) include(ctx context.Context, tx signed, p plan, origin chain.Origin) (chain.Receipt, error) {
+// deliverAndCheck delivers the signed transaction of a plan, and checks its result.
+func (a *Adapter) include(ctx context.Context, tx signed, txPlan plan, origin chain.Origin) (chain.Receipt, error) {
 	receipt, result, err := a.deliver(ctx, tx, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt.Effective, receipt.Detail = receipt.Height+comet.ChangeDelay, p.detail
+	receipt.Effective, receipt.Detail = receipt.Height+comet.ChangeDelay, txPlan.detail
 	switch {
 	case result.Unknown:
 		return chain.Receipt{}, &unknownResult{receipt}
 	case result.Code != 0:
 		return chain.Receipt{}, (&Refusal{
-			Stage: StageBlock, What: p.action, Codespace: result.Codespace, Code: result.Code, Log: result.Log,
+			Stage: StageBlock, What: txPlan.action, Codespace: result.Codespace, Code: result.Code, Log: result.Log,
 			Hash: receipt.Hash, Height: result.Height, GasUsed: result.GasUsed,
 		}).fault()
 	}
@@ -120,38 +124,38 @@ func (a *Adapter) include(ctx context.Context, tx signed, p plan, origin chain.O
 // executed at most once. It also reveals that another transaction of the account has replaced this one.
 func (a *Adapter) deliver(ctx context.Context, tx signed, origin chain.Origin) (chain.Receipt, *comet.TxResult, error) {
 	var (
-		result  *comet.TxResult
-		scanned = tx.timeout - a.timeoutBlocks - 1 // blocks up to this height do not include the transaction
-		usedAt  int64                              // height at which the sequence number was first seen as used
+		result         *comet.TxResult
+		scannedHeight  = tx.timeout - a.timeoutBlocks - 1 // blocks up to this height do not include the transaction
+		sequenceUsedAt int64                              // height at which the sequence number was first seen as used
 	)
-	refusal := func(r comet.CheckResult) error {
-		refused := &Refusal{Stage: StageCheck, What: "the transaction", Codespace: r.Codespace, Code: r.Code, Log: r.Log, Hash: tx.hash}
-		if refused.isSDK(codeInCache) {
+	toError := func(check comet.CheckResult) error {
+		rejection := &Refusal{Stage: StageCheck, What: "the transaction", Codespace: check.Codespace, Code: check.Code, Log: check.Log, Hash: tx.hash}
+		if rejection.isSDK(codeInCache) {
 			return nil
 		}
-		return refused.fault()
+		return rejection.fault()
 	}
 	receipt, err := chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: chain.InFlight{
 			Hash: tx.hash, Account: tx.signer, Sequence: tx.sequence,
-			From: max(scanned, 0), Until: tx.timeout, Expires: !tx.noTimeoutHeight,
+			From: max(scannedHeight, 0), Until: tx.timeout, Expires: !tx.noTimeoutHeight,
 		},
-		Broadcast: func(e chain.Endpoint) (bool, error) { return a.Broadcast(ctx, e, tx.raw, refusal) },
-		Find: func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
-			acc, err := a.operatorAccount(ctx, e, tx.signer)
+		Broadcast: func(endpoint chain.Endpoint) (bool, error) { return a.Broadcast(ctx, endpoint, tx.raw, toError) },
+		Find: func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
+			acc, err := a.operatorAccount(ctx, endpoint, tx.signer)
 			if err != nil {
 				return nil, err
 			}
-			result, err = a.FindTx(ctx, e, tx.hash, &scanned, height)
+			result, err = a.FindTx(ctx, endpoint, tx.hash, &scannedHeight, height)
 			switch {
 			case err != nil || result == nil && acc.sequence <= tx.sequence:
 				return nil, err
 			case result != nil:
 				return &chain.TxResult{Height: result.Height}, nil
-			case usedAt == 0:
-				usedAt = height
-			case height >= usedAt+indexLagBlocks:
-				return &chain.TxResult{Err: refusal(comet.CheckResult{
+			case sequenceUsedAt == 0:
+				sequenceUsedAt = height
+			case height >= sequenceUsedAt+indexLagBlocks:
+				return &chain.TxResult{Err: toError(comet.CheckResult{
 					Codespace: spaceSDK, Code: codeSequence,
 					Log: fmt.Sprintf("account sequence was used by another transaction: expected %d, got %d", acc.sequence, tx.sequence),
 				})}, nil

@@ -10,6 +10,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// The consensus set can be smaller than the set of bonded validators, as on the Cosmos Hub. This file finds the real
+// size limit, and the validators that compete for the set.
+
 const pathProvider = "/interchain_security.ccv.provider.v1.Query/QueryParams"
 
 var (
@@ -21,17 +24,17 @@ func (v validator) bonded() bool { return v.status == bondBonded && !v.jailed }
 
 // Excluded implements chain.Capped. It compares the next block's set with the x/staking state that determined that set.
 func (a *Adapter) Excluded(ctx context.Context, id chain.Identity) (excluded bool, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		node, err := a.Status(ctx, e)
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		node, err := a.Status(ctx, endpoint)
 		if err != nil || node.Height < comet.ChangeDelay {
 			return err
 		}
-		set, err := a.Client.Set(ctx, e, node.Height+1)
-		if _, member := set.Find(id.Address); err != nil || member {
+		set, err := a.Client.Set(ctx, endpoint, node.Height+1)
+		if _, inSet := set.Find(id.Address); err != nil || inSet {
 			return err
 		}
-		v, _, err := queryAs(ctx, a, e, pathValidator, validatorRequest(id.Operator), set.Height-comet.ChangeDelay, parseValidatorResponse)
-		excluded = err == nil && v.bonded() && keys.Address(v.pubKey) == id.Address
+		record, _, err := queryAs(ctx, a, endpoint, pathValidator, validatorRequest(id.Operator), set.Height-comet.ChangeDelay, parseValidatorResponse)
+		excluded = err == nil && record.bonded() && keys.Address(record.pubKey) == id.Address
 		return unlessNotFound(err)
 	})
 	return excluded, err
@@ -42,20 +45,20 @@ func (a *Adapter) Candidates(ctx context.Context) (candidates []chain.Member, er
 	if a.stakeless {
 		return nil, nil
 	}
-	var all []validator
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		_, height, err := queryAs(ctx, a, e, pathParams, nil, 0, parseParams)
+	var validators []validator
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		_, height, err := queryAs(ctx, a, endpoint, pathParams, nil, atLatestHeight, parseParams)
 		if err == nil {
-			all, err = a.validators(ctx, e, height)
+			validators, err = a.validators(ctx, endpoint, height)
 		}
 		return err
 	})
-	for _, v := range all {
-		switch power := a.power(v.tokens); {
-		case v.jailed || power == 0:
-		case len(v.pubKey) > 0:
-			candidates = append(candidates, chain.Member{Address: keys.Address(v.pubKey), PubKey: v.pubKey, Power: power})
-		case !v.bonded():
+	for _, record := range validators {
+		switch power := a.power(record.tokens); {
+		case record.jailed || power == 0:
+		case len(record.pubKey) > 0:
+			candidates = append(candidates, chain.Member{Address: keys.Address(record.pubKey), PubKey: record.pubKey, Power: power})
+		case !record.bonded():
 			candidates = append(candidates, chain.Member{Power: power})
 		}
 	}
@@ -68,36 +71,38 @@ type setLimit struct {
 	name string // name of the parameter that sets the limit, for messages
 }
 
-// activeSetLimit returns the maximum size of the consensus set. That is max_validators, unless the Interchain
-// Security provider module sets a lower limit, or the set omits bonded validators. records are the validators at state.height.
-func (a *Adapter) activeSetLimit(ctx context.Context, e chain.Endpoint, state validatorState, records []validator) (setLimit, error) {
+// activeSetLimit returns the maximum size of the consensus set. Normally that is max_validators. The Interchain
+// Security provider module may set a lower limit. If the set omits bonded validators for another reason, its current
+// size is the limit. records are the validators at state.height.
+func (a *Adapter) activeSetLimit(ctx context.Context, endpoint chain.Endpoint, state validatorState, records []validator) (setLimit, error) {
 	limit := setLimit{state.params.maxValidators, "max_validators"}
-	declared, _, err := queryAs(ctx, a, e, pathProvider, nil, state.height, parseProviderLimit)
+	providerLimit, _, err := queryAs(ctx, a, endpoint, pathProvider, nil, state.height, parseProviderLimit)
 	if err != nil && !isUnknownPath(err) {
 		return limit, err
 	}
-	if declared > 0 && declared < limit.size {
-		return setLimit{declared, "max_provider_consensus_validators"}, nil
+	if providerLimit > 0 && providerLimit < limit.size {
+		return setLimit{providerLimit, "max_provider_consensus_validators"}, nil
 	}
-	set, err := a.Client.Set(ctx, e, state.height+1)
+	set, err := a.Client.Set(ctx, endpoint, state.height+1)
 	if err != nil || countBonded(records) <= len(set.Members) || state.height < comet.ChangeDelay {
 		return limit, err
 	}
-	// A validator that was bonded in the last block is not in the set yet, so count those of the earlier state.
-	earlier, err := a.validators(ctx, e, set.Height-comet.ChangeDelay)
-	if size := len(set.Members); size > 0 && countBonded(earlier) > size {
+	// There are more bonded validators than the set has. A validator that was bonded in the last block may simply not
+	// be in the set yet, so count the bonded validators in the earlier state that determined the set.
+	earlierRecords, err := a.validators(ctx, endpoint, set.Height-comet.ChangeDelay)
+	if size := len(set.Members); size > 0 && countBonded(earlierRecords) > size {
 		limit = setLimit{size, "consensus set size"}
 	}
 	return limit, err
 }
 
-func countBonded(records []validator) (n int) {
-	for _, v := range records {
-		if v.bonded() {
-			n++
+func countBonded(records []validator) (count int) {
+	for _, record := range records {
+		if record.bonded() {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // parseProviderLimit reads max_provider_consensus_validators; 0 for a version without it.

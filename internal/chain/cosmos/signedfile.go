@@ -18,26 +18,29 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// MaxSignedSize is the size limit of a signed transaction's file, in bytes. A transaction with seven
+// This file parses a transaction that a user has signed offline, and checks that it is the transaction that Rollcall
+// has prepared.
+
+// MaxSignedFileSize is the size limit of a signed transaction's file, in bytes. A transaction with seven
 // signatures has about 4000 bytes.
 const MaxSignedSize = 64 << 10
 
-// SignedFile is a transaction that a chain's tx sign or tx multisign has written.
+// SignedFile is a transaction that the command tx sign or tx multisign of a chain's CLI has written.
 type SignedFile struct {
 	text   []byte
 	tx     txJSON
 	signer message // encoded SignerInfo
 }
 
-// ReadSigned parses a file in UTF-8 or UTF-16, with or without a byte order mark. Its error is a
-// fault.Config, and quotes at most a field's name, because the wrong file could hold a key.
+// ParseSignedFile parses a file in UTF-8 or UTF-16, with or without a byte order mark. Its error is a fault.Config.
+// The error quotes at most a field's name, because a user may have passed a file with a private key by mistake.
 func ReadSigned(content []byte) (*SignedFile, error) {
-	f, err := readSigned(content)
+	file, err := readSigned(content)
 	if err != nil {
 		return nil, fault.New(fault.Config, "the file is not a signed transaction").Because("%w", err).
 			Hint("follow the commands that %s prints, and submit the output of tx sign or tx multisign", remedy.ShowOnlyTx())
 	}
-	return f, nil
+	return file, nil
 }
 
 func readSigned(content []byte) (*SignedFile, error) {
@@ -57,22 +60,22 @@ func readSigned(content []byte) (*SignedFile, error) {
 	case parts.Body == nil:
 		return nil, errors.New("it holds only a signature; combine the signatures with tx multisign")
 	}
-	f := &SignedFile{text: compact.Bytes()}
-	if err := json.Unmarshal(text, &f.tx); err != nil {
-		if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
-			return nil, fmt.Errorf("field %s has the wrong type", wrong.Field)
+	file := &SignedFile{text: compact.Bytes()}
+	if err := json.Unmarshal(text, &file.tx); err != nil {
+		if typeErr := new(json.UnmarshalTypeError); errors.As(err, &typeErr) {
+			return nil, fmt.Errorf("field %s has the wrong type", typeErr.Field)
 		}
 		return nil, errors.New("a number or a base64 value is malformed")
 	}
-	switch signers, signatures := len(f.tx.AuthInfo.Signers), len(f.tx.Signatures); {
-	case signatures == 0 || len(f.tx.Signatures[0]) == 0:
+	switch signers, signatures := len(file.tx.AuthInfo.Signers), len(file.tx.Signatures); {
+	case signatures == 0 || len(file.tx.Signatures[0]) == 0:
 		return nil, errors.New("it has no signature")
 	case signers != 1 || signatures != 1:
 		return nil, fmt.Errorf("it has %d signers and %d signatures, but only the operator account may sign", signers, signatures)
 	}
 	var err error
-	f.signer, err = f.tx.AuthInfo.Signers[0].encode()
-	return f, err
+	file.signer, err = file.tx.AuthInfo.Signers[0].encode()
+	return file, err
 }
 
 // JSON returns the transaction as compact JSON in UTF-8.
@@ -81,53 +84,54 @@ func (f *SignedFile) JSON() []byte { return f.text }
 // Operator returns the validator address in the transaction's first message that has one.
 func (f *SignedFile) Operator() string {
 	for _, raw := range f.tx.Body.Messages {
-		var m struct {
+		var addresses struct {
 			Staking  string `json:"validator_address"`
 			Slashing string `json:"validator_addr"`
 		}
-		if json.Unmarshal(raw, &m) == nil && m.Staking+m.Slashing != "" {
-			return cmp.Or(m.Staking, m.Slashing)
+		if json.Unmarshal(raw, &addresses) == nil && addresses.Staking+addresses.Slashing != "" {
+			return cmp.Or(addresses.Staking, addresses.Slashing)
 		}
 	}
 	return ""
 }
 
-// offlineMemo names the chain, which is otherwise only implied by a transaction's signature.
+// offlineMemo returns the memo of a transaction that is signed offline. The memo includes the chain ID, because a
+// signed file shows its chain nowhere else.
 func offlineMemo(chainID string, origin chain.Origin) string {
 	return cmp.Or(origin.Memo(), "rollcall") + " chain=" + chainID
 }
 
 var offlineMemoPattern = regexp.MustCompile(`^rollcall(?: token=\d+ run=\S+)? chain=(.+)$`)
 
-// RefuseOtherChain returns an error if the transaction was prepared for another chain.
+// CheckChainID returns an error if the transaction was prepared for another chain.
 func (f *SignedFile) RefuseOtherChain(chainID string) error {
-	if m := offlineMemoPattern.FindStringSubmatch(f.tx.Body.Memo); len(m) > 1 && m[1] != chainID {
+	if match := offlineMemoPattern.FindStringSubmatch(f.tx.Body.Memo); len(match) > 1 && match[1] != chainID {
 		return fault.New(fault.Refused, "the transaction is for another chain").
-			Because("it was prepared for %.64q, but the network's chain is %q", m[1], chainID).
+			Because("it was prepared for %.64q, but the network's chain is %q", match[1], chainID).
 			Hint("select the network that prepared the transaction with --context, -n or --network")
 	}
 	return nil
 }
 
-// Match returns a fault.Refused error unless the file is the prepared transaction, signed for its
+// CheckMatches returns a fault.Refused error unless the file is the prepared transaction, signed for its
 // sequence.
 func (f *SignedFile) Match(prepared chain.Unsigned) error {
-	again := remedy.New("sign the transaction that %s prints", remedy.ShowOnlyTx())
-	want, err := signedFields([]byte(prepared.JSON))
+	signAgainAdvice := remedy.New("sign the transaction that %s prints", remedy.ShowOnlyTx())
+	preparedFields, err := signedFields([]byte(prepared.JSON))
 	if err != nil {
 		return fmt.Errorf("read the prepared transaction: %w", err)
 	}
-	got, err := signedFields(f.text)
+	fileFields, err := signedFields(f.text)
 	if err != nil {
 		return fmt.Errorf("read the signed transaction: %w", err)
 	}
-	if f.tx.Body.Memo != want["body.memo"] && offlineMemoPattern.MatchString(f.tx.Body.Memo) {
+	if f.tx.Body.Memo != preparedFields["body.memo"] && offlineMemoPattern.MatchString(f.tx.Body.Memo) {
 		return fault.New(fault.Refused, "the transaction is stale").
 			Because("another run has since prepared a new transaction for the validator").
-			Hint("%s", again)
+			Hint("%s", signAgainAdvice)
 	}
-	if differences := differences(got, want); differences != "" {
-		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", differences).Hint("%s", again)
+	if changes := differences(fileFields, preparedFields); changes != "" {
+		return fault.New(fault.Refused, "the transaction was altered after it was prepared").Because("%s", changes).Hint("%s", signAgainAdvice)
 	}
 	if sequence := strconv.FormatUint(f.tx.AuthInfo.Signers[0].Sequence, 10); sequence != prepared.Sequence {
 		return fault.New(fault.Refused, "the transaction is signed for sequence %s, but was prepared for sequence %s",
@@ -141,9 +145,9 @@ func (f *SignedFile) Match(prepared chain.Unsigned) error {
 // default values, because each CLI adds the empty fields of its own SDK version.
 func signedFields(text []byte) (map[string]string, error) {
 	var tx map[string]any
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	if err := d.Decode(&tx); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if err := decoder.Decode(&tx); err != nil {
 		return nil, err
 	}
 	values := map[string]string{}
@@ -171,7 +175,7 @@ func flatten(into map[string]string, path string, value any) {
 	}
 }
 
-// differences describes the values that differ; empty if none does.
+// describeDifferences describes the values that differ; empty if none does.
 func differences(got, want map[string]string) string {
 	paths := maps.Clone(got)
 	maps.Copy(paths, want)

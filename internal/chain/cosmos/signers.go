@@ -5,6 +5,8 @@ import (
 	"fmt"
 )
 
+// This file converts the signer_infos of a transaction that was signed offline from JSON to protobuf.
+
 const urlMultisig = "/cosmos.crypto.multisig.LegacyAminoPubKey"
 
 // signModes are the values of cosmos.tx.signing.v1beta1.SignMode that a fee payer can use.

@@ -10,12 +10,12 @@ import (
 
 // StakedAddresses returns the consensus address in every record of x/staking, including those of
 // jailed and unbonded validators. It queries one node and needs none of the chain's options.
-func StakedAddresses(ctx context.Context, client *comet.Client, e chain.Endpoint) (addresses []string, err error) {
-	a := &Adapter{Nodes: &comet.Nodes{Client: client}}
-	all, err := a.validators(ctx, e, 0)
-	for _, v := range all {
-		if len(v.pubKey) > 0 {
-			addresses = append(addresses, keys.Address(v.pubKey))
+func StakedAddresses(ctx context.Context, client *comet.Client, endpoint chain.Endpoint) (addresses []string, err error) {
+	adapter := &Adapter{Nodes: &comet.Nodes{Client: client}}
+	validators, err := adapter.validators(ctx, endpoint, 0)
+	for _, record := range validators {
+		if len(record.pubKey) > 0 {
+			addresses = append(addresses, keys.Address(record.pubKey))
 		}
 	}
 	return addresses, err

@@ -10,11 +10,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// SetOption is the chain option that specifies whether x/staking determines the consensus set. It is configured,
-// and not detected each time, so that one node's wrong response cannot hide every stake.
+// This file supports chains whose consensus set does not come from x/staking, such as proof-of-authority chains and
+// consumer chains. Rollcall calls them stakeless, and sends no transactions on them.
+
+// ValidatorSetOption is the chain option that specifies whether x/staking determines the consensus set. The user
+// configures it. If it were detected each time, one wrong response from a node could make Rollcall ignore every stake.
 const SetOption = "validatorSet"
 
-// The values of SetOption.
+// The values of ValidatorSetOption.
 const (
 	fromStaking   = "staking"
 	fromConsensus = "consensus"
@@ -24,14 +27,15 @@ const stakelessHint = "to operate the validators without transactions, set the c
 
 var errSetNotFromStaking = errors.New("does not come from its x/staking module")
 
-// Stakeless reports whether the options describe a chain whose set does not come from x/staking.
+// IsStakeless reports whether the options describe a chain whose set does not come from x/staking.
 func Stakeless(options map[string]string) bool {
 	return strings.TrimSpace(options[SetOption]) == fromConsensus
 }
 
-// checkStakeless compares only the prefixes, which the queries of x/slashing need.
-func (a *Adapter) checkStakeless(ctx context.Context, e chain.Endpoint) error {
-	problems, err := a.checkPrefixes(ctx, e, nil)
+// checkStakeless is Check for a chain without staking. It compares only the address prefixes, which the queries of
+// x/slashing need.
+func (a *Adapter) checkStakeless(ctx context.Context, endpoint chain.Endpoint) error {
+	problems, err := a.checkPrefixes(ctx, endpoint, nil)
 	if problems != nil {
 		return fault.New(fault.Config, "the chain options do not match chain %s: %s", a.ChainID(), strings.Join(problems, "; ")).
 			Hint("correct spec.chain.options of the ValidatorNetwork")
@@ -39,27 +43,29 @@ func (a *Adapter) checkStakeless(ctx context.Context, e chain.Endpoint) error {
 	return err
 }
 
-// surveyStaking reads x/staking, and reports whether that module determines the consensus set. fromModule is
-// false only if the options specify so, if the chain has no x/staking, or if its validators are not those of the set.
-func (a *Adapter) surveyStaking(ctx context.Context, e chain.Endpoint) (s stakingState, fromModule bool, err error) {
+// detectStaking reads x/staking, and reports whether that module determines the consensus set. determinesSet is false
+// in three cases: the options specify so, the chain has no x/staking, or the module's validators are not those of the
+// set.
+func (a *Adapter) surveyStaking(ctx context.Context, endpoint chain.Endpoint) (staking stakingState, determinesSet bool, err error) {
 	if a.stakeless {
-		return s, false, nil
+		return staking, false, nil
 	}
-	s, err = a.readStaking(ctx, e)
+	staking, err = a.readStaking(ctx, endpoint)
 	if err == nil {
-		err = a.checkSetFromStaking(ctx, e, s.records, s.height)
+		err = a.checkSetFromStaking(ctx, endpoint, staking.records, staking.height)
 	}
 	if isUnknownPath(err) || errors.Is(err, errSetNotFromStaking) {
-		return s, false, nil
+		return staking, false, nil
 	}
-	return s, true, err
+	return staking, true, err
 }
 
-func stakelessOptions(p addressPrefixes) map[string]string {
-	account := cmp.Or(p.account, strings.TrimSuffix(p.consensus, "valcons"), defaults["bech32Prefix"])
+// stakelessOptions returns the chain options for a chain without staking that has the given prefixes.
+func stakelessOptions(prefixes addressPrefixes) map[string]string {
+	account := cmp.Or(prefixes.account, strings.TrimSuffix(prefixes.consensus, "valcons"), defaults["bech32Prefix"])
 	options := map[string]string{SetOption: fromConsensus, "bech32Prefix": account}
-	if p.consensus != "" && p.consensus != account+"valcons" {
-		options["consensusPrefix"] = p.consensus
+	if prefixes.consensus != "" && prefixes.consensus != account+"valcons" {
+		options["consensusPrefix"] = prefixes.consensus
 	}
 	return options
 }

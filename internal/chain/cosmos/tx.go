@@ -7,6 +7,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain/comet"
 )
 
+// This file encodes the staking messages and the transaction that carries them, in protobuf.
+
 const (
 	signModeDirect = 1
 
@@ -61,12 +63,12 @@ func msgUnjail(op operator) message {
 	return packAny(urlUnjail, message(nil).str(fieldUnjailValidator, op.valoper))
 }
 
-// unsigned is a transaction before it is signed.
+// unsignedTx is a transaction before it is signed.
 type unsigned struct {
 	chainID  string
 	msgs     []message
 	memo     string
-	timeout  int64  // last height that may include it
+	timeout  int64  // last height that may include the transaction
 	account  uint64 // account number
 	sequence uint64
 	keyType  string // type URL of the signer's key; empty for secp256k1
@@ -75,7 +77,7 @@ type unsigned struct {
 	feeDenom string
 }
 
-// signed is a transaction that is ready to be sent.
+// signedTx is a transaction that is ready to be sent.
 type signed struct {
 	raw       []byte
 	signature []byte // a part of raw
@@ -83,7 +85,8 @@ type signed struct {
 	signer    string // account address
 	sequence  uint64
 	timeout   int64
-	// noTimeoutHeight is true if the transaction never expires. timeout then only ends the adapter's wait.
+	// noTimeoutHeight is true if the transaction never expires. timeoutHeight is then not in the transaction, and only
+	// ends the adapter's wait.
 	noTimeoutHeight bool
 }
 

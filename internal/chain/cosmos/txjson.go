@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// This file converts a transaction to the JSON that a chain's CLI signs, for offline signing.
+
 // txJSON is a cosmos.tx.v1beta1.Tx in the JSON of a chain's CLI, with the fields that Rollcall uses.
 type txJSON struct {
 	Body struct {
@@ -29,7 +31,7 @@ type coinJSON struct {
 	Amount string `json:"amount"`
 }
 
-// json returns the transaction without signers.
+// toJSON returns the transaction in the CLI's form, without signers.
 func (u unsigned) json() (tx txJSON, err error) {
 	for _, m := range u.msgs {
 		text, err := anyJSON(m)
@@ -46,7 +48,7 @@ func (u unsigned) json() (tx txJSON, err error) {
 	return tx, nil
 }
 
-// withMessages returns a transaction with the memo and the fee of tx.
+// withMessages returns a transaction with the given messages, and with the memo and the fee of tx.
 func (tx txJSON) withMessages(msgs []message) unsigned {
 	u := unsigned{msgs: msgs, memo: tx.Body.Memo, gas: tx.AuthInfo.Fee.Gas, fee: new(big.Int)}
 	for _, c := range tx.AuthInfo.Fee.Amount {
@@ -57,7 +59,7 @@ func (tx txJSON) withMessages(msgs []message) unsigned {
 	return u
 }
 
-// layout maps the field numbers of a protobuf message to their JSON form. The JSON is derived from
+// jsonLayout maps the field numbers of a protobuf message to their JSON form. The JSON is derived from
 // the encoded message, so that a signer sees the values that are broadcast.
 type layout map[protowire.Number]fieldLayout
 
@@ -66,12 +68,12 @@ type fieldLayout struct {
 	encode func([]byte) (json.RawMessage, error)
 }
 
-func stringJSON(b []byte) (json.RawMessage, error) { return json.Marshal(string(b)) }
+func stringJSON(raw []byte) (json.RawMessage, error) { return json.Marshal(string(raw)) }
 
-func bytesJSON(b []byte) (json.RawMessage, error) { return json.Marshal(b) }
+func bytesJSON(raw []byte) (json.RawMessage, error) { return json.Marshal(raw) }
 
-func decJSON(b []byte) (json.RawMessage, error) {
-	r, err := decodeDec(b)
+func decJSON(raw []byte) (json.RawMessage, error) {
+	r, err := decodeDec(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -82,13 +84,14 @@ func (l layout) json(raw []byte) (json.RawMessage, error) {
 	return l.jsonWith(map[string]json.RawMessage{}, raw)
 }
 
+// jsonWith converts an encoded message to JSON. object holds additional fields, such as "@type".
 func (l layout) jsonWith(object map[string]json.RawMessage, raw []byte) (json.RawMessage, error) {
 	err := forEachField(raw, func(f field) (err error) {
-		known, ok := l[f.num]
+		fieldForm, ok := l[f.num]
 		if !ok {
 			return fmt.Errorf("field %d has no JSON form", f.num)
 		}
-		object[known.name], err = known.encode(f.bytes)
+		object[fieldForm.name], err = fieldForm.encode(f.bytes)
 		return err
 	})
 	if err != nil {

@@ -11,17 +11,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// checkUnbondingTime refuses an undelegation that would halt the chain permanently.
+// This file has the checks and the errors that concern the unbonding period.
+
+// checkUnbondingTime returns an error for an undelegation that would halt the chain permanently.
 //
-// A validator that undelegates in block H still votes on block H+1. In block H+2, x/slashing and x/distribution
-// look up that voter, and fail the block if it does not exist. x/staking deletes a validator without delegations
-// when its unbonding ends, so the unbonding time must be at least two block intervals.
-func (a *Adapter) checkUnbondingTime(ctx context.Context, e chain.Endpoint, state validatorState, op operator) error {
-	others := new(big.Int).Sub(state.record.tokens, state.selfDelegation)
-	if others.Cmp(big.NewInt(1)) > 0 { // the conversion from shares can leave one token
+// A validator that undelegates in block H still votes on block H+1. In block H+2, x/slashing and x/distribution look
+// up that voter, and fail the block if it does not exist. x/staking deletes a validator without delegations when its
+// unbonding ends, so the unbonding time must be at least two block intervals.
+func (a *Adapter) checkUnbondingTime(ctx context.Context, endpoint chain.Endpoint, state validatorState, op operator) error {
+	delegatedByOthers := new(big.Int).Sub(state.record.tokens, state.selfDelegation)
+	if delegatedByOthers.Cmp(big.NewInt(1)) > 0 { // the conversion from shares can leave one token
 		return nil // other delegators keep the validator from being deleted
 	}
-	interval, err := a.shortestBlockInterval(ctx, e, state.height)
+	interval, err := a.shortestBlockInterval(ctx, endpoint, state.height)
 	if err != nil || state.params.unbondingTime >= 2*interval {
 		return err
 	}
@@ -33,14 +35,14 @@ func (a *Adapter) checkUnbondingTime(ctx context.Context, e chain.Endpoint, stat
 
 // explainUnbonding adds the operator's unbonding tokens to an error about insufficient funds. That detail is
 // optional, so a failed query leaves the error unchanged.
-func (a *Adapter) explainUnbonding(ctx context.Context, e chain.Endpoint, op operator, missing *big.Int, refusal *fault.Error) error {
-	entries, _, err := queryAs(ctx, a, e, pathUnbonding, delegationRequest(op.account, op.valoper), 0, parseUnbonding)
+func (a *Adapter) explainUnbonding(ctx context.Context, endpoint chain.Endpoint, op operator, missing *big.Int, fundsErr *fault.Error) error {
+	entries, _, err := queryAs(ctx, a, endpoint, pathUnbonding, delegationRequest(op.account, op.valoper), atLatestHeight, parseUnbonding)
 	if err != nil || len(entries) == 0 {
-		return refusal
+		return fundsErr
 	}
-	node, err := a.Status(ctx, e)
+	node, err := a.Status(ctx, endpoint)
 	if err != nil {
-		return refusal
+		return fundsErr
 	}
 	// A change of unbonding_time can make a later entry end first.
 	slices.SortFunc(entries, byEnd)
@@ -48,48 +50,49 @@ func (a *Adapter) explainUnbonding(ctx context.Context, e chain.Endpoint, op ope
 	for _, entry := range entries {
 		returning.Add(returning, entry.tokens)
 		if returning.Cmp(missing) >= 0 {
-			at := formatEnd(entry.end)
-			refusal = refusal.Because("%s%s is still unbonding, and returns to the account by itself at %s", returning, a.denom, at)
-			return &chain.Temporary{Err: refusal.Hint("rerun after %s, or %s", at, refusal.Advice), Left: entry.end.Sub(node.BlockTime)}
+			endText := formatEnd(entry.end)
+			fundsErr = fundsErr.Because("%s%s is still unbonding, and returns to the account by itself at %s", returning, a.denom, endText)
+			return &chain.Temporary{Err: fundsErr.Hint("rerun after %s, or %s", endText, fundsErr.Advice), Left: entry.end.Sub(node.BlockTime)}
 		}
 	}
-	return refusal.Because("%s%s is still unbonding, and returns to the account by itself at %s, but that is not enough",
+	return fundsErr.Because("%s%s is still unbonding, and returns to the account by itself at %s, but that is not enough",
 		returning, a.denom, formatEnd(entries[len(entries)-1].end))
 }
 
-// refuseAnotherEntry is the refusal of an operator that has reached max_entries.
+// maxEntriesError is the error for an operator that has as many unbonding entries as the parameter max_entries allows.
 func refuseAnotherEntry(state validatorState, op operator) error {
 	first := slices.MinFunc(state.unbonding, byEnd)
-	refusal := fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows (max_entries)",
+	limitErr := fault.New(fault.Chain, "validator %s has %d unbonding entries, the maximum that the chain allows (max_entries)",
 		op.valoper, len(state.unbonding)).
 		Hint("wait until %s, when the first entry completes", formatEnd(first.end))
-	return &chain.Temporary{Err: refusal, Left: first.end.Sub(state.now)}
+	return &chain.Temporary{Err: limitErr, Left: first.end.Sub(state.now)}
 }
 
 func byEnd(x, y unbondingEntry) int { return x.end.Compare(y.end) }
 
-// formatEnd rounds up, so that an entry has ended at the printed time.
+// formatCompletionTime rounds up, so that an entry has ended at the printed time.
 func formatEnd(end time.Time) string { return end.Add(time.Second - 1).Format(time.RFC3339) }
 
-// shortestBlockInterval returns the shortest of the last few block intervals, because a longer one may have been
-// a halt. It ignores the chain's first block, which has the genesis time. It returns 0 until there are two more blocks.
-func (a *Adapter) shortestBlockInterval(ctx context.Context, e chain.Endpoint, height int64) (shortest time.Duration, err error) {
+// shortestBlockInterval returns the shortest of the last few block intervals, because a longer interval may have been
+// a halt. It ignores the chain's first block, which has the genesis time. It returns 0 if the chain has fewer than two
+// other blocks.
+func (a *Adapter) shortestBlockInterval(ctx context.Context, endpoint chain.Endpoint, height int64) (shortest time.Duration, err error) {
 	const blocks = 4
-	var last time.Time
-	for h := max(2, height-blocks); h <= height; h++ {
-		t, err := a.Time(ctx, e, h)
+	var previousTime time.Time
+	for blockHeight := max(2, height-blocks); blockHeight <= height; blockHeight++ {
+		blockTime, err := a.Time(ctx, endpoint, blockHeight)
 		var pruned chain.Pruned
-		if errors.As(err, &pruned) && pruned.Lowest > h {
-			h = pruned.Lowest // the loop skips that block too, because it may be the chain's first
+		if errors.As(err, &pruned) && pruned.Lowest > blockHeight {
+			blockHeight = pruned.Lowest // the loop skips that block too, because it may be the chain's first
 			continue
 		}
 		if err != nil {
 			return 0, err
 		}
-		if d := t.Sub(last); !last.IsZero() && (shortest == 0 || d < shortest) {
-			shortest = d
+		if interval := blockTime.Sub(previousTime); !previousTime.IsZero() && (shortest == 0 || interval < shortest) {
+			shortest = interval
 		}
-		last = t
+		previousTime = blockTime
 	}
 	return shortest, nil
 }

@@ -17,24 +17,24 @@ const (
 )
 
 // PlannedUpgrade implements chain.Upgrader. x/upgrade has at most one plan.
-func (a *Adapter) PlannedUpgrade(ctx context.Context) (u chain.Upgrade, err error) {
-	err = a.Ask(ctx, func(e chain.Endpoint, _ chain.Node) (err error) {
-		u, _, err = queryAs(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
+func (a *Adapter) PlannedUpgrade(ctx context.Context) (upgrade chain.Upgrade, err error) {
+	err = a.Ask(ctx, func(endpoint chain.Endpoint, _ chain.Node) (err error) {
+		upgrade, _, err = queryAs(ctx, a, endpoint, pathUpgrade, nil, atLatestHeight, parseUpgrade)
 		return err
 	})
-	return u, a.explainUpgrade(err)
+	return upgrade, a.explainUpgrade(err)
 }
 
 // PlannedUpgradeAt implements chain.Upgrader.
-func (a *Adapter) PlannedUpgradeAt(ctx context.Context, e chain.Endpoint) (chain.Upgrade, error) {
-	u, _, err := queryAs(ctx, a, e, pathUpgrade, nil, 0, parseUpgrade)
-	return u, a.explainUpgrade(err)
+func (a *Adapter) PlannedUpgradeAt(ctx context.Context, endpoint chain.Endpoint) (chain.Upgrade, error) {
+	upgrade, _, err := queryAs(ctx, a, endpoint, pathUpgrade, nil, atLatestHeight, parseUpgrade)
+	return upgrade, a.explainUpgrade(err)
 }
 
 // AppliedUpgrade implements chain.UpgradeHistory.
-func (a *Adapter) AppliedUpgrade(ctx context.Context, e chain.Endpoint, name string) (int64, error) {
+func (a *Adapter) AppliedUpgrade(ctx context.Context, endpoint chain.Endpoint, name string) (int64, error) {
 	request := message(nil).str(fieldAppliedRequestName, name)
-	height, _, err := queryAs(ctx, a, e, pathApplied, request, 0, func(raw []byte) (height int64, err error) {
+	height, _, err := queryAs(ctx, a, endpoint, pathApplied, request, atLatestHeight, func(raw []byte) (height int64, err error) {
 		err = forEachField(raw, func(f field) error {
 			if f.is(fieldQueryResult, protowire.VarintType) {
 				height = int64(f.varint)
@@ -54,27 +54,27 @@ func (a *Adapter) explainUpgrade(err error) error {
 	return err
 }
 
-func parseUpgrade(raw []byte) (u chain.Upgrade, err error) {
+func parseUpgrade(raw []byte) (upgrade chain.Upgrade, err error) {
 	plan, err := bytesField(raw, fieldQueryResult)
 	if err != nil || plan == nil {
-		return u, err
+		return upgrade, err
 	}
-	u, err = parsePlan(plan)
-	if err == nil && (u.Name == "" || u.Height <= 0) {
+	upgrade, err = parsePlan(plan)
+	if err == nil && (upgrade.Name == "" || upgrade.Height <= 0) {
 		err = fmt.Errorf("%w: an upgrade without name or height", errMalformed)
 	}
-	return u, err
+	return upgrade, err
 }
 
-func parsePlan(plan []byte) (u chain.Upgrade, err error) {
+func parsePlan(plan []byte) (upgrade chain.Upgrade, err error) {
 	err = forEachField(plan, func(f field) error {
 		switch {
 		case f.is(fieldPlanName, protowire.BytesType):
-			u.Name = string(f.bytes)
+			upgrade.Name = string(f.bytes)
 		case f.is(fieldPlanHeight, protowire.VarintType):
-			u.Height = int64(f.varint)
+			upgrade.Height = int64(f.varint)
 		}
 		return nil
 	})
-	return u, err
+	return upgrade, err
 }

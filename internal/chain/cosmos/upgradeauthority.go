@@ -24,34 +24,37 @@ const (
 	pathDisabledList    = "/cosmos.circuit.v1.Query/DisabledList"
 )
 
-// upgradeAuthority returns the account of x/gov. It refuses a chain on which that account cannot schedule an upgrade.
-func (a *Adapter) upgradeAuthority(ctx context.Context, e chain.Endpoint) (string, error) {
-	if err := a.refuseSignalling(ctx, e); err != nil {
+// upgradeAuthority returns the account of x/gov. It returns an error if that account cannot schedule an upgrade on
+// this chain.
+func (a *Adapter) upgradeAuthority(ctx context.Context, endpoint chain.Endpoint) (string, error) {
+	if err := a.refuseSignalling(ctx, endpoint); err != nil {
 		return "", err
 	}
-	authority, _, err := queryAs(ctx, a, e, pathAuthority, nil, 0, stringAt(fieldQueryResult))
+	authority, _, err := queryAs(ctx, a, endpoint, pathAuthority, nil, atLatestHeight, stringAt(fieldQueryResult))
 	if err != nil {
 		return "", a.explainUpgrade(err)
 	}
-	override, _, err := queryAs(ctx, a, e, pathConsensusParams, nil, 0, parseAuthorityOverride)
+	override, _, err := queryAs(ctx, a, endpoint, pathConsensusParams, nil, atLatestHeight, parseAuthorityOverride)
 	if err != nil && !isUnavailable(err) {
 		return "", err
 	}
 	if override != "" {
 		authority = override
 	}
-	module := sha256.Sum256([]byte("gov"))
-	if raw, err := a.operatorBytes(authority); err != nil || !bytes.Equal(raw, module[:20]) {
+	govAddressHash := sha256.Sum256([]byte("gov"))
+	if raw, err := a.operatorBytes(authority); err != nil || !bytes.Equal(raw, govAddressHash[:20]) {
 		return "", a.refuseProposal(fmt.Sprintf("account %.100q schedules its upgrades, and not x/gov", authority))
 	}
-	return authority, a.refuseDisabledMessages(ctx, e)
+	return authority, a.refuseDisabledMessages(ctx, endpoint)
 }
 
-// isUnavailable reports whether a chain has rejected a query, as it does for a module that it lacks.
+// isQueryRejected reports whether a chain has rejected a query, as it does for a module that it lacks.
 func isUnavailable(err error) bool { return fault.Is(err, fault.Chain) }
 
-func (a *Adapter) refuseSignalling(ctx context.Context, e chain.Endpoint) error {
-	_, err := a.SignalledUpgrade(ctx, e)
+// requireNoSignalling returns an error on a chain that upgrades through validators' signals instead of a vote, as
+// Celestia does.
+func (a *Adapter) refuseSignalling(ctx context.Context, endpoint chain.Endpoint) error {
+	_, err := a.SignalledUpgrade(ctx, endpoint)
 	if isUnavailable(err) {
 		return nil
 	}
@@ -63,8 +66,9 @@ func (a *Adapter) refuseSignalling(ctx context.Context, e chain.Endpoint) error 
 			remedy.Roll())
 }
 
-func (a *Adapter) refuseDisabledMessages(ctx context.Context, e chain.Endpoint) error {
-	disabled, _, err := queryAs(ctx, a, e, pathDisabledList, nil, 0, parseDisabledList)
+// requireMessagesEnabled returns an error if x/circuit has disabled a message that the upgrade needs.
+func (a *Adapter) refuseDisabledMessages(ctx context.Context, endpoint chain.Endpoint) error {
+	disabled, _, err := queryAs(ctx, a, endpoint, pathDisabledList, nil, atLatestHeight, parseDisabledList)
 	if isUnavailable(err) {
 		return nil
 	}
@@ -84,7 +88,8 @@ func (a *Adapter) refuseDisabledMessages(ctx context.Context, e chain.Endpoint) 
 // Cosmos SDK 0.54 on; empty if it is not set.
 func parseAuthorityOverride(raw []byte) (string, error) {
 	text, err := stringAt(fieldQueryResult, fieldConsensusAuthorityParams, fieldAuthorityParamsAuthority)(raw)
-	// CometBFT 1.0 has an encoded duration under the same field numbers.
+	// CometBFT 1.0 has an encoded duration under the same field numbers, so a value that is not printable is no
+	// authority.
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", nil
 	}

@@ -8,29 +8,34 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// This file encodes and decodes protobuf without generated types, so that the adapter works with many versions and
+// forks of the Cosmos SDK.
+
 // message builds a protobuf message field by field. SIGN_MODE_DIRECT needs the canonical encoding, so the
 // methods omit empty scalars, and callers must add fields in numerical order.
 type message []byte
 
-func (m message) bytes(n protowire.Number, b []byte) message {
-	if len(b) == 0 {
+func (m message) bytes(fieldNumber protowire.Number, value []byte) message {
+	if len(value) == 0 {
 		return m
 	}
-	return m.embed(n, b)
+	return m.embed(fieldNumber, value)
 }
 
-func (m message) str(n protowire.Number, s string) message { return m.bytes(n, []byte(s)) }
-
-// embed adds an embedded message, even an empty one.
-func (m message) embed(n protowire.Number, b message) message {
-	return protowire.AppendBytes(protowire.AppendTag(m, n, protowire.BytesType), b)
+func (m message) str(fieldNumber protowire.Number, value string) message {
+	return m.bytes(fieldNumber, []byte(value))
 }
 
-func (m message) uint(n protowire.Number, v uint64) message {
-	if v == 0 {
+// addMessage adds an embedded message, even an empty one.
+func (m message) embed(fieldNumber protowire.Number, value message) message {
+	return protowire.AppendBytes(protowire.AppendTag(m, fieldNumber, protowire.BytesType), value)
+}
+
+func (m message) uint(fieldNumber protowire.Number, value uint64) message {
+	if value == 0 {
 		return m
 	}
-	return protowire.AppendVarint(protowire.AppendTag(m, n, protowire.VarintType), v)
+	return protowire.AppendVarint(protowire.AppendTag(m, fieldNumber, protowire.VarintType), value)
 }
 
 func packAny(typeURL string, value message) message {
@@ -55,25 +60,25 @@ type field struct {
 // varint and bytes, which the adapter never needs.
 func forEachField(raw []byte, visit func(f field) error) error {
 	for len(raw) > 0 {
-		num, typ, n := protowire.ConsumeTag(raw)
-		if n < 0 {
+		num, wireType, length := protowire.ConsumeTag(raw)
+		if length < 0 {
 			return errMalformed
 		}
-		raw = raw[n:]
-		f := field{num: num, typ: typ}
-		switch typ {
+		raw = raw[length:]
+		f := field{num: num, typ: wireType}
+		switch wireType {
 		case protowire.VarintType:
-			f.varint, n = protowire.ConsumeVarint(raw)
+			f.varint, length = protowire.ConsumeVarint(raw)
 		case protowire.BytesType:
-			f.bytes, n = protowire.ConsumeBytes(raw)
+			f.bytes, length = protowire.ConsumeBytes(raw)
 		default:
-			n = protowire.ConsumeFieldValue(num, typ, raw)
+			length = protowire.ConsumeFieldValue(num, wireType, raw)
 		}
-		if n < 0 {
+		if length < 0 {
 			return errMalformed
 		}
-		raw = raw[n:]
-		if typ != protowire.VarintType && typ != protowire.BytesType {
+		raw = raw[length:]
+		if wireType != protowire.VarintType && wireType != protowire.BytesType {
 			continue
 		}
 		if err := visit(f); err != nil {
@@ -83,7 +88,7 @@ func forEachField(raw []byte, visit func(f field) error) error {
 	return nil
 }
 
-// is reports whether the field has the number and the type.
+// matches reports whether the field has the number and the type.
 func (f field) is(num protowire.Number, typ protowire.Type) bool { return f.num == num && f.typ == typ }
 
 // bytesField returns a string, bytes or message field. It returns the last of several values, and nil if there is none.
@@ -100,12 +105,12 @@ func bytesField(raw []byte, num protowire.Number) (found []byte, err error) {
 	return found, err
 }
 
-// stringAt returns a parser for a nested string. path has the field number at each level.
+// nestedStringParser returns a parser for a nested string. path has the field number at each level.
 func stringAt(path ...protowire.Number) func([]byte) (string, error) {
 	return func(raw []byte) (string, error) {
-		for _, n := range path {
+		for _, fieldNumber := range path {
 			var err error
-			if raw, err = bytesField(raw, n); err != nil {
+			if raw, err = bytesField(raw, fieldNumber); err != nil {
 				return "", err
 			}
 		}
@@ -140,9 +145,9 @@ func decodeTimestamp(raw []byte) (time.Time, error) {
 }
 
 // decodeInt decodes an SDK integer, which is encoded as decimal digits.
-func decodeInt(b []byte) (*big.Int, error) {
-	if n, ok := parseInt(string(b)); ok {
-		return n, nil
+func decodeInt(digits []byte) (*big.Int, error) {
+	if value, ok := parseInt(string(digits)); ok {
+		return value, nil
 	}
 	return nil, errMalformed
 }

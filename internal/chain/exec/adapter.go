@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
-// parallel is how many commands run at the same time.
+// maxParallelCommands is how many commands run at the same time.
 const parallel = 4
 
 // Adapter implements chain.Adapter by running a chain's command-line tool. It is safe for concurrent use.
@@ -44,7 +44,7 @@ var _ chain.Adapter = (*Adapter)(nil)
 // New returns an adapter for the chain chainID, whose nodes are at endpoints. Its only option is
 // "commands", a Config in YAML. New runs no command, and any error is a fault.Config.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
-	c, err := parse(options)
+	config, err := parse(options)
 	if err != nil {
 		return nil, err
 	}
@@ -52,13 +52,13 @@ func New(options map[string]string, chainID string, endpoints []chain.Endpoint) 
 		return nil, fault.New(fault.Config, "the exec adapter requires a chain ID and an RPC endpoint")
 	}
 	return &Adapter{
-		Config: c, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[[sha256.Size]byte]chain.Identity{},
-		voteForBlock: pattern(c.VoteForBlock), voteForNil: pattern(c.VoteForNil),
-		sequence: pattern(c.SequenceTrouble), alreadySent: pattern(c.AlreadySent),
+		Config: config, chainID: chainID, endpoints: slices.Clone(endpoints), identities: map[[sha256.Size]byte]chain.Identity{},
+		voteForBlock: pattern(config.VoteForBlock), voteForNil: pattern(config.VoteForNil),
+		sequence: pattern(config.SequenceTrouble), alreadySent: pattern(config.AlreadySent),
 	}, nil
 }
 
-// pattern compiles an expression that parse has checked; "" matches nothing.
+// mustCompileOrNone compiles an expression that parseConfig has already checked. The empty expression matches nothing.
 func pattern(expression string) *regexp.Regexp {
 	if expression == "" {
 		return regexp.MustCompile(`[^\s\S]`)
@@ -89,196 +89,197 @@ func (a *Adapter) Power(amount string) (int64, error) {
 	return a.power(digits), nil
 }
 
-// digits returns an amount without its denomination.
+// amountDigits returns an amount without its denomination.
 func (a *Adapter) digits(amount string) (string, error) {
 	digits := strings.TrimSuffix(strings.TrimSpace(amount), a.Denom)
-	n, ok := new(big.Int).SetString(digits, 10)
-	if !ok || n.Sign() <= 0 {
+	value, ok := new(big.Int).SetString(digits, 10)
+	if !ok || value.Sign() <= 0 {
 		return "", fault.New(fault.Config, "stake amount %q is not a positive integer, with or without %q", amount, a.Denom)
 	}
 	return digits, nil
 }
 
 func (a *Adapter) power(tokens string) int64 {
-	n, ok := new(big.Int).SetString(tokens, 10)
+	value, ok := new(big.Int).SetString(tokens, 10)
 	if !ok {
 		return 0
 	}
-	n.Quo(n, big.NewInt(a.PowerReduction))
-	if !n.IsInt64() {
+	value.Quo(value, big.NewInt(a.PowerReduction))
+	if !value.IsInt64() {
 		return 0
 	}
-	return n.Int64()
+	return value.Int64()
 }
 
 // Node implements chain.Observer. If the tool does not report the number of peers, Peers is 1.
-func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
-	r, err := a.call(ctx, &a.Config.Node, Data{ChainID: a.chainID, Node: string(e)}, nil)
+func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
+	result, err := a.call(ctx, &a.Config.Node, Data{ChainID: a.chainID, Node: string(endpoint)}, nil)
 	if err != nil {
-		return n, err
+		return node, err
 	}
-	n.Peers = 1
+	node.Peers = 1
 	var peers, catchingUp, blockTime string
-	for name, to := range map[string]*string{
-		"chainID": &n.ChainID, "version": &n.Version, "nodeID": &n.NodeID, "time": &blockTime, "appHash": &n.AppHash,
-		"catchingUp": &catchingUp, "address": &n.Address, "peers": &peers,
+	for name, target := range map[string]*string{
+		"chainID": &node.ChainID, "version": &node.Version, "nodeID": &node.NodeID, "time": &blockTime, "appHash": &node.AppHash,
+		"catchingUp": &catchingUp, "address": &node.Address, "peers": &peers,
 	} {
-		if *to, err = r.one(name); err != nil {
-			return n, err
+		if *target, err = result.one(name); err != nil {
+			return node, err
 		}
 	}
-	if n.ChainID == "" {
-		return n, r.invalidResult("chainID", errors.New("the value is empty"))
+	if node.ChainID == "" {
+		return node, result.invalidResult("chainID", errors.New("the value is empty"))
 	}
-	if n.ChainID != a.chainID {
-		return n, chain.OtherID(e, n.ChainID, a.chainID)
+	if node.ChainID != a.chainID {
+		return node, chain.OtherID(endpoint, node.ChainID, a.chainID)
 	}
-	if n.Height, err = r.number("height", true); err != nil {
-		return n, err
+	const required, optional = true, false
+	if node.Height, err = result.number("height", required); err != nil {
+		return node, err
 	}
-	if n.VotingPower, err = r.number("power", false); err != nil {
-		return n, err
+	if node.VotingPower, err = result.number("power", optional); err != nil {
+		return node, err
 	}
 	if peers != "" {
-		p, err := r.number("peers", true)
+		peerCount, err := result.number("peers", required)
 		if err != nil {
-			return n, err
+			return node, err
 		}
-		n.Peers = int(p)
+		node.Peers = int(peerCount)
 	}
 	if blockTime != "" {
-		if n.BlockTime, err = time.Parse(time.RFC3339Nano, blockTime); err != nil {
-			return n, r.invalidResult("time", err)
+		if node.BlockTime, err = time.Parse(time.RFC3339Nano, blockTime); err != nil {
+			return node, result.invalidResult("time", err)
 		}
 	}
-	n.CatchingUp = catchingUp == "true"
-	n.Address = strings.ToUpper(n.Address)
-	return n, nil
+	node.CatchingUp = catchingUp == "true"
+	node.Address = strings.ToUpper(node.Address)
+	return node, nil
 }
 
 // Set implements chain.Observer.
-func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
-	n, err := a.Node(ctx, e)
+func (a *Adapter) Set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
+	node, err := a.Node(ctx, endpoint)
 	if err != nil {
 		return chain.Set{}, err
 	}
 	if height == 0 {
-		height = n.Height
+		height = node.Height
 	}
-	return a.set(ctx, e, height)
+	return a.set(ctx, endpoint, height)
 }
 
-func (a *Adapter) set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
-	r, err := a.call(ctx, &a.Config.Set, Data{ChainID: a.chainID, Node: string(e), Height: height}, nil)
+func (a *Adapter) set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
+	result, err := a.call(ctx, &a.Config.Set, Data{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
 	if err != nil {
 		return chain.Set{}, err
 	}
-	pubKeys, err := r.all("pubKeys")
+	pubKeys, err := result.all("pubKeys")
 	if err != nil {
 		return chain.Set{}, err
 	}
-	powers, err := r.all("powers")
+	powers, err := result.all("powers")
 	if err != nil {
 		return chain.Set{}, err
 	}
 	if len(pubKeys) == 0 || len(pubKeys) != len(powers) {
-		return chain.Set{}, r.invalidResult("powers", fmt.Errorf("%d powers for %d keys", len(powers), len(pubKeys)))
+		return chain.Set{}, result.invalidResult("powers", fmt.Errorf("%d powers for %d keys", len(powers), len(pubKeys)))
 	}
 	set := chain.Set{Height: height}
 	for i, text := range pubKeys {
 		key, err := base64.StdEncoding.DecodeString(text)
 		if err != nil || len(key) != ed25519.PublicKeySize {
-			return chain.Set{}, r.invalidResult("pubKeys", fmt.Errorf("%q is not an ed25519 key in base64", clip(text)))
+			return chain.Set{}, result.invalidResult("pubKeys", fmt.Errorf("%q is not an ed25519 key in base64", clip(text)))
 		}
 		power, ok := new(big.Int).SetString(powers[i], 10)
 		if !ok || !power.IsInt64() || power.Sign() < 0 {
-			return chain.Set{}, r.invalidResult("powers", fmt.Errorf("%q is not a voting power", clip(powers[i])))
+			return chain.Set{}, result.invalidResult("powers", fmt.Errorf("%q is not a voting power", clip(powers[i])))
 		}
 		set.Members = append(set.Members, chain.Member{Address: keys.Address(key), PubKey: key, Power: power.Int64()})
 	}
 	return set, nil
 }
 
-// Commits implements chain.Observer. Each query starts a process, so Commits reads the set only at from
-// and to. It reads the sets in between only if those two differ.
-func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
+// Commits implements chain.Observer. Each query starts a process, so Commits reads the validator set only at the
+// heights from and to. It reads the sets in between only if those two sets differ.
+func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from > 1000 {
-		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
+		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", endpoint, from, to)
 	}
-	last, err := a.Set(ctx, e, to)
+	lastSet, err := a.Set(ctx, endpoint, to)
 	if err != nil {
 		return nil, err
 	}
-	first := last
+	firstSet := lastSet
 	if from < to {
-		if first, err = a.set(ctx, e, from); err != nil {
+		if firstSet, err = a.set(ctx, endpoint, from); err != nil {
 			return nil, err
 		}
 	}
-	same := reflect.DeepEqual(first.Members, last.Members)
-	out := make([]chain.Commit, to-from+1)
-	errs := make([]error, len(out))
+	setUnchanged := reflect.DeepEqual(firstSet.Members, lastSet.Members)
+	commits := make([]chain.Commit, to-from+1)
+	errs := make([]error, len(commits))
 	var wg sync.WaitGroup
-	free := make(chan struct{}, parallel)
-	for i := range out {
+	slots := make(chan struct{}, parallel)
+	for i := range commits {
 		wg.Go(func() {
-			free <- struct{}{}
-			defer func() { <-free }()
-			height, set := from+int64(i), last
-			if !same {
-				set, errs[i] = a.set(ctx, e, height)
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			height, set := from+int64(i), lastSet
+			if !setUnchanged {
+				set, errs[i] = a.set(ctx, endpoint, height)
 				if errs[i] != nil {
 					return
 				}
 			}
-			out[i], errs[i] = a.commit(ctx, e, height, set)
+			commits[i], errs[i] = a.commit(ctx, endpoint, height, set)
 		})
 	}
 	wg.Wait()
-	return out, errors.Join(errs...)
+	return commits, errors.Join(errs...)
 }
 
-// commit reads one commit. A member of the set that the commit does not list is absent.
-func (a *Adapter) commit(ctx context.Context, e chain.Endpoint, height int64, set chain.Set) (c chain.Commit, err error) {
-	r, err := a.call(ctx, &a.Commit, Data{ChainID: a.chainID, Node: string(e), Height: height}, nil)
+// queryCommit reads one commit. A validator of the set that the commit does not list is absent.
+func (a *Adapter) commit(ctx context.Context, endpoint chain.Endpoint, height int64, set chain.Set) (parsed chain.Commit, err error) {
+	result, err := a.call(ctx, &a.Commit, Data{ChainID: a.chainID, Node: string(endpoint), Height: height}, nil)
 	if err != nil {
-		return c, err
+		return parsed, err
 	}
-	addresses, err := r.all("addresses")
+	addresses, err := result.all("addresses")
 	if err != nil {
-		return c, err
+		return parsed, err
 	}
-	votes, err := r.all("votes")
+	votes, err := result.all("votes")
 	if err != nil {
-		return c, err
+		return parsed, err
 	}
 	if len(votes) != len(addresses) || len(votes) == 0 {
-		return c, r.invalidResult("votes", fmt.Errorf("%d votes for %d validators", len(votes), len(addresses)))
+		return parsed, result.invalidResult("votes", fmt.Errorf("%d votes for %d validators", len(votes), len(addresses)))
 	}
-	c = chain.Commit{Height: height, Votes: map[string]chain.Vote{}}
+	parsed = chain.Commit{Height: height, Votes: map[string]chain.Vote{}}
 	for _, m := range set.Members {
-		c.Votes[m.Address] = chain.Absent
+		parsed.Votes[m.Address] = chain.Absent
 	}
 	for i, text := range addresses {
 		address, err := consensusAddress(text)
 		switch {
 		case err != nil:
-			return c, r.invalidResult("addresses", err)
+			return parsed, result.invalidResult("addresses", err)
 		case address == "":
 		case a.voteForBlock.MatchString(votes[i]):
-			c.Votes[address] = chain.ForBlock
+			parsed.Votes[address] = chain.ForBlock
 		case a.voteForNil.MatchString(votes[i]):
-			c.Votes[address] = chain.ForNil
+			parsed.Votes[address] = chain.ForNil
 		}
 	}
-	at, err := r.one("time")
-	if err != nil || at == "" {
-		return c, err
+	timeText, err := result.one("time")
+	if err != nil || timeText == "" {
+		return parsed, err
 	}
-	if c.Time, err = time.Parse(time.RFC3339Nano, at); err != nil {
-		return c, r.invalidResult("time", err)
+	if parsed.Time, err = time.Parse(time.RFC3339Nano, timeText); err != nil {
+		return parsed, result.invalidResult("time", err)
 	}
-	return c, nil
+	return parsed, nil
 }
 
 // consensusAddress converts an address from hex or base64 to uppercase hex. An empty text stays empty.
@@ -298,128 +299,131 @@ func consensusAddress(text string) (string, error) {
 
 // Identity implements chain.Adapter. The tool derives the addresses, once for
 // each validator.
-func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
-	if len(k.Operator) == 0 && k.OperatorAddress != "" {
-		return chain.Identity{Operator: k.OperatorAddress, Address: keys.Address(k.Consensus), PubKey: k.Consensus}, nil
+func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
+	if len(validatorKeys.Operator) == 0 && validatorKeys.OperatorAddress != "" {
+		return chain.Identity{Operator: validatorKeys.OperatorAddress, Address: keys.Address(validatorKeys.Consensus), PubKey: validatorKeys.Consensus}, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*a.Timeout.Duration)
 	defer cancel()
 	var id chain.Identity
-	err := a.withKey(ctx, k, func(_ Data, derived chain.Identity) error {
+	err := a.withKey(ctx, validatorKeys, func(_ Data, derived chain.Identity) error {
 		id = derived
 		return nil
 	})
 	return id, err
 }
 
-// withKey loads the operator key into a temporary in-memory home directory for the tool, and calls f.
-func (a *Adapter) withKey(ctx context.Context, k keys.Validator, f func(Data, chain.Identity) error) error {
-	if len(k.Operator) == 0 {
-		return fault.New(fault.Config, "%s has no operator key, and the exec adapter cannot find an operator by its consensus key", k.Source).
+// withLoadedKey loads the operator key into a temporary in-memory home directory for the tool, and calls use.
+func (a *Adapter) withKey(ctx context.Context, validatorKeys keys.Validator, use func(Data, chain.Identity) error) error {
+	if len(validatorKeys.Operator) == 0 {
+		return fault.New(fault.Config, "%s has no operator key, and the exec adapter cannot find an operator by its consensus key", validatorKeys.Source).
 			Hint("store the operator key, or set the validator's operator address in spec.stake.validators")
 	}
-	address := keys.Address(k.Consensus)
-	d := Data{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(k.Consensus), Denom: a.Denom}
-	dir, done, err := makeHome()
+	address := keys.Address(validatorKeys.Consensus)
+	data := Data{ChainID: a.chainID, Address: address, PubKey: base64.StdEncoding.EncodeToString(validatorKeys.Consensus), Denom: a.Denom}
+	dir, cleanup, err := makeHome()
 	if err != nil {
 		return err
 	}
-	defer done()
-	d.Home, d.KeyFile = dir, filepath.Join(dir, fileKey)
-	if err := os.WriteFile(d.KeyFile, k.Operator, 0o600); err != nil {
+	defer cleanup()
+	data.Home, data.KeyFile = dir, filepath.Join(dir, fileKey)
+	if err := os.WriteFile(data.KeyFile, validatorKeys.Operator, 0o600); err != nil {
 		return fmt.Errorf("write the operator key to memory: %w", err)
 	}
-	if _, err := a.call(ctx, &a.Key, d, k.Operator); err != nil {
-		return fmt.Errorf("load the key in %s: %w", k.Source, err)
+	if _, err := a.call(ctx, &a.Key, data, validatorKeys.Operator); err != nil {
+		return fmt.Errorf("load the key in %s: %w", validatorKeys.Source, err)
 	}
-	pair := sha256.Sum256(append([]byte(address), k.Operator...))
+	cacheKey := sha256.Sum256(append([]byte(address), validatorKeys.Operator...))
 	a.mu.Lock()
-	id, known := a.identities[pair]
+	id, cached := a.identities[cacheKey]
 	a.mu.Unlock()
-	if !known {
-		id = chain.Identity{Address: address, PubKey: k.Consensus}
+	if !cached {
+		id = chain.Identity{Address: address, PubKey: validatorKeys.Consensus}
 		for _, part := range []struct {
 			command *Command
 			to      *string
 		}{{&a.Account, &id.Account}, {&a.Operator, &id.Operator}} {
-			r, err := a.call(ctx, part.command, d, k.Operator)
+			result, err := a.call(ctx, part.command, data, validatorKeys.Operator)
 			if err != nil {
-				return fmt.Errorf("derive an address from the key in %s: %w", k.Source, err)
+				return fmt.Errorf("derive an address from the key in %s: %w", validatorKeys.Source, err)
 			}
-			address := strings.TrimSpace(string(r.text))
+			address := strings.TrimSpace(string(result.text))
 			if address == "" || len(address) > 200 || strings.ContainsAny(address, " \n") {
-				return fault.New(fault.Chain, "%s %w: %q is not an address", r.what, chain.ErrInvalidResponse, clip(redact(address, k.Operator, "")))
+				return fault.New(fault.Chain, "%s %w: %q is not an address", result.what, chain.ErrInvalidResponse,
+					clip(redact(address, validatorKeys.Operator, "")))
 			}
 			*part.to = address
 		}
 		a.mu.Lock()
-		a.identities[pair] = id
+		a.identities[cacheKey] = id
 		a.mu.Unlock()
 	}
-	d.Account, d.Operator = id.Account, id.Operator
-	return f(d, id)
+	data.Account, data.Operator = id.Account, id.Operator
+	return use(data, id)
 }
 
-// Ask implements chain.Nodes.
-func (a *Adapter) Ask(ctx context.Context, f func(e chain.Endpoint, n chain.Node) error) error {
-	return chain.Ask(ctx, a, f)
+// TryNodes implements chain.Nodes.
+func (a *Adapter) Ask(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
+	return chain.Ask(ctx, a, query)
 }
 
 // Record implements chain.Adapter.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
-	err = a.Ask(ctx, func(e chain.Endpoint, n chain.Node) (err error) {
-		r, _, err = a.record(ctx, e, n, id)
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (record chain.Record, err error) {
+	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
+		record, _, err = a.record(ctx, endpoint, node, id)
 		return err
 	})
-	return r, err
+	return record, err
 }
 
-// record queries a validator's record on one node. known is false if the validator does not exist on the chain.
-func (a *Adapter) record(ctx context.Context, e chain.Endpoint, n chain.Node, id chain.Identity) (r chain.Record, known bool, err error) {
-	r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: n.Height}
-	d := Data{ChainID: a.chainID, Node: string(e), Operator: id.Operator, Account: id.Account, Address: id.Address}
-	got, err := a.call(ctx, &a.Config.Record, d, nil)
+// queryRecord queries a validator's staking record on one node. exists is false if the chain has no such validator.
+func (a *Adapter) record(
+	ctx context.Context, endpoint chain.Endpoint, node chain.Node, id chain.Identity,
+) (stakingRecord chain.Record, exists bool, err error) {
+	stakingRecord = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
+	data := Data{ChainID: a.chainID, Node: string(endpoint), Operator: id.Operator, Account: id.Account, Address: id.Address}
+	response, err := a.call(ctx, &a.Config.Record, data, nil)
 	if errors.Is(err, errNotFound) {
-		return r, false, nil
+		return stakingRecord, false, nil
 	}
 	if err != nil {
-		return r, false, err
+		return stakingRecord, false, err
 	}
-	var status, jailed, until, key string
-	for name, to := range map[string]*string{
-		"status": &status, "tokens": &r.Tokens, "jailed": &jailed, "jailedUntil": &until, "pubKey": &key,
+	var status, jailed, jailedUntil, key string
+	for name, target := range map[string]*string{
+		"status": &status, "tokens": &stakingRecord.Tokens, "jailed": &jailed, "jailedUntil": &jailedUntil, "pubKey": &key,
 	} {
-		if *to, err = got.one(name); err != nil {
-			return r, false, err
+		if *target, err = response.one(name); err != nil {
+			return stakingRecord, false, err
 		}
 	}
 	statuses := a.Statuses
-	tokens, ok := new(big.Int).SetString(r.Tokens, 10)
+	tokens, ok := new(big.Int).SetString(stakingRecord.Tokens, 10)
 	switch {
-	case r.Tokens == "":
-		r.Tokens, tokens = "0", new(big.Int)
+	case stakingRecord.Tokens == "":
+		stakingRecord.Tokens, tokens = "0", new(big.Int)
 	case !ok:
-		return r, false, got.invalidResult("tokens", fmt.Errorf("%q is not a number", clip(r.Tokens)))
+		return stakingRecord, false, response.invalidResult("tokens", fmt.Errorf("%q is not a number", clip(stakingRecord.Tokens)))
 	}
 	if tokens.Sign() == 0 {
 		statuses = a.StatusesWithoutStake
 	}
-	r.Power = a.power(r.Tokens)
-	r.Status, ok = statuses[status]
+	stakingRecord.Power = a.power(stakingRecord.Tokens)
+	stakingRecord.Status, ok = statuses[status]
 	if !ok {
-		return r, false, got.invalidResult("status", fmt.Errorf("unknown status %q", clip(status)))
+		return stakingRecord, false, response.invalidResult("status", fmt.Errorf("unknown status %q", clip(status)))
 	}
 	if jailed == "true" && tokens.Sign() > 0 {
-		r.Status = chain.Jailed
+		stakingRecord.Status = chain.Jailed
 	}
-	if until != "" {
-		if r.JailedUntil, err = time.Parse(time.RFC3339Nano, until); err != nil {
-			return r, false, got.invalidResult("jailedUntil", err)
+	if jailedUntil != "" {
+		if stakingRecord.JailedUntil, err = time.Parse(time.RFC3339Nano, jailedUntil); err != nil {
+			return stakingRecord, false, response.invalidResult("jailedUntil", err)
 		}
 	}
 	if raw, err := base64.StdEncoding.DecodeString(key); err == nil && len(raw) == ed25519.PublicKeySize {
-		r.Address = keys.Address(raw)
+		stakingRecord.Address = keys.Address(raw)
 	}
-	r.Foreign = key != "" && len(id.PubKey) > 0 && key != base64.StdEncoding.EncodeToString(id.PubKey)
-	return r, true, nil
+	stakingRecord.Foreign = key != "" && len(id.PubKey) > 0 && key != base64.StdEncoding.EncodeToString(id.PubKey)
+	return stakingRecord, true, nil
 }

@@ -19,8 +19,8 @@ import (
 // optionCommands is the adapter's only option. Its value is a Config in YAML.
 const optionCommands = "commands"
 
-// Config describes a chain's command-line tool. Arguments and files may hold
-// placeholders, {{.Name}} for each field of Data.
+// Config describes a chain's command-line tool. Arguments and files may hold placeholders: {{.Name}} for each field of
+// PlaceholderValues.
 type Config struct {
 	// Program is the tool: a path, or a name in PATH.
 	Program string `json:"program"`
@@ -29,8 +29,9 @@ type Config struct {
 	// HaltAfter is how long a wait continues without a new block; on a slow chain, at least ten block
 	// times. The default is 90s.
 	HaltAfter metav1.Duration `json:"haltAfter,omitempty"`
-	// TimeoutBlocks is the number of blocks during which a transaction is searched for and resent. The
-	// default is 20. {{.TimeoutHeight}} is the current height plus this number, and later for a slow tool.
+	// TimeoutBlocks is the number of blocks during which a transaction is searched for and resent. The default is 20.
+	// {{.TimeoutHeight}} is the current height plus this number. It is higher if the tool is so slow that it uses up
+	// most of these blocks.
 	TimeoutBlocks int64 `json:"timeoutBlocks,omitempty"`
 	// ChangeDelay is the number of blocks between a transaction and its effect on the validator set.
 	// The default is 2, as in CometBFT.
@@ -43,7 +44,7 @@ type Config struct {
 	// StatusesWithoutStake does the same for a validator without stake.
 	Statuses             map[string]chain.Status `json:"statuses"`
 	StatusesWithoutStake map[string]chain.Status `json:"statusesWithoutStake"`
-	// SequenceTrouble matches the rejection of a transaction whose account sequence was already used.
+	// SequenceMismatch matches the rejection of a transaction whose account sequence was already used.
 	// The adapter then signs the transaction again.
 	SequenceTrouble string `json:"sequenceTrouble,omitempty"`
 	// AlreadySent matches the result of broadcasting a transaction that the node already has: the
@@ -106,10 +107,10 @@ type Command struct {
 	notFound *regexp.Regexp
 }
 
-// Effect is a sequence of commands that writes a signed transaction to {{.Home}}/signed.
+// TxCommands is a sequence of commands that writes a signed transaction to {{.Home}}/signed.
 type Effect []Command
 
-// Data holds the values of the placeholders.
+// PlaceholderValues holds the values of the placeholders.
 type Data struct {
 	ChainID, Node, Home, KeyFile string
 	Height, TimeoutHeight        int64
@@ -120,7 +121,7 @@ type Data struct {
 	Tokens                       string // the validator's current stake, in decimal digits
 }
 
-// values maps each placeholder's name to its value. text/template is avoided, because its use of reflection
+// byName maps each placeholder's name to its value. text/template is avoided, because its use of reflection
 // disables the linker's removal of unused methods, which makes the binary much larger.
 func (d Data) values() map[string]string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
@@ -134,27 +135,29 @@ func (d Data) values() map[string]string {
 
 var placeholder = regexp.MustCompile(`\{\{\s*\.?([^{}]*?)\s*\}\}`)
 
-// fill replaces the placeholders of a text; compile has checked their names.
+// fillPlaceholders replaces the placeholders of a text; compile has checked their names.
 func fill(text string, values map[string]string) string {
-	return placeholder.ReplaceAllStringFunc(text, func(p string) string { return values[placeholder.FindStringSubmatch(p)[1]] })
+	return placeholder.ReplaceAllStringFunc(text, func(match string) string {
+		return values[placeholder.FindStringSubmatch(match)[1]]
+	})
 }
 
-// parse reads the options; an error is a fault.Config.
+// parseConfig reads the options; an error is a fault.Config.
 func parse(options map[string]string) (*Config, error) {
-	bad := func(format string, args ...any) error {
+	configError := func(format string, args ...any) error {
 		return fault.New(fault.Config, "chain options: "+format, args...).Hint("see docs/reference/chains.md")
 	}
 	for name := range options {
 		if name != optionCommands {
-			return nil, bad("unknown option %q (the only option is %s)", name, optionCommands)
+			return nil, configError("unknown option %q (the only option is %s)", name, optionCommands)
 		}
 	}
-	c := &Config{
+	config := &Config{
 		Timeout: metav1.Duration{Duration: 20 * time.Second}, HaltAfter: metav1.Duration{Duration: 90 * time.Second},
 		TimeoutBlocks: 20, ChangeDelay: 2, PowerReduction: 1,
 	}
-	if err := yaml.UnmarshalStrict([]byte(options[optionCommands]), c); err != nil {
-		return nil, bad("%s: %w", optionCommands, err)
+	if err := yaml.UnmarshalStrict([]byte(options[optionCommands]), config); err != nil {
+		return nil, configError("%s: %w", optionCommands, err)
 	}
 	var problems []error
 	check := func(ok bool, format string, args ...any) {
@@ -162,77 +165,78 @@ func parse(options map[string]string) (*Config, error) {
 			problems = append(problems, fmt.Errorf(format, args...))
 		}
 	}
-	check(c.Program != "", "`program` is missing")
-	check(c.Timeout.Duration >= time.Second && c.Timeout.Duration <= 10*time.Minute,
-		"timeout %s must be from 1s to 10m", c.Timeout.Duration)
-	check(c.HaltAfter.Duration >= time.Second && c.HaltAfter.Duration <= 24*time.Hour,
-		"haltAfter %s must be from 1s to 24h", c.HaltAfter.Duration)
-	check(c.TimeoutBlocks >= 2 && c.TimeoutBlocks <= 10000, "timeoutBlocks %d must be from 2 to 10000", c.TimeoutBlocks)
-	check(c.ChangeDelay >= 0 && c.ChangeDelay <= 10000, "changeDelay %d must be from 0 to 10000", c.ChangeDelay)
-	check(c.PowerReduction > 0, "powerReduction must be positive")
-	for _, known := range []map[string]chain.Status{c.Statuses, c.StatusesWithoutStake} {
-		for word, s := range known {
-			switch s {
+	check(config.Program != "", "`program` is missing")
+	check(config.Timeout.Duration >= time.Second && config.Timeout.Duration <= 10*time.Minute,
+		"timeout %s must be from 1s to 10m", config.Timeout.Duration)
+	check(config.HaltAfter.Duration >= time.Second && config.HaltAfter.Duration <= 24*time.Hour,
+		"haltAfter %s must be from 1s to 24h", config.HaltAfter.Duration)
+	check(config.TimeoutBlocks >= 2 && config.TimeoutBlocks <= 10000, "timeoutBlocks %d must be from 2 to 10000", config.TimeoutBlocks)
+	check(config.ChangeDelay >= 0 && config.ChangeDelay <= 10000, "changeDelay %d must be from 0 to 10000", config.ChangeDelay)
+	check(config.PowerReduction > 0, "powerReduction must be positive")
+	for _, statusMap := range []map[string]chain.Status{config.Statuses, config.StatusesWithoutStake} {
+		for toolStatus, status := range statusMap {
+			switch status {
 			case chain.Unstaked, chain.Waiting, chain.Bonded, chain.Unstaking, chain.Jailed, chain.Tombstoned:
 			default:
-				check(false, "status %q maps to %q, which is not one of Unstaked, Waiting, Bonded, Unstaking, Jailed, Tombstoned", word, s)
+				check(false, "status %q maps to %q, which is not one of Unstaked, Waiting, Bonded, Unstaking, Jailed, Tombstoned", toolStatus, status)
 			}
 		}
 	}
-	pattern := func(what, expression string) {
+	checkPattern := func(what, expression string) {
 		_, err := regexp.Compile(expression)
 		check(err == nil, "%s: %v", what, err)
 	}
-	pattern("sequenceTrouble", c.SequenceTrouble)
-	pattern("alreadySent", c.AlreadySent)
-	pattern("voteForBlock", c.VoteForBlock)
-	pattern("voteForNil", c.VoteForNil)
-	check(c.VoteForBlock != "", "voteForBlock is missing")
+	checkPattern("sequenceTrouble", config.SequenceTrouble)
+	checkPattern("alreadySent", config.AlreadySent)
+	checkPattern("voteForBlock", config.VoteForBlock)
+	checkPattern("voteForNil", config.VoteForNil)
+	check(config.VoteForBlock != "", "voteForBlock is missing")
 	for name, command := range map[string]struct {
 		*Command
 		needs []string
 	}{
-		"key": {&c.Key, nil}, "account": {&c.Account, nil}, "operator": {&c.Operator, nil},
-		"node": {&c.Node, []string{"chainID", "height"}}, "set": {&c.Set, []string{"pubKeys", "powers"}},
-		"commit": {&c.Commit, []string{"addresses", "votes"}}, "record": {&c.Record, []string{"status", "tokens"}},
-		"tx": {&c.Tx, []string{"height", "code"}}, "encode": {&c.Encode, nil}, "broadcast": {&c.Broadcast, []string{"code"}},
+		"key": {&config.Key, nil}, "account": {&config.Account, nil}, "operator": {&config.Operator, nil},
+		"node": {&config.Node, []string{"chainID", "height"}}, "set": {&config.Set, []string{"pubKeys", "powers"}},
+		"commit": {&config.Commit, []string{"addresses", "votes"}}, "record": {&config.Record, []string{"status", "tokens"}},
+		"tx": {&config.Tx, []string{"height", "code"}}, "encode": {&config.Encode, nil}, "broadcast": {&config.Broadcast, []string{"code"}},
 	} {
 		check(command.Args != nil, "%s has no args", name)
-		for _, r := range command.needs {
-			check(command.Results[r] != "", "%s has no result %s", name, r)
+		for _, result := range command.needs {
+			check(command.Results[result] != "", "%s has no result %s", name, result)
 		}
 		problems = append(problems, command.compile(name))
 	}
-	for name, e := range map[string]Effect{"stake": c.Stake, "stakeAgain": c.StakeAgain, "unstake": c.Unstake, "unjail": c.Unjail} {
-		signed := false
-		for i := range e {
-			problems = append(problems, e[i].compile(fmt.Sprintf("%s[%d]", name, i)))
-			signed = signed || e[i].SaveAs == fileSigned
+	for name, commands := range map[string]Effect{"stake": config.Stake, "stakeAgain": config.StakeAgain,
+		"unstake": config.Unstake, "unjail": config.Unjail} {
+		writesSigned := false
+		for i := range commands {
+			problems = append(problems, commands[i].compile(fmt.Sprintf("%s[%d]", name, i)))
+			writesSigned = writesSigned || commands[i].SaveAs == fileSigned
 		}
-		check(signed || len(e) == 0, "%s does not write the file %s: add saveAs: %s to the command that signs",
+		check(writesSigned || len(commands) == 0, "%s does not write the file %s: add saveAs: %s to the command that signs",
 			name, fileSigned, fileSigned)
 	}
-	check(len(c.Stake) > 0 && len(c.Unstake) > 0, "stake and unstake are required")
+	check(len(config.Stake) > 0 && len(config.Unstake) > 0, "stake and unstake are required")
 	if err := errors.Join(problems...); err != nil {
-		return nil, bad("%s: %s", optionCommands, strings.ReplaceAll(err.Error(), "\n", "; "))
+		return nil, configError("%s: %s", optionCommands, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
-	return c, nil
+	return config, nil
 }
 
 // compile reads a command's expressions, and checks its placeholders.
 func (c *Command) compile(name string) error {
 	c.name = name
 	var problems []error
-	known := Data{}.values()
+	knownPlaceholders := Data{}.values()
 	check := func(what, text string) {
-		for _, m := range placeholder.FindAllStringSubmatch(text, -1) {
-			if _, ok := known[m[1]]; !ok {
-				problems = append(problems, fmt.Errorf("%s: %s: unknown placeholder %s", name, what, m[0]))
+		for _, match := range placeholder.FindAllStringSubmatch(text, -1) {
+			if _, ok := knownPlaceholders[match[1]]; !ok {
+				problems = append(problems, fmt.Errorf("%s: %s: unknown placeholder %s", name, what, match[0]))
 			}
 		}
 	}
-	for i, a := range c.Args {
-		check(fmt.Sprintf("args[%d]", i), a)
+	for i, arg := range c.Args {
+		check(fmt.Sprintf("args[%d]", i), arg)
 	}
 	for file, text := range c.Files {
 		if strings.ContainsAny(file, "/\\") || file == "" {
@@ -245,11 +249,11 @@ func (c *Command) compile(name string) error {
 	}
 	c.results = map[string]*jsonpath.JSONPath{}
 	for result, path := range c.Results {
-		p := jsonpath.New(result).AllowMissingKeys(true)
-		if err := p.Parse(path); err != nil {
+		expression := jsonpath.New(result).AllowMissingKeys(true)
+		if err := expression.Parse(path); err != nil {
 			problems = append(problems, fmt.Errorf("%s: result %s: %w", name, result, err))
 		}
-		c.results[result] = p
+		c.results[result] = expression
 	}
 	if c.NotFound != "" {
 		var err error

@@ -4,5 +4,5 @@ package exec
 
 import osexec "os/exec"
 
-// killAsGroup keeps the default on a system without process groups, which ends only the command itself.
+// killAsGroup does nothing on a system without process groups. A cancellation then ends only the command itself.
 func killAsGroup(*osexec.Cmd) {}

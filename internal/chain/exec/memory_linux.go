@@ -8,7 +8,7 @@ import (
 // tmpfsMagic is the file system type of tmpfs in statfs(2).
 const tmpfsMagic = 0x01021994
 
-// inMemory returns an error unless a directory is on tmpfs.
+// requireTmpfs returns an error unless a directory is on tmpfs.
 func inMemory(dir string) error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(dir, &fs); err != nil {

@@ -19,10 +19,13 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/keys"
 )
 
+// This file runs one command of the chain's tool, with limits on its time and output, and reads the results. Secrets
+// are redacted from every error.
+
 const (
-	// maxOutput bounds what a command may print.
+	// maxOutputBytes bounds what a command may print.
 	maxOutput = 16 << 20
-	// maxQuoted is how much of the output an error message quotes.
+	// maxQuotedLength is how much of the output an error message quotes.
 	maxQuoted = 300
 	// killDelay is how long to wait for a killed command's pipes to close.
 	killDelay = 2 * time.Second
@@ -39,7 +42,7 @@ var errNotFound = errors.New("not found")
 
 var errTooMuchOutput = fmt.Errorf("the tool printed more than %d MiB", maxOutput>>20)
 
-// output is what a command printed on stdout.
+// commandOutput is what a command printed on stdout.
 type output struct {
 	command *Command
 	what    string // describes the command in errors
@@ -47,8 +50,8 @@ type output struct {
 	object  any // text as decoded JSON, if the command has results
 }
 
-// makeHome creates an in-memory home directory for one transaction or query. done removes the directory.
-func makeHome() (dir string, done func(), err error) {
+// makeHome creates an in-memory home directory for one transaction or query. cleanup removes the directory.
+func makeHome() (dir string, cleanup func(), err error) {
 	var lastErr error
 	for _, parent := range []string{os.Getenv("ROLLCALL_MEMORY_DIR"), "/dev/shm", os.TempDir()} {
 		if parent == "" {
@@ -67,7 +70,7 @@ func makeHome() (dir string, done func(), err error) {
 		Hint("mount an emptyDir with medium Memory and set ROLLCALL_MEMORY_DIR to its path")
 }
 
-// limitedBuffer is a buffer whose Write fails beyond maxOutput. It must not embed bytes.Buffer, because
+// limitedBuffer is a buffer whose Write fails beyond maxOutputBytes. It must not embed bytes.Buffer, because
 // io.Copy would then call the promoted ReadFrom instead of Write.
 type limitedBuffer struct {
 	buffer     bytes.Buffer
@@ -82,38 +85,38 @@ func (l *limitedBuffer) Write(p []byte) (int, error) {
 	return l.buffer.Write(p)
 }
 
-// call runs a command. Its errors contain neither secret nor the credentials in the node's URL.
-func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secret) (output, error) {
-	what := a.Program + " " + c.name
-	if d.Node != "" {
-		what += " at " + chain.Endpoint(d.Node).String()
+// runCommand runs a command. Its errors contain neither the given secret nor the credentials in the node's URL.
+func (a *Adapter) call(ctx context.Context, command *Command, data Data, secret keys.Secret) (output, error) {
+	description := a.Program + " " + command.name
+	if data.Node != "" {
+		description += " at " + chain.Endpoint(data.Node).String()
 	}
-	if d.Home == "" { // a query loads no key, but tools still write settings to their home directory
-		dir, done, err := makeHome()
+	if data.Home == "" { // a query loads no key, but tools still write settings to their home directory
+		dir, cleanup, err := makeHome()
 		if err != nil {
 			return output{}, err
 		}
-		defer done()
-		d.Home = dir
+		defer cleanup()
+		data.Home = dir
 	}
-	values := d.values()
-	args := make([]string, len(c.Args))
-	for i, text := range c.Args {
+	values := data.values()
+	args := make([]string, len(command.Args))
+	for i, text := range command.Args {
 		args[i] = fill(text, values)
 	}
-	for name, text := range c.Files {
-		if err := os.WriteFile(filepath.Join(d.Home, name), []byte(fill(text, values)), 0o600); err != nil {
-			return output{}, fmt.Errorf("%s: %w", what, err)
+	for name, text := range command.Files {
+		if err := os.WriteFile(filepath.Join(data.Home, name), []byte(fill(text, values)), 0o600); err != nil {
+			return output{}, fmt.Errorf("%s: %w", description, err)
 		}
 	}
-	bounded, cancel := context.WithTimeout(ctx, a.Timeout.Duration)
+	timeoutCtx, cancel := context.WithTimeout(ctx, a.Timeout.Duration)
 	defer cancel()
-	running, kill := context.WithCancelCause(bounded)
+	commandCtx, kill := context.WithCancelCause(timeoutCtx)
 	defer kill(nil)
-	cmd := osexec.CommandContext(running, a.Program, args...)
+	cmd := osexec.CommandContext(commandCtx, a.Program, args...)
 	stdout, stderr := limitedBuffer{onExceeded: kill}, limitedBuffer{onExceeded: kill}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + d.Home}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + data.Home}
 	for _, name := range []string{"SSL_CERT_DIR", "SSL_CERT_FILE"} { // CA certificates for https endpoints
 		if v := os.Getenv(name); v != "" {
 			cmd.Env = append(cmd.Env, name+"="+v)
@@ -122,55 +125,55 @@ func (a *Adapter) call(ctx context.Context, c *Command, d Data, secret keys.Secr
 	killAsGroup(cmd)
 	cmd.WaitDelay = killDelay
 	err := cmd.Run()
-	clean := func(b *limitedBuffer) string { return redact(b.buffer.String(), secret, d.Node) }
+	redacted := func(b *limitedBuffer) string { return redact(b.buffer.String(), secret, data.Node) }
 	var errorText string
 	if err != nil {
 		// Redact before truncating: a truncated word of a key would no longer match.
-		errorText = strings.TrimSpace(clean(&stderr) + " " + tailOf(clean(&stdout)))
+		errorText = strings.TrimSpace(redacted(&stderr) + " " + tailOf(redacted(&stdout)))
 	}
 	var exit *osexec.ExitError
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
-		return output{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
-	case errors.Is(context.Cause(running), errTooMuchOutput):
-		return output{}, fault.New(fault.Transient, "%s: %w", what, errTooMuchOutput)
-	case bounded.Err() != nil:
-		return output{}, fault.New(fault.Transient, "%s: timed out after %s", what, a.Timeout.Duration)
-	case errors.As(err, &exit) && c.notFound != nil && c.notFound.MatchString(errorText):
-		return output{}, fmt.Errorf("%s: %w", what, errNotFound)
+		return output{}, fmt.Errorf("%s: %w", description, context.Cause(ctx))
+	case errors.Is(context.Cause(commandCtx), errTooMuchOutput):
+		return output{}, fault.New(fault.Transient, "%s: %w", description, errTooMuchOutput)
+	case timeoutCtx.Err() != nil:
+		return output{}, fault.New(fault.Transient, "%s: timed out after %s", description, a.Timeout.Duration)
+	case errors.As(err, &exit) && command.notFound != nil && command.notFound.MatchString(errorText):
+		return output{}, fmt.Errorf("%s: %w", description, errNotFound)
 	case errors.As(err, &exit):
-		return output{}, fault.New(fault.Transient, "%s: exit code %d: %s", what, exit.ExitCode(), clip(errorText))
+		return output{}, fault.New(fault.Transient, "%s: exit code %d: %s", description, exit.ExitCode(), clip(errorText))
 	case errors.Is(err, osexec.ErrNotFound), errors.Is(err, os.ErrNotExist), errors.Is(err, os.ErrPermission):
-		return output{}, fault.New(fault.Config, "%s: %w", what, err).
+		return output{}, fault.New(fault.Config, "%s: %w", description, err).
 			Hint("add the chain's command-line tool to the image that runs the steps")
 	default:
-		return output{}, fault.New(fault.Transient, "%s: %w", what, err)
+		return output{}, fault.New(fault.Transient, "%s: %w", description, err)
 	}
-	out := output{command: c, what: what, text: stdout.buffer.Bytes()}
-	if c.SaveAs != "" {
-		if err := os.WriteFile(filepath.Join(d.Home, c.SaveAs), out.text, 0o600); err != nil {
-			return output{}, fmt.Errorf("%s: %w", what, err)
+	out := output{command: command, what: description, text: stdout.buffer.Bytes()}
+	if command.SaveAs != "" {
+		if err := os.WriteFile(filepath.Join(data.Home, command.SaveAs), out.text, 0o600); err != nil {
+			return output{}, fmt.Errorf("%s: %w", description, err)
 		}
 	}
-	if len(c.results) == 0 {
+	if len(command.results) == 0 {
 		return out, nil
 	}
 	if err := decode(&out); err != nil {
 		return output{}, fault.New(fault.Chain, "%s %w: the output is not JSON and begins with %q",
-			what, chain.ErrInvalidResponse, clip(clean(&stdout)))
+			description, chain.ErrInvalidResponse, clip(redacted(&stdout)))
 	}
 	return out, nil
 }
 
-// decode reads what a command printed as JSON.
-func decode(o *output) error {
-	d := json.NewDecoder(bytes.NewReader(o.text))
-	d.UseNumber() // a float64 would round large amounts
-	return d.Decode(&o.object)
+// decodeJSON reads what a command printed as JSON.
+func decode(printed *output) error {
+	decoder := json.NewDecoder(bytes.NewReader(printed.text))
+	decoder.UseNumber() // a float64 would round large amounts
+	return decoder.Decode(&printed.object)
 }
 
-// all returns the values of a result as text.
+// resultValues returns the values of a result as text.
 func (o output) all(name string) ([]string, error) {
 	path := o.command.results[name]
 	if path == nil {
@@ -180,70 +183,71 @@ func (o output) all(name string) ([]string, error) {
 	if err != nil {
 		return nil, o.invalidResult(name, err)
 	}
-	var out []string
+	var texts []string
 	for _, values := range found {
-		for _, v := range values {
-			if !v.IsValid() || !v.CanInterface() {
-				out = append(out, "")
+		for _, value := range values {
+			if !value.IsValid() || !value.CanInterface() {
+				texts = append(texts, "")
 				continue
 			}
-			switch x := v.Interface().(type) {
+			switch scalar := value.Interface().(type) {
 			case nil:
-				out = append(out, "")
+				texts = append(texts, "")
 			case string:
-				out = append(out, x)
+				texts = append(texts, scalar)
 			case json.Number:
-				out = append(out, x.String())
+				texts = append(texts, scalar.String())
 			case bool:
-				out = append(out, strconv.FormatBool(x))
+				texts = append(texts, strconv.FormatBool(scalar))
 			default:
 				return nil, o.invalidResult(name, errors.New("the value is not a scalar"))
 			}
 		}
 	}
-	return out, nil
+	return texts, nil
 }
 
-// one returns a result that is one value, "" if it isn't there.
+// resultValue returns a result that has a single value, or "" if the result is missing.
 func (o output) one(name string) (string, error) {
-	all, err := o.all(name)
+	values, err := o.all(name)
 	switch {
-	case err != nil || len(all) == 0:
+	case err != nil || len(values) == 0:
 		return "", err
-	case len(all) > 1:
-		return "", o.invalidResult(name, fmt.Errorf("%d values instead of one", len(all)))
+	case len(values) > 1:
+		return "", o.invalidResult(name, fmt.Errorf("%d values instead of one", len(values)))
 	}
-	return all[0], nil
+	return values[0], nil
 }
 
-// number returns a result that is a non-negative integer. A missing result is an error if needed is true, and otherwise 0.
-func (o output) number(name string, needed bool) (int64, error) {
-	s, err := o.one(name)
-	if err != nil || s == "" && !needed {
+// resultNumber returns a result that is a non-negative integer. A missing result is an error if required is true, and
+// otherwise 0.
+func (o output) number(name string, required bool) (int64, error) {
+	text, err := o.one(name)
+	if err != nil || text == "" && !required {
 		return 0, err
 	}
-	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || n < 0 {
-		return 0, o.invalidResult(name, fmt.Errorf("%q is not a number", clip(s)))
+	value, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || value < 0 {
+		return 0, o.invalidResult(name, fmt.Errorf("%q is not a number", clip(text)))
 	}
-	return n, nil
+	return value, nil
 }
 
-func (o output) invalidResult(result string, why error) error {
-	return fault.New(fault.Chain, "%s %w (%s): %w", o.what, chain.ErrInvalidResponse, result, why)
+func (o output) invalidResult(result string, cause error) error {
+	return fault.New(fault.Chain, "%s %w (%s): %w", o.what, chain.ErrInvalidResponse, result, cause)
 }
 
 // redact removes a secret from a text. It removes each word separately, in any case and with or without 0x,
 // because a tool may quote one word of a mnemonic or reformat a key. It also removes the user, password, path
 // and query of the node's URL, where RPC providers put API keys.
-func redact(text string, secret keys.Secret, node string) string {
-	_, address, _ := strings.Cut(node, "://")
+func redact(text string, secret keys.Secret, nodeURL string) string {
+	_, address, _ := strings.Cut(nodeURL, "://")
 	if end := strings.LastIndex(address, "@"); end > 0 {
 		text = strings.ReplaceAll(text, address[:end], "[redacted]")
 		address = address[end+1:]
 	}
-	if at := strings.IndexAny(address, "/?#"); at >= 0 {
-		rest := strings.Trim(address[at:], "/?#")
+	if pathStart := strings.IndexAny(address, "/?#"); pathStart >= 0 {
+		rest := strings.Trim(address[pathStart:], "/?#")
 		parts := strings.FieldsFunc(rest, func(r rune) bool { return strings.ContainsRune("/?#&=", r) })
 		for _, part := range append([]string{rest}, parts...) {
 			if len(part) >= minAPIKeyLength {

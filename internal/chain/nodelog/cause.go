@@ -9,6 +9,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/redact"
 )
 
+// This file finds the line that explains a crash, among the stack traces and the usage text in a container's log.
+
 var (
 	colorCodes = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 	stackField = regexp.MustCompile(`[ ,]"?stack"?[=:].*`)
@@ -23,25 +25,26 @@ var (
 // fatalKinds are the messages that explain a crash wherever they appear in the log, the most specific first.
 var fatalKinds = [][]Kind{{BinaryTooNew, UpgradeNeeded}, {Panic}, {ConsensusFailure}}
 
-// Tidy removes colors, the stack trace and the logger's quoting from a line.
+// CleanLine removes colors, the stack trace and the logger's quoting from a line.
 func Tidy(line string) string {
 	line = stackField.ReplaceAllString(colorCodes.ReplaceAllString(line, ""), "")
 	return strings.TrimSpace(strings.ReplaceAll(line, `\"`, `"`))
 }
 
-// CrashCause returns the line of a container's log or termination message that names why it exited,
-// bounded and redacted.
+// CrashCause returns the line of a container's log or termination message that explains why the container exited. The
+// line is truncated to a maximum length, and secrets in it are redacted.
 func CrashCause(output string) string { return redact.Line(causeLine(output)) }
 
-// OnlyStackTraces reports whether the tail of a log holds only a goroutine dump. The cause of the crash
+// HasOnlyStackTraces reports whether the tail of a log holds only a goroutine dump. The cause of the crash
 // is then earlier in the log.
 func OnlyStackTraces(log string) bool {
 	hasMessage := slices.ContainsFunc(splitLines(log), func(line string) bool { return !ignorable(line) })
 	return !hasMessage && strings.Contains(log, "goroutine ")
 }
 
-// AfterMigration returns the lines after the start of the last upgrade handler, or else the whole log.
-// Cosmovisor starts the new binary in the same container, so the earlier lines show the old binary's expected halt.
+// LinesAfterMigration returns the lines that follow the start of the last x/upgrade handler, or the whole log if no
+// handler has started. Cosmovisor starts the new binary in the same container, so the earlier lines only show the old
+// binary's expected halt.
 func AfterMigration(log string) string {
 	rest, found := SinceMigration(log)
 	if _, after, _ := strings.Cut(rest, "\n"); found && after != "" {
@@ -57,6 +60,8 @@ func splitLines(output string) []string {
 	return strings.Split(strings.Trim(usageHead.ReplaceAllString(output, ""), "\n"), "\n")
 }
 
+// causeLine returns the first line with the most specific fatal message. Without such a message, it returns the last
+// line that is not ignorable.
 func causeLine(output string) string {
 	lines := splitLines(output)
 	if len(lines) == 1 && len(lines[0]) <= redact.MaxLine {

@@ -14,7 +14,7 @@ var (
 	absolutePath = regexp.MustCompile(`(?:^|[\s"'=])(/[^\s"':\\]+)`)
 )
 
-// FullDisk returns the last line of a log that reports a full disk, redacted; empty if there is none.
+// FindFullDiskError returns the last line of a log that reports a full disk, redacted; empty if there is none.
 // path is the file that could not be written; empty if the line has no absolute path.
 func FullDisk(log string) (line, path string) {
 	for _, line := range slices.Backward(strings.Split(log, "\n")) {

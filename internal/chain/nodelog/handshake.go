@@ -10,7 +10,8 @@ import (
 // level info before it replays a block.
 var storeHeight = regexp.MustCompile(`storeHeight(?:\x1b\[[0-9;]*m|[":= ])+(\d+)`)
 
-// StartHeight returns the last block that a node had in its block store when it started.
+// HeightAtStartup returns the last block that a node had in its block store when it started. It reads the height from
+// the log of the ABCI handshake.
 func StartHeight(log string) (height int64, found bool) {
 	for line := range strings.Lines(log) {
 		if !strings.Contains(line, "ABCI Replay Blocks") {

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Kind classifies a log line. A higher kind explains a failure better.
+// Kind classifies a log line. The kinds are ordered: if a line matches several, the later kind is the more specific
+// cause of a failure.
 type Kind int
 
 // The kinds of log lines.
@@ -33,8 +34,9 @@ var patterns = [...]*regexp.Regexp{
 	ConsensusFailure: regexp.MustCompile(consensusFailure),
 	StateSyncFailure: regexp.MustCompile(`State sync failed|Failed to (?:bootstrap node with new state|store last seen commit|switch to block sync)`),
 	SignerMissing:    regexp.MustCompile(`can't get pubkey|error with private validator socket client`),
-	// The second wording is from before Cosmos SDK 0.50, whose nodes still execute the block at the halt
-	// height. Its height is not captured, because it does not show that the node stopped before an upgrade.
+	// "halting node per configuration" is the wording before Cosmos SDK 0.50, whose nodes still execute the block at
+	// the halt height. The height of that message is not captured, because it does not prove that the node stopped
+	// before an upgrade's block.
 	HaltReached:   regexp.MustCompile(`halt per configuration(?: height (?P<height>\d+))?|halting node per configuration`),
 	BinaryTooOld:  regexp.MustCompile(`(?:wrong app version \d+, )?upgrade handler is missing(?: for (?P<upgrade>.+?) upgrade plan)?`),
 	BinaryTooNew:  regexp.MustCompile(`BINARY UPDATED BEFORE TRIGGER(?:! UPGRADE \\*"(?P<upgrade>.+?)\\*")?`),
@@ -68,7 +70,7 @@ func Parse(line string) Message {
 	return Message{}
 }
 
-// Last returns the last message of one of the kinds in a log; the zero value if there is none.
+// LastMessage returns the last message of one of the kinds in a log; the zero value if there is none.
 func Last(log string, kinds ...Kind) (last Message) {
 	for line := range strings.Lines(log) {
 		if m := Parse(line); slices.Contains(kinds, m.Kind) {
@@ -80,16 +82,16 @@ func Last(log string, kinds ...Kind) (last Message) {
 
 func match(kind Kind, line string) Message {
 	pattern := patterns[kind]
-	at := pattern.FindStringSubmatchIndex(line)
-	if at == nil {
+	indexes := pattern.FindStringSubmatchIndex(line)
+	if indexes == nil {
 		return Message{}
 	}
-	group := func(name string) string { return string(pattern.ExpandString(nil, "$"+name, line, at)) }
-	m := Message{Kind: kind, Upgrade: group("upgrade"), Offset: at[0]}
+	group := func(name string) string { return string(pattern.ExpandString(nil, "$"+name, line, indexes)) }
+	message := Message{Kind: kind, Upgrade: group("upgrade"), Offset: indexes[0]}
 	if height, err := strconv.ParseInt(group("height"), 10, 64); err == nil {
-		m.Height = height
+		message.Height = height
 	}
-	return m
+	return message
 }
 
 const (
@@ -106,27 +108,27 @@ var unreadableData = regexp.MustCompile(`failed to (?:initialize database|load l
 // DataUnreadable reports whether a node could not open its databases.
 func DataUnreadable(log string) bool { return unreadableData.MatchString(log) }
 
-// Migrating reports whether x/upgrade has started an upgrade handler.
+// MigrationStarted reports whether x/upgrade has started an upgrade handler.
 func Migrating(log string) bool { return strings.Contains(log, migrationStart) }
 
 // SinceMigration returns a log from the start of its last upgrade handler on, or the whole log if it
 // shows none.
 func SinceMigration(log string) (rest string, found bool) {
-	at := strings.LastIndex(log, migrationStart)
-	return log[max(0, at):], at >= 0
+	start := strings.LastIndex(log, migrationStart)
+	return log[max(0, start):], start >= 0
 }
 
-// WrongAppHash reports whether CometBFT has logged an app hash mismatch, in block validation or in the replay at startup.
+// HasAppHashMismatch reports whether CometBFT has logged an app hash mismatch, in block validation or in the replay at startup.
 func WrongAppHash(log string) bool {
 	return strings.Contains(log, "wrong Block.Header.AppHash") || strings.Contains(log, "AppHash does not match AppHash after replay")
 }
 
-// DoubleSignPanic reports whether a node's log shows that double_sign_check_height has stopped it.
+// HasDoubleSignPanic reports whether a node's log shows that double_sign_check_height has stopped it.
 func DoubleSignPanic(log string) bool {
 	return strings.Contains(log, "found signature from the same key")
 }
 
-// Routine reports whether a line is a debug or info message, in the JSON or the plain format.
+// IsInfoOrDebug reports whether a line is a debug or info message, in the JSON or the plain format.
 func Routine(line string) bool {
 	return containsAny(line[:min(len(line), 40)], []string{`"level":"info"`, `"level":"debug"`, "INF ", "DBG ", "INF\x1b", "DBG\x1b"})
 }

@@ -2,7 +2,8 @@ package nodelog
 
 import "strings"
 
-// SignerWait is the state of CometBFT's wait for a remote signer at its start. It waits only once.
+// SignerWait is the state of CometBFT's wait for a remote signer, such as tmkms or Horcrux. CometBFT waits only once,
+// at startup.
 type SignerWait int
 
 // The states. The zero value means that nothing was logged yet, or that the log level hides these lines.
@@ -12,13 +13,14 @@ const (
 	SignerMissed
 )
 
-// SignerMissedMessage is a line that Parse classifies as SignerMissing. Use it if the node has logged no such line.
+// SignerTimeoutMessage is a substitute log line, which Parse classifies as SignerMissing. Use it if the wait has timed
+// out, but the node has not logged that as an error.
 const SignerMissedMessage = "can't get pubkey: the remote signer did not connect in time"
 
 // Scan updates the state from the next line of the log.
 func (w *SignerWait) Scan(line string) {
 	switch {
-	case *w > SignerAwaited || !strings.Contains(line, "SignerListener: "):
+	case *w > SignerAwaited || !strings.Contains(line, "SignerListener: "): // the wait is over, or the line is unrelated
 	case strings.Contains(line, "Connected"):
 		*w = SignerConnected
 	case strings.Contains(line, "Blocking for connection"):

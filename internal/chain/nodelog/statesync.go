@@ -40,19 +40,20 @@ func (s *StateSync) Scan(line string) {
 	}
 }
 
-func numberIn(line string, field *regexp.Regexp, otherwise int) int {
+// numberIn returns the number that field captures in a line, or fallback if the line has no such field.
+func numberIn(line string, field *regexp.Regexp, fallback int) int {
 	match := field.FindStringSubmatch(Tidy(line))
 	if match == nil {
-		return otherwise
+		return fallback
 	}
 	n, _ := strconv.Atoi(match[1]) // the pattern admits only digits
 	return n
 }
 
-// Restoring reports whether the node fetches or applies the chunks of a snapshot.
+// IsRestoring reports whether the node fetches or applies the chunks of a snapshot.
 func (s *StateSync) Restoring() bool { return !s.Searching && s.Total+s.Chunks > 0 }
 
-// Phase describes the progress of an accepted snapshot. The Cosmos SDK acknowledges a chunk once it is on the disk,
+// DescribeProgress describes the progress of an accepted snapshot. The Cosmos SDK acknowledges a chunk once it is on the disk,
 // but the last chunk only after the whole import.
 func (s *StateSync) Phase() string {
 	switch {

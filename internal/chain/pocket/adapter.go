@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/proxy"
 )
 
-// defaults lists every option with its default value.
+// optionDefaults lists every option with its default value.
 var defaults = map[string]string{
 	// Comma-separated relay chain IDs. A stake message must list some, although validators do not use them.
 	"relayChains": "0001",
@@ -61,38 +61,38 @@ var _ chain.Adapter = (*Adapter)(nil)
 // endpoints. defaults lists the options, which are all optional. An error is a fault.Config that lists every
 // problem. New sends no request.
 func New(options map[string]string, chainID string, endpoints []chain.Endpoint) (*Adapter, error) {
-	o := chain.ReadOptions(options, defaults)
-	a := &Adapter{
+	parser := chain.ReadOptions(options, defaults)
+	adapter := &Adapter{
 		chainID:   chainID,
 		endpoints: slices.Clone(endpoints),
 		http: &http.Client{
 			Transport:     proxy.Transport(),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
-		relayChains:       strings.Split(o.Text("relayChains"), ","),
-		serviceURL:        o.Text("serviceURL"),
-		genesisValidators: int(o.Number("genesisValidators", 0, 1000)),
-		unstakedLeave:     o.Bool("unstakedLeave"),
-		restake:           o.Bool("restake"),
-		signatureWindow:   o.Number("signatureWindow", 1, 100),
-		txTimeoutBlocks:   o.Number("txTimeoutBlocks", 2, 10000),
-		haltAfter:         o.Duration("haltAfter"),
+		relayChains:       strings.Split(parser.Text("relayChains"), ","),
+		serviceURL:        parser.Text("serviceURL"),
+		genesisValidators: int(parser.Number("genesisValidators", 0, 1000)),
+		unstakedLeave:     parser.Bool("unstakedLeave"),
+		restake:           parser.Bool("restake"),
+		signatureWindow:   parser.Number("signatureWindow", 1, 100),
+		txTimeoutBlocks:   parser.Number("txTimeoutBlocks", 2, 10000),
+		haltAfter:         parser.Duration("haltAfter"),
 	}
-	if a.serviceURL == "" || strings.Contains(a.serviceURL, "://") {
-		o.Bad("serviceURL", "host:port, without a scheme")
+	if adapter.serviceURL == "" || strings.Contains(adapter.serviceURL, "://") {
+		parser.Bad("serviceURL", "host:port, without a scheme")
 	}
-	if err := o.Err(); err != nil {
+	if err := parser.Err(); err != nil {
 		return nil, err
 	}
 	if chainID == "" || len(endpoints) == 0 {
 		return nil, fault.New(fault.Config, "the pocket adapter requires a chain ID and an RPC endpoint")
 	}
-	for _, e := range endpoints {
-		if _, err := comet.URL(e); err != nil {
+	for _, endpoint := range endpoints {
+		if _, err := comet.URL(endpoint); err != nil {
 			return nil, err
 		}
 	}
-	return a, nil
+	return adapter, nil
 }
 
 // ChainID implements chain.Nodes.
@@ -108,21 +108,21 @@ func (a *Adapter) Endpoints() []chain.Endpoint { return slices.Clone(a.endpoints
 func (a *Adapter) Check(context.Context, []chain.Identity) error { return nil }
 
 // Identity implements chain.Adapter. A validator's single key serves as consensus, operator and account key.
-func (a *Adapter) Identity(k keys.Validator) (chain.Identity, error) {
-	if _, err := newSigner(k); err != nil && len(k.Operator) > 0 {
+func (a *Adapter) Identity(validatorKeys keys.Validator) (chain.Identity, error) {
+	if _, err := newSigner(validatorKeys); err != nil && len(validatorKeys.Operator) > 0 {
 		return chain.Identity{}, err
 	}
-	addr := keys.Address(k.Consensus)
-	return chain.Identity{Operator: strings.ToLower(addr), Account: strings.ToLower(addr), Address: addr, PubKey: k.Consensus}, nil
+	addr := keys.Address(validatorKeys.Consensus)
+	return chain.Identity{Operator: strings.ToLower(addr), Account: strings.ToLower(addr), Address: addr, PubKey: validatorKeys.Consensus}, nil
 }
 
-// amount reads an amount in uPOKT, with or without the unit.
+// parseAmount reads an amount in uPOKT, with or without the unit.
 func amount(text string) (uint64, error) {
-	n, err := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(text), "upokt"), 10, 63)
-	if err != nil || n == 0 {
+	value, err := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(text), "upokt"), 10, 63)
+	if err != nil || value == 0 {
 		return 0, fault.New(fault.Config, "stake amount %q is not a positive integer of uPOKT", text).Hint("use the form 150000000001upokt")
 	}
-	return n, nil
+	return value, nil
 }
 
 // Power implements chain.Adapter: every validator has one vote, whatever its stake.
@@ -135,149 +135,150 @@ func (a *Adapter) Power(text string) (int64, error) {
 
 // Node implements chain.Observer. A node reports neither its key nor its peers, so Address is empty and
 // Peers is 1. A node counts as catching up until it has a block.
-func (a *Adapter) Node(ctx context.Context, e chain.Endpoint) (n chain.Node, err error) {
-	if n.Height, err = a.height(ctx, e); err != nil {
-		return n, err
+func (a *Adapter) Node(ctx context.Context, endpoint chain.Endpoint) (node chain.Node, err error) {
+	if node.Height, err = a.height(ctx, endpoint); err != nil {
+		return node, err
 	}
-	if err := a.call(ctx, e, http.MethodGet, "/v1/version", nil, &n.Version); err != nil {
-		return n, err
+	if err := a.call(ctx, endpoint, http.MethodGet, "/v1/version", nil, &node.Version); err != nil {
+		return node, err
 	}
-	n.Peers = 1
-	if n.Height == 0 {
-		n.CatchingUp = true
-		return n, nil
+	node.Peers = 1
+	if node.Height == 0 {
+		node.CatchingUp = true
+		return node, nil
 	}
-	b, err := a.block(ctx, e, n.Height)
+	latest, err := a.block(ctx, endpoint, node.Height)
 	if err != nil {
-		return n, err
+		return node, err
 	}
-	n.ChainID = b.Header.NetworkID
-	if n.ChainID != a.chainID {
-		return n, chain.OtherID(e, n.ChainID, a.chainID)
+	node.ChainID = latest.Header.NetworkID
+	if node.ChainID != a.chainID {
+		return node, chain.OtherID(endpoint, node.ChainID, a.chainID)
 	}
-	n.BlockTime, n.AppHash = b.at, strings.ToUpper(b.Header.StateHash)
-	return n, nil
+	node.BlockTime, node.AppHash = latest.at, strings.ToUpper(latest.Header.StateHash)
+	return node, nil
 }
 
 // inConsensusSet reports whether a validator is in the consensus set after the block at height.
-func (a *Adapter) inConsensusSet(r record, height int64) bool {
-	return !a.unstakedLeave || *r.UnstakingAt == notUnstaking || *r.UnstakingAt > height
+func (a *Adapter) inConsensusSet(row record, height int64) bool {
+	return !a.unstakedLeave || *row.UnstakingAt == notUnstaking || *row.UnstakingAt > height
 }
 
 // Set implements chain.Observer. The set at a height comes from the validator table after the previous block.
-func (a *Adapter) Set(ctx context.Context, e chain.Endpoint, height int64) (chain.Set, error) {
-	n, err := a.Node(ctx, e)
+func (a *Adapter) Set(ctx context.Context, endpoint chain.Endpoint, height int64) (chain.Set, error) {
+	node, err := a.Node(ctx, endpoint)
 	if err != nil {
 		return chain.Set{}, err
 	}
 	if height == 0 {
-		height = n.Height
+		height = node.Height
 	}
-	if height > n.Height+1 {
-		return chain.Set{}, fault.New(fault.Transient, "query %s for the set at height %d: the node is at height %d", e, height, n.Height)
+	if height > node.Height+1 {
+		return chain.Set{}, fault.New(fault.Transient, "query %s for the set at height %d: the node is at height %d", endpoint, height, node.Height)
 	}
-	before := max(height-1, 1)
-	rows, err := a.validators(ctx, e, before)
+	previousHeight := max(height-1, 1)
+	rows, err := a.validators(ctx, endpoint, previousHeight)
 	if err != nil {
 		return chain.Set{}, err
 	}
 	set := chain.Set{Height: height}
-	for _, r := range rows {
-		if a.inConsensusSet(r, before) {
-			set.Members = append(set.Members, chain.Member{Address: r.upperAddress, PubKey: r.decodedKey, Power: 1})
+	for _, row := range rows {
+		if a.inConsensusSet(row, previousHeight) {
+			set.Members = append(set.Members, chain.Member{Address: row.upperAddress, PubKey: row.decodedKey, Power: 1})
 		}
 	}
 	if len(set.Members) == 0 {
-		return chain.Set{}, a.invalidResponse(e, "/v1/query/validators", "no validator is in the consensus set")
+		return chain.Set{}, a.invalidResponse(endpoint, "/v1/query/validators", "no validator is in the consensus set")
 	}
 	return set, nil
 }
 
-// Commits implements chain.Observer. A block holds just enough signatures for a quorum, so a validator
-// counts as having signed a block if it signed any of the last signatureWindow blocks.
-func (a *Adapter) Commits(ctx context.Context, e chain.Endpoint, from, to int64) ([]chain.Commit, error) {
+// Commits implements chain.Observer. A Pocket block holds just enough signatures for a quorum, so a working validator
+// is often missing from it. A validator therefore counts as having signed a block if it signed any of the last
+// signatureWindow blocks.
+func (a *Adapter) Commits(ctx context.Context, endpoint chain.Endpoint, from, to int64) ([]chain.Commit, error) {
 	if from < 1 || to < from || to-from > 1000 {
-		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", e, from, to)
+		return nil, fmt.Errorf("query %s for commits: invalid height range %d to %d", endpoint, from, to)
 	}
-	n, err := a.Node(ctx, e)
+	node, err := a.Node(ctx, endpoint)
 	if err != nil {
 		return nil, err
 	}
-	if to > n.Height {
-		return nil, fault.New(fault.Transient, "query %s for commit %d: the node is at height %d", e, to, n.Height)
+	if to > node.Height {
+		return nil, fault.New(fault.Transient, "query %s for commit %d: the node is at height %d", endpoint, to, node.Height)
 	}
-	first := max(1, from-a.signatureWindow+1)
-	signers := make([]map[string]bool, to-first+1)
+	firstHeight := max(1, from-a.signatureWindow+1)
+	signers := make([]map[string]bool, to-firstHeight+1)
 	times := make([]time.Time, len(signers))
-	for h := first; h <= to; h++ {
-		b, err := a.block(ctx, e, h)
+	for h := firstHeight; h <= to; h++ {
+		fetched, err := a.block(ctx, endpoint, h)
 		if err != nil {
 			return nil, err
 		}
-		signers[h-first], times[h-first] = map[string]bool{}, b.at
-		for _, s := range b.Header.Cert.Threshold.Signatures {
-			signers[h-first][strings.ToUpper(s.Address)] = true
+		signers[h-firstHeight], times[h-firstHeight] = map[string]bool{}, fetched.at
+		for _, s := range fetched.Header.Cert.Threshold.Signatures {
+			signers[h-firstHeight][strings.ToUpper(s.Address)] = true
 		}
 	}
-	out := make([]chain.Commit, 0, to-from+1)
+	commits := make([]chain.Commit, 0, to-from+1)
 	for h := from; h <= to; h++ {
-		set, err := a.Set(ctx, e, h)
+		set, err := a.Set(ctx, endpoint, h)
 		if err != nil {
 			return nil, err
 		}
-		c := chain.Commit{Height: h, Time: times[h-first], Votes: map[string]chain.Vote{}}
+		commit := chain.Commit{Height: h, Time: times[h-firstHeight], Votes: map[string]chain.Vote{}}
 		for _, m := range set.Members {
-			c.Votes[m.Address] = chain.Absent
-			for back := range min(a.signatureWindow, h-first+1) {
-				if signers[h-back-first][m.Address] {
-					c.Votes[m.Address] = chain.ForBlock
+			commit.Votes[m.Address] = chain.Absent
+			for blocksBack := range min(a.signatureWindow, h-firstHeight+1) {
+				if signers[h-blocksBack-firstHeight][m.Address] {
+					commit.Votes[m.Address] = chain.ForBlock
 				}
 			}
 		}
-		out = append(out, c)
+		commits = append(commits, commit)
 	}
-	return out, nil
+	return commits, nil
 }
 
-// Ask implements chain.Nodes.
-func (a *Adapter) Ask(ctx context.Context, f func(e chain.Endpoint, n chain.Node) error) error {
-	return chain.Ask(ctx, a, f)
+// TryNodes implements chain.Nodes.
+func (a *Adapter) Ask(ctx context.Context, query func(endpoint chain.Endpoint, node chain.Node) error) error {
+	return chain.Ask(ctx, a, query)
 }
 
 // Record implements chain.Adapter.
-func (a *Adapter) Record(ctx context.Context, id chain.Identity) (r chain.Record, err error) {
-	err = a.Ask(ctx, func(e chain.Endpoint, n chain.Node) (err error) {
-		r, _, err = a.readRecord(ctx, e, n, id.Address, hex.EncodeToString(id.PubKey))
+func (a *Adapter) Record(ctx context.Context, id chain.Identity) (result chain.Record, err error) {
+	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
+		result, _, err = a.readRecord(ctx, endpoint, node, id.Address, hex.EncodeToString(id.PubKey))
 		return err
 	})
-	return r, err
+	return result, err
 }
 
-// readRecord reads a validator's record. unstaking is the height at which the validator leaves or has left.
-// It is notUnstaking if the validator has not unstaked, and 0 if the validator does not exist.
+// readRecord reads a validator's staking record. unstakingHeight is the height at which the validator leaves or has
+// left. It is notUnstaking if the validator has not unstaked, and 0 if the validator does not exist.
 func (a *Adapter) readRecord(
-	ctx context.Context, e chain.Endpoint, n chain.Node, address, key string,
-) (r chain.Record, unstaking int64, err error) {
-	r = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: n.Height}
-	row, err := a.validator(ctx, e, address)
+	ctx context.Context, endpoint chain.Endpoint, node chain.Node, address, publicKey string,
+) (result chain.Record, unstakingHeight int64, err error) {
+	result = chain.Record{Status: chain.Unstaked, Tokens: "0", Height: node.Height}
+	row, err := a.validator(ctx, endpoint, address)
 	if errors.Is(err, errNoRecord) {
-		return r, 0, nil
+		return result, 0, nil
 	}
 	if err != nil {
-		return r, 0, err
+		return result, 0, err
 	}
-	r.Address = row.upperAddress
-	r.Foreign = key != "" && !strings.EqualFold(row.PublicKey, key)
-	switch at := *row.UnstakingAt; {
-	case at == notUnstaking && *row.PausedAt >= 0:
-		r.Status = chain.Jailed // Pocket calls this paused
-	case at == notUnstaking:
-		r.Status = chain.Bonded
-	case at > n.Height:
-		r.Status = chain.Unstaking
+	result.Address = row.upperAddress
+	result.Foreign = publicKey != "" && !strings.EqualFold(row.PublicKey, publicKey)
+	switch leavesAt := *row.UnstakingAt; {
+	case leavesAt == notUnstaking && *row.PausedAt >= 0:
+		result.Status = chain.Jailed // Pocket calls this paused
+	case leavesAt == notUnstaking:
+		result.Status = chain.Bonded
+	case leavesAt > node.Height:
+		result.Status = chain.Unstaking
 	}
-	if r.Status != chain.Unstaked {
-		r.Tokens, r.Power = row.Staked, 1
+	if result.Status != chain.Unstaked {
+		result.Tokens, result.Power = row.Staked, 1
 	}
-	return r, *row.UnstakingAt, nil
+	return result, *row.UnstakingAt, nil
 }

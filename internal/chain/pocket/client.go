@@ -47,7 +47,7 @@ const (
 // notUnstaking is the unstaking_height of a validator that has not unstaked.
 const notUnstaking = -1
 
-// record is a row of a node's validator table.
+// validatorRow is a row of a node's validator table.
 type record struct {
 	Address      string `json:"address"`
 	PublicKey    string `json:"public_key"`
@@ -58,7 +58,7 @@ type record struct {
 	upperAddress string
 }
 
-// check validates a row, and fills decodedKey and upperAddress.
+// validate validates a row, and fills decodedKey and upperAddress.
 func (r *record) check() error {
 	key, err := hex.DecodeString(r.PublicKey)
 	if err != nil || len(key) != 32 {
@@ -101,69 +101,70 @@ type block struct {
 	at time.Time // parsed Header.Timestamp
 }
 
-// call sends a request to a node, and decodes the response. into is nil for an empty response, and a *string for the version.
-func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path string, request, into any) error {
-	base, err := comet.URL(e)
+// call sends a request to a node, and decodes the response into the argument into. That is nil if the response must be
+// empty, a *string for the plain text of the version, and otherwise the target of JSON decoding.
+func (a *Adapter) call(ctx context.Context, endpoint chain.Endpoint, method, path string, request, into any) error {
+	base, err := comet.URL(endpoint)
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("query %s for %s", e, path)
+	description := fmt.Sprintf("query %s for %s", endpoint, path)
 	var body io.Reader
 	if request != nil {
 		raw, err := json.Marshal(request)
 		if err != nil {
-			return fmt.Errorf("%s: %w", what, err)
+			return fmt.Errorf("%s: %w", description, err)
 		}
 		body = bytes.NewReader(raw)
 	}
-	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
+	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	fail := func(err error) error {
+	connectionError := func(err error) error {
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s: %w", what, context.Cause(ctx))
-		case bounded.Err() != nil:
-			return fault.New(fault.Transient, "%s: no response within %s", what, requestTimeout)
+			return fmt.Errorf("%s: %w", description, context.Cause(ctx))
+		case requestCtx.Err() != nil:
+			return fault.New(fault.Transient, "%s: no response within %s", description, requestTimeout)
 		}
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
 			err = wrapped.Err
 		}
-		return fault.New(fault.Transient, "%s: %w", what, err)
+		return fault.New(fault.Transient, "%s: %w", description, err)
 	}
-	r, err := http.NewRequestWithContext(bounded, method, base.JoinPath(path).String(), body)
+	httpRequest, err := http.NewRequestWithContext(requestCtx, method, base.JoinPath(path).String(), body)
 	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
+		return fmt.Errorf("%s: %w", description, err)
 	}
-	r.Header.Set("Content-Type", "application/json")
-	answer, err := a.http.Do(r)
+	httpRequest.Header.Set("Content-Type", "application/json")
+	response, err := a.http.Do(httpRequest)
 	if err != nil {
-		return fail(err)
+		return connectionError(err)
 	}
-	defer answer.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxResponse+1))
+	defer response.Body.Close()
+	raw, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
 	if err != nil {
-		return fail(err)
+		return connectionError(err)
 	}
-	invalid := func(why any) error {
+	invalid := func(cause any) error {
 		return fault.New(fault.Chain, "%s: the node %w: %v; the response begins with %q",
-			what, errInvalidResponse, why, fault.Clip(string(raw), maxQuoted)).
+			description, errInvalidResponse, cause, fault.Clip(string(raw), maxQuoted)).
 			Hint("check that the endpoint is the RPC port (usually 50832) of a Pocket node")
 	}
 	if len(raw) > maxResponse {
 		return invalid("response too large")
 	}
-	if answer.StatusCode != http.StatusOK {
-		return classifyError(what, answer.StatusCode, strings.TrimSpace(string(raw)))
+	if response.StatusCode != http.StatusOK {
+		return classifyError(description, response.StatusCode, strings.TrimSpace(string(raw)))
 	}
-	switch to := into.(type) {
-	case nil: // a broadcast, which has an empty answer
+	switch version := into.(type) {
+	case nil: // a broadcast, which has an empty response
 		if len(bytes.TrimSpace(raw)) != 0 {
 			return invalid("expected an empty response")
 		}
 	case *string:
-		*to = strings.TrimSpace(string(raw))
-		if *to == "" || len(*to) > maxQuoted || strings.ContainsAny(*to, "<>{}") {
+		*version = strings.TrimSpace(string(raw))
+		if *version == "" || len(*version) > maxQuoted || strings.ContainsAny(*version, "<>{}") {
 			return invalid("expected a version")
 		}
 	default:
@@ -175,137 +176,137 @@ func (a *Adapter) call(ctx context.Context, e chain.Endpoint, method, path strin
 }
 
 // classifyError converts a node's error response to an error. The texts and codes were recorded from a real node.
-func classifyError(what string, status int, text string) error {
+func classifyError(description string, status int, text string) error {
 	if text == "no rows in result set" {
-		return fault.New(fault.Chain, "%s: %w", what, errNoRecord)
+		return fault.New(fault.Chain, "%s: %w", description, errNoRecord)
 	}
-	if m := codePattern.FindStringSubmatch(text); m != nil {
-		switch code, _ := strconv.Atoi(m[1]); code {
+	if match := codePattern.FindStringSubmatch(text); match != nil {
+		switch code, _ := strconv.Atoi(match[1]); code {
 		case codeCommitted:
-			return fault.New(fault.Chain, "%s: %w", what, errCommitted)
+			return fault.New(fault.Chain, "%s: %w", description, errCommitted)
 		case codeSignature:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).
+			return fault.New(fault.Chain, "%s: %s (code %d)", description, match[2], code).
 				Hint("check that the key belongs to this network's validator")
 		case codeProtobuf:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, m[2], code).
+			return fault.New(fault.Chain, "%s: %s (code %d)", description, match[2], code).
 				Hint("this version of Rollcall may be incompatible with this version of Pocket")
 		default:
-			return fault.New(fault.Chain, "%s: %s (code %d)", what, fault.Clip(m[2], maxQuoted), code)
+			return fault.New(fault.Chain, "%s: %s (code %d)", description, fault.Clip(match[2], maxQuoted), code)
 		}
 	}
 	if status == http.StatusBadRequest {
-		return fault.New(fault.Chain, "%s: HTTP status %d: %s", what, status, fault.Clip(text, maxQuoted))
+		return fault.New(fault.Chain, "%s: HTTP status %d: %s", description, status, fault.Clip(text, maxQuoted))
 	}
-	return fault.New(fault.Transient, "%s: HTTP status %d: %s", what, status, fault.Clip(text, maxQuoted))
+	return fault.New(fault.Transient, "%s: HTTP status %d: %s", description, status, fault.Clip(text, maxQuoted))
 }
 
-func (a *Adapter) height(ctx context.Context, e chain.Endpoint) (int64, error) {
-	var h struct {
+func (a *Adapter) height(ctx context.Context, endpoint chain.Endpoint) (int64, error) {
+	var response struct {
 		Height *int64 `json:"height"`
 	}
-	if err := a.call(ctx, e, http.MethodGet, "/v1/query/height", nil, &h); err != nil {
+	if err := a.call(ctx, endpoint, http.MethodGet, "/v1/query/height", nil, &response); err != nil {
 		return 0, err
 	}
-	if h.Height == nil || *h.Height < 0 {
-		return 0, a.invalidResponse(e, "/v1/query/height", "no height")
+	if response.Height == nil || *response.Height < 0 {
+		return 0, a.invalidResponse(endpoint, "/v1/query/height", "no height")
 	}
-	return *h.Height, nil
+	return *response.Height, nil
 }
 
-func (a *Adapter) invalidResponse(e chain.Endpoint, path string, why any) error {
-	return fault.New(fault.Chain, "query %s for %s: the node %w: %v", e, path, errInvalidResponse, why)
+func (a *Adapter) invalidResponse(endpoint chain.Endpoint, path string, cause any) error {
+	return fault.New(fault.Chain, "query %s for %s: the node %w: %v", endpoint, path, errInvalidResponse, cause)
 }
 
-func (a *Adapter) block(ctx context.Context, e chain.Endpoint, height int64) (b block, err error) {
+func (a *Adapter) block(ctx context.Context, endpoint chain.Endpoint, height int64) (result block, err error) {
 	const path = "/v1/query/block"
-	if err := a.call(ctx, e, http.MethodPost, path, map[string]int64{"height": height}, &b); err != nil {
-		return b, err
+	if err := a.call(ctx, endpoint, http.MethodPost, path, map[string]int64{"height": height}, &result); err != nil {
+		return result, err
 	}
-	if b.Header.Height != height {
-		return b, a.invalidResponse(e, path, fmt.Sprintf("requested height %d, got %d", height, b.Header.Height))
+	if result.Header.Height != height {
+		return result, a.invalidResponse(endpoint, path, fmt.Sprintf("requested height %d, got %d", height, result.Header.Height))
 	}
 	// The node formats the timestamp with time.Time.String, which may append a monotonic clock reading.
-	text, _, _ := strings.Cut(b.Header.Timestamp, " m=")
-	if b.at, err = time.Parse("2006-01-02 15:04:05.999999999 -0700 MST", text); err != nil {
-		return b, a.invalidResponse(e, path, "no timestamp")
+	text, _, _ := strings.Cut(result.Header.Timestamp, " m=")
+	if result.at, err = time.Parse("2006-01-02 15:04:05.999999999 -0700 MST", text); err != nil {
+		return result, a.invalidResponse(endpoint, path, "no timestamp")
 	}
-	return b, nil
+	return result, nil
 }
 
-// validator returns the row of an address; errNoRecord if there is none.
-func (a *Adapter) validator(ctx context.Context, e chain.Endpoint, address string) (r record, err error) {
+// queryValidator returns the row of an address; errNoRecord if there is none.
+func (a *Adapter) validator(ctx context.Context, endpoint chain.Endpoint, address string) (row record, err error) {
 	const path = "/v1/query/validator"
 	request := map[string]any{"height": 0, "address": strings.ToLower(address)}
-	if err := a.call(ctx, e, http.MethodPost, path, request, &r); err != nil {
-		return r, err
+	if err := a.call(ctx, endpoint, http.MethodPost, path, request, &row); err != nil {
+		return row, err
 	}
-	if err := r.check(); err != nil {
-		return r, a.invalidResponse(e, path, err)
+	if err := row.check(); err != nil {
+		return row, a.invalidResponse(endpoint, path, err)
 	}
-	if !strings.EqualFold(r.Address, address) {
-		return r, a.invalidResponse(e, path, "the returned validator has a different address")
+	if !strings.EqualFold(row.Address, address) {
+		return row, a.invalidResponse(endpoint, path, "the returned validator has a different address")
 	}
-	return r, nil
+	return row, nil
 }
 
-// validators returns all rows as they were after the block of height.
-func (a *Adapter) validators(ctx context.Context, e chain.Endpoint, height int64) (rows []record, err error) {
+// queryValidators returns all rows as they were after the block of height.
+func (a *Adapter) validators(ctx context.Context, endpoint chain.Endpoint, height int64) (rows []record, err error) {
 	const path = "/v1/query/validators"
 	for page := 1; page <= maxPages; page++ {
-		var p struct {
+		var response struct {
 			Pages *int64   `json:"total_pages"`
 			Total *int64   `json:"total_validators"`
 			Rows  []record `json:"validators"`
 		}
 		request := map[string]int64{"height": height, "page": int64(page), "per_page": perPage}
-		if err := a.call(ctx, e, http.MethodPost, path, request, &p); err != nil {
+		if err := a.call(ctx, endpoint, http.MethodPost, path, request, &response); err != nil {
 			return nil, err
 		}
-		if p.Pages == nil || p.Total == nil {
-			return nil, a.invalidResponse(e, path, "no totals")
+		if response.Pages == nil || response.Total == nil {
+			return nil, a.invalidResponse(endpoint, path, "no totals")
 		}
-		for i := range p.Rows {
-			if err := p.Rows[i].check(); err != nil {
-				return nil, a.invalidResponse(e, path, err)
+		for i := range response.Rows {
+			if err := response.Rows[i].check(); err != nil {
+				return nil, a.invalidResponse(endpoint, path, err)
 			}
 		}
-		rows = append(rows, p.Rows...)
-		if int64(page) >= *p.Pages {
-			if int64(len(rows)) != *p.Total {
-				return nil, a.invalidResponse(e, path, fmt.Sprintf("got %d validators, but the total is %d", len(rows), *p.Total))
+		rows = append(rows, response.Rows...)
+		if int64(page) >= *response.Pages {
+			if int64(len(rows)) != *response.Total {
+				return nil, a.invalidResponse(endpoint, path, fmt.Sprintf("got %d validators, but the total is %d", len(rows), *response.Total))
 			}
 			return rows, nil
 		}
 	}
-	return nil, a.invalidResponse(e, path, "too many pages")
+	return nil, a.invalidResponse(endpoint, path, "too many pages")
 }
 
-func (a *Adapter) balance(ctx context.Context, e chain.Endpoint, address string) (uint64, error) {
+func (a *Adapter) balance(ctx context.Context, endpoint chain.Endpoint, address string) (uint64, error) {
 	const path = "/v1/query/balance"
-	var b struct {
+	var response struct {
 		Balance *uint64 `json:"balance"`
 	}
-	if err := a.call(ctx, e, http.MethodPost, path, map[string]any{"height": 0, "address": strings.ToLower(address)}, &b); err != nil {
+	if err := a.call(ctx, endpoint, http.MethodPost, path, map[string]any{"height": 0, "address": strings.ToLower(address)}, &response); err != nil {
 		return 0, err
 	}
-	if b.Balance == nil {
-		return 0, a.invalidResponse(e, path, "no balance")
+	if response.Balance == nil {
+		return 0, a.invalidResponse(endpoint, path, "no balance")
 	}
-	return *b.Balance, nil
+	return *response.Balance, nil
 }
 
-func (a *Adapter) param(ctx context.Context, e chain.Endpoint, name string) (uint64, error) {
+func (a *Adapter) param(ctx context.Context, endpoint chain.Endpoint, name string) (uint64, error) {
 	const path = "/v1/query/param"
-	var p struct {
+	var response struct {
 		Name  string `json:"parameter_name"`
 		Value string `json:"parameter_value"`
 	}
-	if err := a.call(ctx, e, http.MethodPost, path, map[string]any{"height": 0, "param_name": name}, &p); err != nil {
+	if err := a.call(ctx, endpoint, http.MethodPost, path, map[string]any{"height": 0, "param_name": name}, &response); err != nil {
 		return 0, err
 	}
-	n, err := strconv.ParseUint(p.Value, 10, 63)
-	if err != nil || p.Name != name {
-		return 0, a.invalidResponse(e, path, "no number for "+name)
+	value, err := strconv.ParseUint(response.Value, 10, 63)
+	if err != nil || response.Name != name {
+		return 0, a.invalidResponse(endpoint, path, "no number for "+name)
 	}
-	return n, nil
+	return value, nil
 }

@@ -13,7 +13,7 @@
 //
 // The recorded release has these limitations. The options adapt to nodes that behave differently:
 //   - Unstaked validators stay in the consensus set. Stopping their pods would halt the chain, so
-//     unstaking is refused (option unstakedLeave).
+//     unstaking is refused (option unstakedLeaveSet).
 //   - A second stake of the same validator is never applied (option restake).
 //   - A block contains the signatures of just over two thirds of the validators, not of all
 //     signers. A validator counts as having signed a block if it signed any of the last

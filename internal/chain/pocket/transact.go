@@ -17,7 +17,7 @@ import (
 
 const pollEvery = 200 * time.Millisecond
 
-// change is a planned stake or unstake. tx is nil if no transaction is needed.
+// plannedChange is a planned stake or unstake. tx is nil if no transaction is needed.
 type change struct {
 	tx     []byte
 	height int64 // latest height when the change was planned
@@ -28,130 +28,134 @@ type change struct {
 func localNetID(ordinal int) string { return fmt.Sprintf("%03d", ordinal+1) }
 
 // planStake checks a stake against one node's state, and signs its transaction.
-func (a *Adapter) planStake(ctx context.Context, e chain.Endpoint, n chain.Node, s signer, r chain.StakeRequest) (c change, err error) {
-	wanted, err := amount(r.Amount)
+func (a *Adapter) planStake(
+	ctx context.Context, endpoint chain.Endpoint, node chain.Node, operator signer, request chain.StakeRequest,
+) (planned change, err error) {
+	stake, err := amount(request.Amount)
 	if err != nil {
-		return c, err
+		return planned, err
 	}
-	addr := hex.EncodeToString(s.address)
-	if r.Keys.Ordinal < a.genesisValidators {
+	addr := hex.EncodeToString(operator.address)
+	if request.Keys.Ordinal < a.genesisValidators {
 		return change{detail: fmt.Sprintf("validator %s is a genesis validator, which Rollcall does not change", addr)}, nil
 	}
-	record, unstaking, err := a.readRecord(ctx, e, n, addr, hex.EncodeToString(s.public()))
+	record, unstakingHeight, err := a.readRecord(ctx, endpoint, node, addr, hex.EncodeToString(operator.public()))
 	switch {
 	case err != nil:
-		return c, err
+		return planned, err
 	case record.Status == chain.Bonded:
 		return change{detail: fmt.Sprintf("validator %s already has %s uPOKT staked", addr, record.Tokens)}, nil
 	case record.Status == chain.Jailed:
-		return c, fault.New(fault.Refused, "validator %s is paused, not unstaked", addr).
+		return planned, fault.New(fault.Refused, "validator %s is paused, not unstaked", addr).
 			Hint("fix the cause, then unpause the validator with the Pocket client")
 	case record.Status == chain.Unstaking:
-		return c, fault.New(fault.Refused, "validator %s is unstaking until block %d", addr, unstaking).Hint("rerun after that block")
-	case unstaking > 0 && !a.restake:
-		return c, fault.New(fault.Refused, "validator %s has unstaked, and nodes of this Pocket "+
+		return planned, fault.New(fault.Refused, "validator %s is unstaking until block %d", addr, unstakingHeight).Hint("rerun after that block")
+	case unstakingHeight > 0 && !a.restake:
+		return planned, fault.New(fault.Refused, "validator %s has unstaked, and nodes of this Pocket "+
 			"release report success for a second stake but never apply it", addr).
 			Hint(`give the validator a new key, or set the chain option restake to "true" if your nodes support restaking`)
 	}
-	minimum, err := a.param(ctx, e, "validator_minimum_stake")
+	minimum, err := a.param(ctx, endpoint, "validator_minimum_stake")
 	if err != nil {
-		return c, err
+		return planned, err
 	}
-	if wanted < minimum {
-		return c, fault.New(fault.Config, "%d uPOKT is less than the minimum stake of %d", wanted, minimum)
+	if stake < minimum {
+		return planned, fault.New(fault.Config, "%d uPOKT is less than the minimum stake of %d", stake, minimum)
 	}
-	if err := a.checkBalance(ctx, e, addr, wanted, "message_stake_validator_fee"); err != nil {
-		return c, err
+	if err := a.checkBalance(ctx, endpoint, addr, stake, "message_stake_validator_fee"); err != nil {
+		return planned, err
 	}
-	url := strings.NewReplacer("{id}", localNetID(r.Keys.Ordinal), "{ordinal}", strconv.Itoa(r.Keys.Ordinal)).Replace(a.serviceURL)
-	text := strconv.FormatUint(wanted, 10)
-	tx := s.sign(typeStake, s.stakeMessage(a.relayChains, text, url), nonce("stake", a.chainID, addr, text, unstaking))
-	return change{tx: tx, height: n.Height, detail: "staked validator " + addr}, nil
+	url := strings.NewReplacer("{id}", localNetID(request.Keys.Ordinal), "{ordinal}", strconv.Itoa(request.Keys.Ordinal)).Replace(a.serviceURL)
+	stakeText := strconv.FormatUint(stake, 10)
+	tx := operator.sign(typeStake, operator.stakeMessage(a.relayChains, stakeText, url), nonce("stake", a.chainID, addr, stakeText, unstakingHeight))
+	return change{tx: tx, height: node.Height, detail: "staked validator " + addr}, nil
 }
 
 // planUnstake checks an unstake against one node's state, and signs its transaction.
-func (a *Adapter) planUnstake(ctx context.Context, e chain.Endpoint, n chain.Node, s signer, ordinal int) (c change, err error) {
-	addr := hex.EncodeToString(s.address)
+func (a *Adapter) planUnstake(
+	ctx context.Context, endpoint chain.Endpoint, node chain.Node, operator signer, ordinal int,
+) (planned change, err error) {
+	addr := hex.EncodeToString(operator.address)
 	if ordinal < a.genesisValidators {
-		return c, fault.New(fault.Refused, "validator %s is a genesis validator, which Rollcall does not change", addr)
+		return planned, fault.New(fault.Refused, "validator %s is a genesis validator, which Rollcall does not change", addr)
 	}
-	record, _, err := a.readRecord(ctx, e, n, addr, hex.EncodeToString(s.public()))
+	record, _, err := a.readRecord(ctx, endpoint, node, addr, hex.EncodeToString(operator.public()))
 	switch {
 	case err != nil:
-		return c, err
+		return planned, err
 	case record.Status == chain.Unstaked || record.Status == chain.Unstaking:
 		return change{detail: fmt.Sprintf("validator %s has already unstaked", addr)}, nil
 	case !a.unstakedLeave:
-		return c, fault.New(fault.Refused, "nodes of this Pocket release keep an unstaked validator in the consensus set, "+
+		return planned, fault.New(fault.Refused, "nodes of this Pocket release keep an unstaked validator in the consensus set, "+
 			"so stopping its pod would halt the chain").
 			Hint(`set the chain option unstakedLeave to "true" if your nodes remove unstaked validators from the set`)
 	}
-	set, err := a.Set(ctx, e, n.Height+1)
+	set, err := a.Set(ctx, endpoint, node.Height+1)
 	if err != nil {
-		return c, err
+		return planned, err
 	}
 	if len(set.Members) == 1 {
-		return c, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently",
+		return planned, fault.New(fault.Refused, "%s is the last validator in the set: removing it would halt chain %s permanently",
 			addr, a.chainID)
 	}
-	if err := a.checkBalance(ctx, e, addr, 0, "message_unstake_validator_fee"); err != nil {
-		return c, err
+	if err := a.checkBalance(ctx, endpoint, addr, 0, "message_unstake_validator_fee"); err != nil {
+		return planned, err
 	}
-	balance, err := a.balance(ctx, e, addr)
+	balance, err := a.balance(ctx, endpoint, addr)
 	if err != nil {
-		return c, err
+		return planned, err
 	}
 	// The balance is part of the nonce, so that an unstake after a later stake has other bytes.
-	tx := s.sign(typeUnstake, s.unstakeMessage(), nonce("unstake", a.chainID, addr, record.Tokens, balance))
-	return change{tx: tx, height: n.Height, detail: "unstaked validator " + addr}, nil
+	tx := operator.sign(typeUnstake, operator.unstakeMessage(), nonce("unstake", a.chainID, addr, record.Tokens, balance))
+	return change{tx: tx, height: node.Height, detail: "unstaked validator " + addr}, nil
 }
 
-// checkBalance checks that an account can pay sum and the fee in the chain parameter feeParam.
-func (a *Adapter) checkBalance(ctx context.Context, e chain.Endpoint, addr string, sum uint64, feeParam string) error {
-	has, err := a.balance(ctx, e, addr)
+// checkBalance checks that an account can pay stake, and the fee that the chain parameter feeParam specifies.
+func (a *Adapter) checkBalance(ctx context.Context, endpoint chain.Endpoint, addr string, stake uint64, feeParam string) error {
+	balance, err := a.balance(ctx, endpoint, addr)
 	if err != nil {
 		return err
 	}
-	costs, err := a.param(ctx, e, feeParam)
+	fee, err := a.param(ctx, endpoint, feeParam)
 	if err != nil {
 		return err
 	}
-	if has < sum+costs {
-		return fault.New(fault.Chain, "insufficient funds: account %s has %d uPOKT, but needs %d and a fee of %d", addr, has, sum, costs)
+	if balance < stake+fee {
+		return fault.New(fault.Chain, "insufficient funds: account %s has %d uPOKT, but needs %d and a fee of %d", addr, balance, stake, fee)
 	}
 	return nil
 }
 
 // Preflight implements chain.Adapter.
-func (a *Adapter) Preflight(ctx context.Context, r chain.StakeRequest) error {
-	s, err := newSigner(r.Keys)
+func (a *Adapter) Preflight(ctx context.Context, request chain.StakeRequest) error {
+	operator, err := newSigner(request.Keys)
 	if err != nil {
 		return err
 	}
-	return a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
-		_, err := a.planStake(ctx, e, n, s, r)
+	return a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
+		_, err := a.planStake(ctx, endpoint, node, operator, request)
 		return err
 	})
 }
 
 // Stake implements chain.Adapter. The stake is effective from the block after the transaction's block.
-func (a *Adapter) Stake(ctx context.Context, r chain.StakeRequest) (chain.Receipt, error) {
-	return a.transact(ctx, r.Keys, r.Origin, func(e chain.Endpoint, n chain.Node, s signer) (change, error) {
-		return a.planStake(ctx, e, n, s, r)
+func (a *Adapter) Stake(ctx context.Context, request chain.StakeRequest) (chain.Receipt, error) {
+	return a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (change, error) {
+		return a.planStake(ctx, endpoint, node, operator, request)
 	})
 }
 
 // Unstake implements chain.Adapter. The unstake is effective from the block after the validator's unstaking_height.
-func (a *Adapter) Unstake(ctx context.Context, r chain.UnstakeRequest) (chain.Receipt, error) {
-	receipt, err := a.transact(ctx, r.Keys, r.Origin, func(e chain.Endpoint, n chain.Node, s signer) (change, error) {
-		return a.planUnstake(ctx, e, n, s, r.Keys.Ordinal)
+func (a *Adapter) Unstake(ctx context.Context, request chain.UnstakeRequest) (chain.Receipt, error) {
+	receipt, err := a.transact(ctx, request.Keys, request.Origin, func(endpoint chain.Endpoint, node chain.Node, operator signer) (change, error) {
+		return a.planUnstake(ctx, endpoint, node, operator, request.Keys.Ordinal)
 	})
 	if err != nil || !receipt.Sent {
 		return receipt, err
 	}
-	return receipt, a.Ask(ctx, func(e chain.Endpoint, n chain.Node) error {
-		_, unstaking, err := a.readRecord(ctx, e, n, keys.Address(r.Keys.Consensus), "")
-		receipt.Effective = unstaking + 1
+	return receipt, a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) error {
+		_, unstakingHeight, err := a.readRecord(ctx, endpoint, node, keys.Address(request.Keys.Consensus), "")
+		receipt.Effective = unstakingHeight + 1
 		return err
 	})
 }
@@ -164,41 +168,41 @@ func (a *Adapter) Unjail(context.Context, chain.UnstakeRequest) (chain.Receipt, 
 
 // transact plans a change, and waits until a block includes its transaction.
 func (a *Adapter) transact(
-	ctx context.Context, k keys.Validator, origin chain.Origin, plan func(chain.Endpoint, chain.Node, signer) (change, error),
+	ctx context.Context, validatorKeys keys.Validator, origin chain.Origin, plan func(chain.Endpoint, chain.Node, signer) (change, error),
 ) (chain.Receipt, error) {
-	s, err := newSigner(k)
+	operator, err := newSigner(validatorKeys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	var c change
-	err = a.Ask(ctx, func(e chain.Endpoint, n chain.Node) (err error) {
-		c, err = plan(e, n, s)
+	var planned change
+	err = a.Ask(ctx, func(endpoint chain.Endpoint, node chain.Node) (err error) {
+		planned, err = plan(endpoint, node, operator)
 		return err
 	})
-	if err != nil || c.tx == nil {
-		return chain.Receipt{Detail: c.detail}, err
+	if err != nil || planned.tx == nil {
+		return chain.Receipt{Detail: planned.detail}, err
 	}
-	receipt, err := a.deliver(ctx, s, c, origin)
+	receipt, err := a.deliver(ctx, operator, planned, origin)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	receipt.Effective, receipt.Detail = receipt.Height+1, c.detail
+	receipt.Effective, receipt.Detail = receipt.Height+1, planned.detail
 	return receipt, nil
 }
 
 // deliver broadcasts a transaction, and waits for its result. Nodes drop an invalid transaction without an error.
-func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.Origin) (chain.Receipt, error) {
-	request := map[string]string{"address": hex.EncodeToString(s.address), "raw_hex_bytes": hex.EncodeToString(c.tx)}
+func (a *Adapter) deliver(ctx context.Context, operator signer, planned change, origin chain.Origin) (chain.Receipt, error) {
+	request := map[string]string{"address": hex.EncodeToString(operator.address), "raw_hex_bytes": hex.EncodeToString(planned.tx)}
 	// An interrupted earlier attempt may have sent the same bytes, so the search also covers earlier blocks.
 	sent := chain.InFlight{
-		Hash:  strings.ToUpper(hash(c.tx)),
-		From:  max(c.height-a.txTimeoutBlocks, 0),
-		Until: c.height + a.txTimeoutBlocks,
+		Hash:  strings.ToUpper(hash(planned.tx)),
+		From:  max(planned.height-a.txTimeoutBlocks, 0),
+		Until: planned.height + a.txTimeoutBlocks,
 	}
 	return chain.Deliver(ctx, a, chain.Delivery{
 		InFlight: sent, Find: a.finder(ctx, sent),
-		Broadcast: func(e chain.Endpoint) (bool, error) {
-			err := a.call(ctx, e, http.MethodPost, "/v1/client/broadcast_tx_sync", request, nil)
+		Broadcast: func(endpoint chain.Endpoint) (bool, error) {
+			err := a.call(ctx, endpoint, http.MethodPost, "/v1/client/broadcast_tx_sync", request, nil)
 			if errors.Is(err, errCommitted) {
 				return true, nil
 			}
@@ -207,23 +211,23 @@ func (a *Adapter) deliver(ctx context.Context, s signer, c change, origin chain.
 	}, origin)
 }
 
-// finder returns the chain.Delivery.Find function for a transaction.
+// txFinder returns the function with which chain.Deliver searches a node's blocks for the transaction.
 func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.Endpoint, int64) (*chain.TxResult, error) {
-	h, scanned := strings.ToLower(sent.Hash), sent.From
-	return func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
-		for ; scanned < height; scanned++ {
-			b, err := a.block(ctx, e, scanned+1)
+	wantHash, scannedHeight := strings.ToLower(sent.Hash), sent.From
+	return func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
+		for ; scannedHeight < height; scannedHeight++ {
+			fetched, err := a.block(ctx, endpoint, scannedHeight+1)
 			if err != nil {
 				return nil, err
 			}
-			for _, tx := range b.Transactions {
+			for _, tx := range fetched.Transactions {
 				switch {
-				case tx.Tx.Hash != h:
+				case tx.Tx.Hash != wantHash:
 				case tx.ResultCode != 0:
-					failure := fault.New(fault.Chain, "transaction %s failed in block %d: code %d", h, scanned+1, tx.ResultCode)
+					failure := fault.New(fault.Chain, "transaction %s failed in block %d: code %d", wantHash, scannedHeight+1, tx.ResultCode)
 					return &chain.TxResult{Err: failure}, nil
 				default:
-					return &chain.TxResult{Height: scanned + 1}, nil
+					return &chain.TxResult{Height: scannedHeight + 1}, nil
 				}
 			}
 		}
@@ -236,7 +240,7 @@ func (a *Adapter) finder(ctx context.Context, sent chain.InFlight) func(chain.En
 // that is included later stays pending, but the validator's record shows its result.
 func (a *Adapter) Outcome(ctx context.Context, tx chain.InFlight) (chain.Outcome, error) {
 	find := a.finder(ctx, tx)
-	return chain.OutcomeByHash(ctx, a, tx, func(e chain.Endpoint, height int64) (*chain.TxResult, error) {
-		return find(e, min(height, tx.Until+a.txTimeoutBlocks))
+	return chain.OutcomeByHash(ctx, a, tx, func(endpoint chain.Endpoint, height int64) (*chain.TxResult, error) {
+		return find(endpoint, min(height, tx.Until+a.txTimeoutBlocks))
 	})
 }

@@ -60,28 +60,28 @@ type signer struct {
 
 // newSigner parses a private key of 128 hex digits: the seed followed by the public key. That public key
 // must be the validator's consensus key.
-func newSigner(k keys.Validator) (signer, error) {
-	if k.Remote {
+func newSigner(validatorKeys keys.Validator) (signer, error) {
+	if validatorKeys.Remote {
 		return signer{}, fault.New(fault.Config, "%s holds only the validator's public key, "+
-			"but Pocket V1 transactions are signed with the private key", k.Source).
+			"but Pocket V1 transactions are signed with the private key", validatorKeys.Source).
 			Hint("put the private key in the Secret: this chain does not support remote signers")
 	}
-	raw := make([]byte, hex.DecodedLen(len(k.Operator)))
+	raw := make([]byte, hex.DecodedLen(len(validatorKeys.Operator)))
 	defer clear(raw)
-	n, err := hex.Decode(raw, k.Operator)
+	n, err := hex.Decode(raw, validatorKeys.Operator)
 	if err != nil || n != ed25519.PrivateKeySize {
-		return signer{}, fault.New(fault.Config, "the key in %s is not a Pocket private key", k.Source).
+		return signer{}, fault.New(fault.Config, "the key in %s is not a Pocket private key", validatorKeys.Source).
 			Hint("store 128 hex digits in the Secret: the seed followed by the public key")
 	}
 	private := ed25519.NewKeyFromSeed(raw[:ed25519.SeedSize])
 	public, _ := private.Public().(ed25519.PublicKey)
-	if string(private) != string(raw) || !public.Equal(k.Consensus) {
-		return signer{}, fault.New(fault.Config, "the seed and the public key in %s do not match", k.Source)
+	if string(private) != string(raw) || !public.Equal(validatorKeys.Consensus) {
+		return signer{}, fault.New(fault.Config, "the seed and the public key in %s do not match", validatorKeys.Source)
 	}
 	return signer{private: private, address: address(public)}, nil
 }
 
-// address is the first 20 bytes of the key's SHA-256.
+// addressOf is the first 20 bytes of the key's SHA-256.
 func address(key ed25519.PublicKey) []byte {
 	sum := sha256.Sum256(key)
 	return sum[:20]
@@ -93,28 +93,28 @@ func (s signer) public() ed25519.PublicKey {
 	return p
 }
 
-func appendField(b []byte, n protowire.Number, v []byte) []byte {
-	return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
+func appendField(buf []byte, fieldNumber protowire.Number, value []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(buf, fieldNumber, protowire.BytesType), value)
 }
 
 // stakeMessage encodes a utility.MessageStake.
 func (s signer) stakeMessage(chains []string, amount, serviceURL string) []byte {
-	m := protowire.AppendVarint(protowire.AppendTag(nil, fieldStakeActorType, protowire.VarintType), actorValidator)
-	m = appendField(m, fieldStakePublicKey, s.public())
+	encoded := protowire.AppendVarint(protowire.AppendTag(nil, fieldStakeActorType, protowire.VarintType), actorValidator)
+	encoded = appendField(encoded, fieldStakePublicKey, s.public())
 	for _, c := range chains {
-		m = appendField(m, fieldStakeChains, []byte(c))
+		encoded = appendField(encoded, fieldStakeChains, []byte(c))
 	}
-	m = appendField(m, fieldStakeAmount, []byte(amount))
-	m = appendField(m, fieldStakeServiceURL, []byte(serviceURL))
-	m = appendField(m, fieldStakeOutputAddress, s.address) // payouts go to the validator's own account
-	return appendField(m, fieldStakeSigner, s.address)
+	encoded = appendField(encoded, fieldStakeAmount, []byte(amount))
+	encoded = appendField(encoded, fieldStakeServiceURL, []byte(serviceURL))
+	encoded = appendField(encoded, fieldStakeOutputAddress, s.address) // payouts go to the validator's own account
+	return appendField(encoded, fieldStakeSigner, s.address)
 }
 
 // unstakeMessage encodes a utility.MessageUnstake.
 func (s signer) unstakeMessage() []byte {
-	m := protowire.AppendVarint(protowire.AppendTag(nil, fieldUnstakeActorType, protowire.VarintType), actorValidator)
-	m = appendField(m, fieldUnstakeAddress, s.address)
-	return appendField(m, fieldUnstakeSigner, s.address)
+	encoded := protowire.AppendVarint(protowire.AppendTag(nil, fieldUnstakeActorType, protowire.VarintType), actorValidator)
+	encoded = appendField(encoded, fieldUnstakeAddress, s.address)
+	return appendField(encoded, fieldUnstakeSigner, s.address)
 }
 
 // sign encodes a signed core.Transaction. The signature covers the transaction without its signature field.
@@ -128,13 +128,13 @@ func (s signer) sign(messageType string, message []byte, nonce uint64) []byte {
 	return appendField(tx, fieldTxSignature, signature)
 }
 
-// hash returns a transaction's hash: SHA3-256, in lowercase hex.
+// txHash returns a transaction's hash: SHA3-256, in lowercase hex.
 func hash(tx []byte) string {
 	sum := sha3.Sum256(tx)
 	return hex.EncodeToString(sum[:])
 }
 
-// nonce derives a nonce deterministically, so that a repeated attempt signs the same bytes.
+// deriveNonce derives a nonce deterministically, so that a repeated attempt signs the same bytes.
 func nonce(parts ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	return binary.BigEndian.Uint64(sum[:])

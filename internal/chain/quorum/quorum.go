@@ -20,17 +20,17 @@ type Power struct {
 	Live  int64 // L: power of the validators that signed the last commits
 }
 
-// OK reports whether the live power commits blocks: 3L > 2T.
+// HasQuorum reports whether the live power is enough to commit blocks: 3L > 2T.
 func (p Power) OK() bool { return 3*p.Live > 2*p.Total }
 
 // Margin returns how much live power may fail before the chain halts; negative if it has no quorum.
 func (p Power) Margin() int64 {
-	// The largest m with 3(L-m) > 2T.
-	m := (3*p.Live - 2*p.Total - 1)
-	if m < 0 {
+	// The margin is the largest m with 3(L-m) > 2T, that is, with 3m <= 3L - 2T - 1.
+	surplus := 3*p.Live - 2*p.Total - 1
+	if surplus < 0 {
 		return -1
 	}
-	return m / 3
+	return surplus / 3
 }
 
 // String describes the signing power and the power that a quorum requires.
@@ -38,89 +38,94 @@ func (p Power) String() string {
 	return fmt.Sprintf("%d of %d voting power is signing; more than %d is required", p.Live, p.Total, 2*p.Total/3)
 }
 
-// MayStake reports whether new validators with power n may join. They may fail to sign, so the
+// MayStake reports whether new validators with the power joining may enter the set. They may fail to sign, so the
 // current live power alone must be a quorum of the larger set.
-func (p Power) MayStake(n int64) bool { return 3*p.Live > 2*(p.Total+n) }
+func (p Power) MayStake(joining int64) bool { return 3*p.Live > 2*(p.Total+joining) }
 
-// Less returns the set without a part of it.
+// Without returns the set without a part of it.
 func (p Power) Less(part Power) Power { return Power{p.Total - part.Total, p.Live - part.Live} }
 
-// Replace returns the set after part has left and admitted power has joined. The admitted power counts as not signing.
-func (p Power) Replace(part Power, admitted int64) Power {
-	return Power{p.Total - part.Total + admitted, p.Live - part.Live}
+// Replace returns the set after the power leaving has left, and the power admitted has joined. The admitted power
+// counts as not signing.
+func (p Power) Replace(leaving Power, admitted int64) Power {
+	return Power{p.Total - leaving.Total + admitted, p.Live - leaving.Live}
 }
 
-// MayUnstake reports whether part may leave the set. admitted is the power of the inactive validators that
-// take its place, and fault is the live power that is assumed to fail right afterwards.
+// MayUnstake reports whether validators with the power leaving may leave the set. admitted is the power of the
+// inactive validators that take their place. failing is the live power that is assumed to fail right afterwards.
 //
-// The current set needs a quorum until the change is effective, and part may have at most a third of its
-// power. The new set needs a quorum too, unless part does not sign and is not replaced by more power.
-func (p Power) MayUnstake(part Power, admitted, fault int64) bool {
-	if !p.OK() || 3*part.Total > p.Total {
+// The current set needs a quorum until the change is effective, and at most a third of its power may leave. The new
+// set needs a quorum too. The exception is a change that cannot make things worse: the leaving validators do not sign,
+// and are not replaced by more power.
+func (p Power) MayUnstake(leaving Power, admitted, failing int64) bool {
+	if !p.OK() || 3*leaving.Total > p.Total {
 		return false
 	}
-	harmless := part.Live == 0 && admitted <= part.Total
-	return harmless || p.Replace(part, admitted).Less(Power{Live: fault}).OK()
+	harmless := leaving.Live == 0 && admitted <= leaving.Total
+	return harmless || p.Replace(leaving, admitted).Less(Power{Live: failing}).OK()
 }
 
-// MayStop reports whether a validator's node with power n may be stopped
-// while its key stays in the set.
-func (p Power) MayStop(n int64) bool { return 3*(p.Live-n) > 2*p.Total }
+// MayStop reports whether the node of a validator with the given power may be stopped while its key stays in the set.
+func (p Power) MayStop(power int64) bool { return 3*(p.Live-power) > 2*p.Total }
 
-// StopBatch returns how many of the nodes with these powers, in order, may be stopped at the same time.
-// others are the powers of the remaining signers. A single node may stop if the chain keeps its quorum.
-// Several may stop only if the quorum also survives the failure of the strongest budget nodes that stay up.
-func (p Power) StopBatch(powers, others []int64, budget int) int {
+// StopBatchSize returns how many of the nodes with these powers, in order, may be stopped at the same time.
+// otherPowers are the powers of the remaining signers.
+//
+// A single node may stop if the chain keeps its quorum. Several nodes may stop only if the quorum also survives
+// further failures: failureBudget is how many of the strongest nodes that stay up are assumed to fail.
+func (p Power) StopBatch(powers, otherPowers []int64, failureBudget int) int {
 	if len(powers) == 0 || !p.MayStop(powers[0]) {
 		return 0
 	}
-	sum := powers[0]
-	for i, n := range powers[1:] {
-		stay := slices.Concat(powers[i+2:], others)
-		sum += n
-		if !p.MayStop(sum + strongest(stay, budget)) {
+	stoppedPower := powers[0]
+	for i, power := range powers[1:] {
+		stayingPowers := slices.Concat(powers[i+2:], otherPowers)
+		stoppedPower += power
+		if !p.MayStop(stoppedPower + strongest(stayingPowers, failureBudget)) {
 			return i + 1
 		}
 	}
 	return len(powers)
 }
 
-// StakeBatch returns how many of the validators with these powers, in order, may join at the same time.
+// StakeBatchSize returns how many of the validators with these powers, in order, may join at the same time.
 func (p Power) StakeBatch(powers []int64) int {
-	var sum int64
-	for i, n := range powers {
-		sum += n
-		if !p.MayStake(sum) {
+	var joiningPower int64
+	for i, power := range powers {
+		joiningPower += power
+		if !p.MayStake(joiningPower) {
 			return i
 		}
 	}
 	return len(powers)
 }
 
-// UnstakeBatch returns how many of the leaving validators, in order, may leave at the same time.
-// remaining are the powers of the validators that stay in the set, and waiting those of the inactive
-// validators that would take a free place. budget is the number of the strongest remaining validators that may fail.
-func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, budget int) int {
+// UnstakeBatchSize returns how many of the leaving validators, in order, may leave at the same time. remaining are the
+// powers of the validators that stay in the set. waiting are the powers of the inactive validators that would take a
+// free slot. failureBudget is how many of the strongest remaining validators are assumed to fail.
+func (p Power) UnstakeBatch(leaving []Power, remaining, waiting []int64, failureBudget int) int {
 	for i := range leaving {
-		stay := slices.Clone(remaining)
-		for _, l := range leaving[i+1:] {
-			stay = append(stay, l.Live)
+		stayingPowers := slices.Clone(remaining)
+		for _, later := range leaving[i+1:] {
+			stayingPowers = append(stayingPowers, later.Live)
 		}
-		if !p.MayUnstake(Sum(leaving[:i+1]), strongest(waiting, Places(leaving[:i+1])), strongest(stay, budget)) {
+		batch := leaving[:i+1]
+		admitted := strongest(waiting, Places(batch))
+		if !p.MayUnstake(Sum(batch), admitted, strongest(stayingPowers, failureBudget)) {
 			return i
 		}
 	}
 	return len(leaving)
 }
 
-// Places counts the parts with voting power, each of which occupies a place in the active set.
-func Places(parts []Power) (n int) {
-	for _, p := range parts {
+// OccupiedSlots counts the validators that have voting power. Each of them occupies a slot in the active set.
+func Places(validators []Power) (count int) {
+	for _, p := range validators {
 		if p.Total > 0 {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // Sum adds the parts of a set up.
@@ -131,28 +136,28 @@ func Sum(parts []Power) (sum Power) {
 	return sum
 }
 
-// Faults returns how many of the validators with these live powers may fail, strongest first,
+// ToleratedFailures returns how many of the validators with these live powers may fail, strongest first,
 // before the chain halts.
-func (p Power) Faults(live []int64) (n int) {
-	s := slices.Clone(live)
-	slices.Sort(s)
-	slices.Reverse(s)
-	for _, v := range s {
-		if !p.MayStop(v) {
+func (p Power) Faults(livePowers []int64) (count int) {
+	descending := slices.Clone(livePowers)
+	slices.Sort(descending)
+	slices.Reverse(descending)
+	for _, power := range descending {
+		if !p.MayStop(power) {
 			break
 		}
-		p.Live -= v
-		n++
+		p.Live -= power
+		count++
 	}
-	return n
+	return count
 }
 
-// strongest sums the n largest powers.
+// sumOfLargest sums the n largest powers.
 func strongest(powers []int64, n int) (sum int64) {
-	s := slices.Clone(powers)
-	slices.Sort(s)
-	slices.Reverse(s)
-	for _, p := range s[:min(n, len(s))] {
+	descending := slices.Clone(powers)
+	slices.Sort(descending)
+	slices.Reverse(descending)
+	for _, p := range descending[:min(n, len(descending))] {
 		sum += p
 	}
 	return sum

@@ -14,51 +14,56 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/internal/gate"
 )
 
+// This file decides, for each operation, what happens to an unfinished change that an earlier run (one execution of an
+// operation) has left: whether the operation continues the change, ignores it, or is blocked by it.
+
 // situation describes a validator's pending transition in relation to the current run. A transition is an unfinished
 // change, such as a restart or a key rotation. It is stalled if it needs manual intervention.
 type situation struct {
 	*v1alpha1.Transition
 	desired     bool // the validator is in the desired set of this run
-	named       bool // the run names the validator
-	anyNamed    bool // the run names validators
-	namesRepair bool // the run names a follower, or a validator that has a transition
+	named       bool // the user has named this validator in the command
+	anyNamed    bool // the user has named any validator in the command
+	namesRepair bool // the command names a non-validator node, or a validator that has a transition
 	resumed     bool // the run only finishes earlier work
 	running     bool // the chain is known to produce blocks
 	halted      bool // the chain is known to be halted
 	stopped     bool // the transition has stalled, and only a scale-up gives the validator a pod again
 	resynced    bool // an earlier attempt of the run has replaced the chain data
 	rekeyed     bool // the transition has changed the key, and only its verification is missing
-	follower    bool // the node is a sentry, RPC node or seed
+	follower    bool // the node is not a validator, but a sentry, RPC node or seed
 	urgent      bool // the run changes a halt height that cannot wait
 }
 
-// situationOf describes a validator that has a pending transition. c is the snapshot of the chain, and may be nil.
-func situationOf(s *step.Session, c *census.Census, ordinal int) situation {
+// situationOf describes a validator that has a pending transition. snapshot is the observed state of the pods and the
+// chain, and may be nil.
+func situationOf(session *step.Session, snapshot *census.Census, ordinal int) situation {
 	return situation{
-		Transition: network.Transition(s.Network, ordinal),
-		desired:    s.WantedNodes().Has(ordinal),
-		named:      slices.Contains(s.Common.Names, s.Order.Name(ordinal)),
+		Transition: network.Transition(session.Network, ordinal),
+		desired:    session.WantedNodes().Has(ordinal),
+		named:      slices.Contains(session.Common.Names, session.Order.Name(ordinal)),
 		follower:   roster.IsFollower(ordinal),
-		anyNamed:   len(s.Common.Names) > 0,
-		namesRepair: slices.ContainsFunc(network.InTransition(s.Network).And(s.Order.Followers()),
-			func(o int) bool { return slices.Contains(s.Common.Names, s.Order.Name(o)) }),
-		resumed:  s.Common.Resume,
-		running:  producesBlocks(c),
-		halted:   c != nil && c.Halted(),
-		stopped:  c != nil && !c.Units.Each[ordinal].Asked && awaitsPod(network.Transition(s.Network, ordinal)),
-		resynced: plan.Resynced(s.Network.Status.LastOperation, s.Common.RunUID),
-		rekeyed:  plan.KeyChanged(network.Entry(s.Network, ordinal), network.Transition(s.Network, ordinal)),
-		urgent: s.Common.Resume && operation.Of(s.Common.Operation).SelectsPods &&
-			c != nil && plan.PendingHaltHeight(s.Network, c, s.Wanted).Urgent(),
+		anyNamed:   len(session.Common.Names) > 0,
+		namesRepair: slices.ContainsFunc(network.InTransition(session.Network).And(session.Order.Followers()),
+			func(other int) bool { return slices.Contains(session.Common.Names, session.Order.Name(other)) }),
+		resumed:  session.Common.Resume,
+		running:  producesBlocks(snapshot),
+		halted:   snapshot != nil && snapshot.Halted(),
+		stopped:  snapshot != nil && !snapshot.Units.Each[ordinal].Asked && awaitsPod(network.Transition(session.Network, ordinal)),
+		resynced: plan.Resynced(session.Network.Status.LastOperation, session.Common.RunUID),
+		rekeyed:  plan.KeyChanged(network.Entry(session.Network, ordinal), network.Transition(session.Network, ordinal)),
+		urgent: session.Common.Resume && operation.Of(session.Common.Operation).SelectsPods &&
+			snapshot != nil && plan.PendingHaltHeight(session.Network, snapshot, session.Wanted).Urgent(),
 	}
 }
 
-// awaitsPod reports whether a stalled transition may get a new pod. A handover or a resync may have stopped it on purpose.
-func awaitsPod(t *v1alpha1.Transition) bool {
-	return t.Stalled != "" && transition.Of(t).OnlyNeedsPod && !transition.Of(t).AtHalt
+// awaitsPod reports whether a transition is stalled and may get a new pod. Not every kind may: a move of the
+// validator's key or a resync may have stopped the pod on purpose.
+func awaitsPod(current *v1alpha1.Transition) bool {
+	return current.Stalled != "" && transition.Of(current).OnlyNeedsPod && !transition.Of(current).AtHalt
 }
 
-func producesBlocks(c *census.Census) bool { return c != nil && !c.Halted() }
+func producesBlocks(snapshot *census.Census) bool { return snapshot != nil && !snapshot.Halted() }
 
 func (s situation) stalled() bool { return s.Stalled != "" }
 
@@ -67,14 +72,16 @@ type rule struct {
 	// takesOver reports whether the operation's own steps continue a transition. The run first tries
 	// to finish every other transition.
 	takesOver func(situation) bool
-	// blockedBy reports whether a transition that remains after that attempt refuses the operation.
-	// It applies to the transitions of desired validators, in a run that is not resumed.
+	// blockedBy reports whether a transition that could not be finished blocks the operation. It applies to the
+	// transitions of desired validators, in a run that is not resumed.
 	blockedBy func(situation) bool
-	// neverBlocked also lets a resumed run pass every transition.
+	// neverBlocked means that no transition blocks the operation, not even in a resumed run.
 	neverBlocked bool
-	// retriesFirst ends the run if the attempt fails for a transient cause on a running chain.
+	// failsOnTransientError ends the run if the chain is running and the attempt to finish a transition fails for a
+	// transient cause. The attempt is then retried before the operation starts.
 	retriesFirst bool
-	// endsHalt skips the attempt on a halted chain for a transition that only waits for blocks.
+	// mayEndHalt means that the operation may repair a halted chain. On such a chain, the run does not try to finish a
+	// transition that only waits for blocks.
 	endsHalt bool
 }
 
@@ -87,24 +94,27 @@ var rules = map[operation.Name]rule{
 	operation.Remove:    {takesOver: none, blockedBy: none},
 	operation.Unjail:    {takesOver: none, blockedBy: func(s situation) bool { return s.named }},
 	operation.Roll: {takesOver: none, blockedBy: func(s situation) bool {
-		if s.named { // the restart supersedes the transition, but would leave a resync's request behind
+		if s.named { // the rolling restart supersedes the transition, but would not withdraw the request for a resync
 			return transition.Of(s.Transition).ReplacesData && !s.stalled()
 		}
-		// A stalled transition must not block the roll that repairs another validator, or two stalled validators would block
-		// each other. It also must not block a named roll during a halt, when its own repair cannot be verified.
+		// A stalled transition must not block the restart that repairs another validator, or two stalled validators
+		// would block each other. During a halt it also must not block a restart of named validators, because the
+		// stalled validator's own repair cannot be verified without blocks.
 		if (s.namesRepair || s.anyNamed && s.halted) && s.stalled() {
 			return false
 		}
 		return s.anyNamed || transition.Of(s.Transition).Finisher != operation.Roll
 	}},
-	// Nothing blocks an upgrade, because the chain halts for it in any case. The upgrade holds the lock until its
-	// height, which delays any repair, so it first retries a repair that may still succeed.
+	// Nothing blocks an upgrade, because the chain halts for it in any case. But the upgrade holds the network's lock
+	// until the upgrade height, and no repair can run meanwhile. A repair that may still succeed is therefore retried
+	// first.
 	operation.Upgrade: {
 		takesOver: func(s situation) bool { return s.Kind == v1alpha1.TransitionUpgrade },
 		blockedBy: none, neverBlocked: true, retriesFirst: true,
 	},
 	operation.Resync: {
-		// Damaged data may be why the transition is pending.
+		// A resync continues the named validator's transition, because damaged data may be why that transition is
+		// pending.
 		takesOver: func(s situation) bool {
 			keyIsSettled := !transition.Of(s.Transition).ChangesKey || s.rekeyed && s.stalled()
 			return s.named && keyIsSettled && !s.resynced
@@ -123,7 +133,7 @@ var rules = map[operation.Name]rule{
 	operation.Recover: {takesOver: repeated(v1alpha1.TransitionRecover), blockedBy: all},
 }
 
-// ruleOf returns the strictest rule for an operation without an entry.
+// ruleOf returns an operation's rule. An operation without an entry gets the strictest rule.
 func ruleOf(name operation.Name) rule {
 	if r, ok := rules[name]; ok {
 		return r
@@ -131,7 +141,7 @@ func ruleOf(name operation.Name) rule {
 	return rule{takesOver: none, blockedBy: all}
 }
 
-// blocks reports whether a transition that could not be finished refuses the run.
+// blocks reports whether a transition that could not be finished blocks the run.
 func (r rule) blocks(s situation) bool {
 	if r.neverBlocked || s.urgent && s.stalled() {
 		return false
@@ -144,19 +154,20 @@ func (r rule) blocks(s situation) bool {
 }
 
 // postpones reports whether a transition waits until this run has ended the chain's halt.
-func (r rule) postpones(c *census.Census, ordinal int, t *v1alpha1.Transition) bool {
-	needsBlocks := t.AwaitsRelease() || transition.Plain(t)
+func (r rule) postpones(snapshot *census.Census, ordinal int, current *v1alpha1.Transition) bool {
+	needsBlocks := current.AwaitsRelease() || transition.Plain(current)
 	if !r.endsHalt || !needsBlocks {
 		return false
 	}
-	return c != nil && c.Halted() && !gate.Untouched(c.Units.Each[ordinal], t)
+	return snapshot != nil && snapshot.Halted() && !gate.Untouched(snapshot.Units.Each[ordinal], current)
 }
 
 func none(situation) bool { return false }
 
 func all(situation) bool { return true }
 
-// repeated matches a transition of a kind whose command a user runs again for the same validator.
+// matchRepeatedCommand matches a transition of the given kind if a user runs the command that started it again, for
+// the same validator.
 func repeated(kind v1alpha1.TransitionKind) func(situation) bool {
 	return func(s situation) bool { return s.Kind == kind && s.named && !s.resumed }
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
+// The commits show with a delay that a validator has stopped or resumed signing. A quorum check in that time would use
+// an outdated voting power, so this file delays the next batch of transactions until the commits have caught up.
+
 // lagBlocks is how many blocks the commits need to show that a validator has stopped or resumed signing.
 const lagBlocks = 3
 
@@ -17,23 +20,27 @@ type commitLag struct {
 	since   int64 // the height at which the delay began
 }
 
-func (l *commitLag) pending(c *census.Census) bool {
-	i := slices.IndexFunc(c.Validators, func(v census.Validator) bool { return v.Member != nil && !v.Elsewhere() && livenessChanging(c, v) })
+// mustWait reports whether the batch must be delayed, given the observed state of the pods and the chain.
+func (l *commitLag) pending(snapshot *census.Census) bool {
+	i := slices.IndexFunc(snapshot.Validators, func(validator census.Validator) bool {
+		return validator.Member != nil && !validator.Elsewhere() && livenessChanging(snapshot, validator)
+	})
 	if i < 0 {
 		return false
 	}
-	l.ordinal = c.Validators[i].Ordinal
+	l.ordinal = snapshot.Validators[i].Ordinal
 	if l.since == 0 {
-		l.since = c.Height
+		l.since = snapshot.Height
 	}
-	return c.Height < l.since+lagBlocks
+	return snapshot.Height < l.since+lagBlocks
 }
 
-// livenessChanging reports whether the commits are about to show a change for a validator. Either it counts as down
-// but has voted again, or it counts as signing but its node seems down or has just restarted.
-func livenessChanging(c *census.Census, v census.Validator) bool {
-	if !c.Alive(v.Identity.Address) {
-		return c.Streak(v.Identity.Address) > 0 || c.Voting(v)
+// isSigningAboutToChange reports whether the commits are about to show a change for a validator. There are two cases.
+// The validator counts as not signing, but has voted again. Or it counts as signing, but its node seems down or has
+// just restarted.
+func livenessChanging(snapshot *census.Census, validator census.Validator) bool {
+	if !snapshot.Alive(validator.Identity.Address) {
+		return snapshot.Streak(validator.Identity.Address) > 0 || snapshot.Voting(validator)
 	}
-	return !workload.Ready(v.Pod) || v.NodeErr != nil || !c.Proven(v.Identity.Address, workload.Started(v.Pod), 1)
+	return !workload.Ready(validator.Pod) || validator.NodeErr != nil || !snapshot.Proven(validator.Identity.Address, workload.Started(validator.Pod), 1)
 }

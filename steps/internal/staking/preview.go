@@ -18,6 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// This file checks the transactions of a plan against the chain before the operation starts, so that an operation that
+// is bound to fail changes nothing. A snapshot (census.Census) is the observed state of the pods and the chain.
+
 const (
 	// previewTimeout bounds the check of one transaction.
 	previewTimeout = 10 * time.Second
@@ -28,103 +31,108 @@ const (
 // errNoKeys means that the keys that a check needs are unreadable.
 var errNoKeys = errors.New("its keys cannot be read")
 
-// Preview runs the adapter's checks on the transactions of a plan, without sending them. It returns, by ordinal, the
-// errors that will persist. A temporary obstacle, and a check that gets no response, become warnings of the plan.
-// sync is how long the run may wait for nodes before its first transaction.
-func Preview(ctx context.Context, s *step.Session, c *census.Census, p *plan.Plan, sync time.Duration) (refused map[int]error) {
-	if c.Halted() { // no transaction is sent, and the restart of missing pods must not be delayed
+// Preview runs the adapter's checks on the transactions of a plan, without sending them. It returns, by the
+// validator's ordinal, the errors that will persist. A temporary obstacle, and a check that gets no response, become
+// warnings of the plan. syncTimeout is how long the operation may wait for nodes to sync before its first transaction.
+func Preview(
+	ctx context.Context, session *step.Session, snapshot *census.Census, runPlan *plan.Plan, syncTimeout time.Duration,
+) (refused map[int]error) {
+	if snapshot.Halted() { // no transaction is sent, and the restart of missing pods must not be delayed
 		return nil
 	}
-	txs := plannedTxs(s, c, p)
-	results := concurrent.Map(txs, maxPreviews, func(tx plannedTx) error { return tx.check(ctx, s, c) })
-	horizon := sync + time.Duration(len(p.Batches)*plan.BatchBlocks)*c.Interval
+	txs := plannedTxs(session, snapshot, runPlan)
+	results := concurrent.Map(txs, maxPreviews, func(tx plannedTx) error { return tx.check(ctx, session, snapshot) })
+	maxRunDuration := syncTimeout + time.Duration(len(runPlan.Batches)*plan.BatchBlocks)*snapshot.Interval
 	refused = map[int]error{}
 	for i, err := range results {
-		tx, title := txs[i], c.Title(txs[i].ordinal)
+		tx, title := txs[i], snapshot.Title(txs[i].ordinal)
 		var temporary *chain.Temporary
 		switch {
 		case err == nil:
-		case errors.As(err, &temporary) && temporary.Left <= horizon:
-			p.Warnings = append(p.Warnings, remedy.New("the chain would refuse the %s transaction of %s now, but may accept it when it is due: %s", tx.effect, title, step.Advice(err)))
-		case isFinal(s, err):
+		case errors.As(err, &temporary) && temporary.Left <= maxRunDuration:
+			runPlan.Warnings = append(runPlan.Warnings, remedy.New(
+				"the chain would refuse the %s transaction of %s now, but may accept it when it is due: %s", tx.effect, title, step.Advice(err)))
+		case isFinal(session, err):
 			refused[tx.ordinal] = fault.New(fault.CodeOf(err), "%s: %w", title, err)
 		default:
-			p.Warnings = append(p.Warnings, remedy.New("the %s transaction of %s could not be checked: %s", tx.effect, title, step.Tolerated(err)))
+			runPlan.Warnings = append(runPlan.Warnings, remedy.New("the %s transaction of %s could not be checked: %s", tx.effect, title, step.Tolerated(err)))
 		}
 	}
 	return refused
 }
 
-// isFinal reports whether the real transaction would fail with the same error as its check.
-func isFinal(s *step.Session, err error) bool {
-	// The check of an adapter without Previewer may need a binary that only the steps' image has, so its configuration
-	// errors are not final.
-	_, previews := s.Adapter.(chain.Previewer)
-	return fault.Is(err, fault.Refused) || fault.Is(err, fault.Chain) || fault.Is(err, fault.Config) && previews
+// isPermanentError reports whether the real transaction would fail with the same error as its check.
+func isFinal(session *step.Session, err error) bool {
+	// An adapter that is not a Previewer may need a binary for its check, and only the image of the later steps is
+	// sure to have that binary. A configuration error of such an adapter is therefore not final.
+	_, canPreview := session.Adapter.(chain.Previewer)
+	return fault.Is(err, fault.Refused) || fault.Is(err, fault.Chain) || fault.Is(err, fault.Config) && canPreview
 }
 
-// plannedTx is a transaction of a plan. after holds the voting power of the validators that join before it, by
-// operator address.
+// plannedTx is a transaction of a plan. earlierJoins holds the voting power of the validators that join before this
+// transaction, by operator address.
 type plannedTx struct {
 	ordinal int
 	effect  chain.Effect
 	after   map[string]int64
 }
 
-// plannedTxs returns the transactions of a plan that the adapter can check, in the order of the run.
-func plannedTxs(s *step.Session, c *census.Census, p *plan.Plan) (txs []plannedTx) {
-	_, previews := s.Adapter.(chain.Previewer)
+// plannedTxs returns the transactions of a plan that the adapter can check, in the order in which they will be sent.
+func plannedTxs(session *step.Session, snapshot *census.Census, runPlan *plan.Plan) (txs []plannedTx) {
+	_, canPreview := session.Adapter.(chain.Previewer)
 	joined := map[string]int64{}
-	for _, change := range p.Changes {
+	for _, change := range runPlan.Changes {
 		effect := chain.Effect(change.Transaction)
 		if roster.IsFurther(change.Ordinal) {
 			continue
 		}
-		supported := effect == chain.Stake || previews && (effect == chain.Unstake || effect == chain.Unjail)
-		// The run first waits for the outcome of an earlier run's transaction, and may then need none.
-		if supported && network.InFlight(s.Network, change.Ordinal) == nil {
+		supported := effect == chain.Stake || canPreview && (effect == chain.Unstake || effect == chain.Unjail)
+		// If an earlier operation has left a transaction in flight, this operation first waits for its outcome. It may
+		// then need no transaction of its own.
+		if supported && network.InFlight(session.Network, change.Ordinal) == nil {
 			txs = append(txs, plannedTx{change.Ordinal, effect, maps.Clone(joined)})
 		}
 		if effect == chain.Stake || effect == chain.Unjail {
-			joined[c.Get(change.Ordinal).Identity.Operator] = change.Power
+			joined[snapshot.Get(change.Ordinal).Identity.Operator] = change.Power
 		}
 	}
 	return txs
 }
 
-func (tx plannedTx) check(ctx context.Context, s *step.Session, c *census.Census) error {
+func (tx plannedTx) check(ctx context.Context, session *step.Session, snapshot *census.Census) error {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
-	v := c.Get(tx.ordinal)
-	previewer, previews := s.Adapter.(chain.Previewer)
-	k, err := signerOf(ctx, s, v)
+	validator := snapshot.Get(tx.ordinal)
+	previewer, canPreview := session.Adapter.(chain.Previewer)
+	validatorKeys, err := signerOf(ctx, session, validator)
 	if err != nil { // a dry run may lack permission to read Secrets
-		k = publicKeys(s, v)
-		if !previews || len(k.Consensus) == 0 || k.OperatorAddress == "" {
+		validatorKeys = publicKeys(session, validator)
+		if !canPreview || len(validatorKeys.Consensus) == 0 || validatorKeys.OperatorAddress == "" {
 			return errNoKeys
 		}
 	}
-	request := Request(s, tx.ordinal, k, plan.DisplacingExternal(c))
-	if !previews {
-		return s.Adapter.Preflight(ctx, request)
+	request := Request(session, tx.ordinal, validatorKeys, plan.DisplacingExternal(snapshot))
+	if !canPreview {
+		return session.Adapter.Preflight(ctx, request)
 	}
 	return previewer.Preview(ctx, chain.PlannedTx{Effect: tx.effect, StakeRequest: request, After: tx.after})
 }
 
-// signerOf returns the keys with which the run will sign a validator's transaction.
-func signerOf(ctx context.Context, s *step.Session, v *census.Validator) (keys.Validator, error) {
-	ks, err := s.Keys(ctx, []int{v.Ordinal})
+// signingKeysOf returns the keys with which the run will sign a validator's transaction.
+func signerOf(ctx context.Context, session *step.Session, validator *census.Validator) (keys.Validator, error) {
+	keysByOrdinal, err := session.Keys(ctx, []int{validator.Ordinal})
 	if err != nil {
 		return keys.Validator{}, err
 	}
-	return Signer(ctx, s, withRecordedOperator(ks[v.Ordinal], *v))
+	return Signer(ctx, session, withRecordedOperator(keysByOrdinal[validator.Ordinal], *validator))
 }
 
 // publicKeys returns a validator's public key and operator address, from the status or from the observed state.
-func publicKeys(s *step.Session, v *census.Validator) keys.Validator {
-	k, recorded := s.RecordedKey(v.Ordinal)
+func publicKeys(session *step.Session, validator *census.Validator) keys.Validator {
+	validatorKeys, recorded := session.RecordedKey(validator.Ordinal)
 	if !recorded {
-		k = keys.Validator{Ordinal: v.Ordinal, Consensus: v.Identity.PubKey, OperatorAddress: v.Identity.Operator, Source: census.RosterSource}
+		validatorKeys = keys.Validator{Ordinal: validator.Ordinal, Consensus: validator.Identity.PubKey,
+			OperatorAddress: validator.Identity.Operator, Source: census.RosterSource}
 	}
-	return withRecordedOperator(k, *v)
+	return withRecordedOperator(validatorKeys, *validator)
 }

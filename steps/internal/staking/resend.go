@@ -15,59 +15,62 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// recheck returns nil if it is still safe to broadcast a pending transaction again. The safety checks are repeated
-// because, if a node has dropped the transaction, the new broadcast is what changes the validator set.
-func (x *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
-	s := x.s
-	// The transactions of a batch become due together, and share one snapshot of the chain.
-	c := <-x.census
+// checkRebroadcast returns nil if it is still safe to broadcast a pending transaction again. If a node has dropped the
+// transaction, the new broadcast changes the validator set later than planned. The safety checks are therefore
+// repeated with the current state.
+func (sender *Sender) recheck(ctx context.Context, kind v1alpha1.TxKind) error {
+	session := sender.s
+	// The transactions of a batch become due together, and share one snapshot of the pods and the chain. The channel
+	// holds the last snapshot, and also acts as a mutex.
+	snapshot := <-sender.census
 	var err error
-	if !c.Fresh() {
-		c, err = x.takeCensus(ctx, kind)
+	if !snapshot.Fresh() {
+		snapshot, err = sender.takeCensus(ctx, kind)
 	}
-	x.census <- c
+	sender.census <- snapshot
 	if err != nil || control.Disabled("resend-margin") {
 		return err
 	}
-	if err := x.refuseChangedKey(ctx, kind); err != nil {
+	if err := sender.refuseChangedKey(ctx, kind); err != nil {
 		return err
 	}
-	var stake int64
-	if operation.Of(s.Common.Operation).Stakes {
-		if stake, err = s.Adapter.Power(s.Network.Spec.Stake.Amount); err != nil {
+	var stakePower int64
+	if operation.Of(session.Common.Operation).Stakes {
+		if stakePower, err = session.Adapter.Power(session.Network.Spec.Stake.Amount); err != nil {
 			return err
 		}
 	}
-	if err = plan.RefuseResend(s.Network, c, kind, x.batch, stake); err != nil {
-		s.Log.Info("the transaction is not sent again yet", "reason", step.Line(err))
+	if err = plan.RefuseResend(session.Network, snapshot, kind, sender.batch, stakePower); err != nil {
+		session.Log.Info("the transaction is not sent again yet", "reason", step.Line(err))
 	}
 	return err
 }
 
-// takeCensus reads the snapshot of the pods and the chain for recheck.
-func (x *Sender) takeCensus(ctx context.Context, kind v1alpha1.TxKind) (*census.Census, error) {
-	c, err := x.s.Take(ctx, census.Options{Wanted: x.s.Wanted})
+// takeSnapshot reads the current state of the pods and the chain. For an unstake, it also reads which inactive
+// validators would take the free slots in the set.
+func (sender *Sender) takeCensus(ctx context.Context, kind v1alpha1.TxKind) (*census.Census, error) {
+	snapshot, err := sender.s.Take(ctx, census.Options{Wanted: sender.s.Wanted})
 	if err == nil && kind == v1alpha1.TxUnstake {
-		err = x.s.ReadSuccessors(ctx, c, plan.Leaving(c, x.s.Wanted))
+		err = sender.s.ReadSuccessors(ctx, snapshot, plan.Leaving(snapshot, sender.s.Wanted))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return snapshot, nil
 }
 
-// refuseChangedKey refuses a key rotation whose Secret has changed since the first broadcast. The next pod could not
-// sign with the new key.
-func (x *Sender) refuseChangedKey(ctx context.Context, kind v1alpha1.TxKind) error {
-	s, ordinal := x.s, x.batch[0]
-	t := network.Transition(s.Network, ordinal)
-	if kind != v1alpha1.TxRotate || t == nil || control.Disabled("resend-with-a-changed-secret") {
+// requireUnchangedKey returns an error if the Secret of a key rotation has changed since the first broadcast. The
+// transaction would then register a key that the validator's next pod does not have.
+func (sender *Sender) refuseChangedKey(ctx context.Context, kind v1alpha1.TxKind) error {
+	session, ordinal := sender.s, sender.batch[0]
+	rotation := network.Transition(session.Network, ordinal)
+	if kind != v1alpha1.TxRotate || rotation == nil || control.Disabled("resend-with-a-changed-secret") {
 		return nil
 	}
-	ks, err := s.Keys(ctx, []int{ordinal})
-	if err != nil || keys.Address(ks[ordinal].Consensus) == t.ToKey && ks[ordinal].Remote == t.RemoteSigner {
+	keysByOrdinal, err := session.Keys(ctx, []int{ordinal})
+	if err != nil || keys.Address(keysByOrdinal[ordinal].Consensus) == rotation.ToKey && keysByOrdinal[ordinal].Remote == rotation.RemoteSigner {
 		return err
 	}
-	return fault.New(fault.Refused, "the Secret of %s changed during the rotation", s.Order.Title(ordinal)).
-		Hint("%s, then run: %s", remedy.SupplyNewKey.As("put key %s into the Secret again", t.ToKey), remedy.Rotate(s.Order.Name(ordinal)))
+	return fault.New(fault.Refused, "the Secret of %s changed during the rotation", session.Order.Title(ordinal)).
+		Hint("%s, then run: %s", remedy.SupplyNewKey.As("put key %s into the Secret again", rotation.ToKey), remedy.Rotate(session.Order.Name(ordinal)))
 }

@@ -17,24 +17,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// gatherDelay is how long a status write waits for the other transactions of its batch. With one write for each
-// transaction, a large batch would reach its timeout heights while it retries conflicts.
+// writeBatchingDelay is how long a status write waits for the other transactions of its batch. With a separate write
+// for each transaction, the writes of a large batch would conflict, and the transactions would expire during the
+// retries.
 const gatherDelay = 50 * time.Millisecond
 
-// Sender records each transaction in the ValidatorNetwork's status.roster before its broadcast, so that a later run
-// can find its outcome. Transact may be called concurrently for different validators.
+// Sender sends the transactions of a batch of validators. Before each broadcast, it records the transaction in
+// status.roster, the ValidatorNetwork's list of validators. If this process dies, a later run (one execution of an
+// operation) can then find the outcome. Transact may be called concurrently for different validators.
 type Sender struct {
 	s     *step.Session
 	batch roster.Ordinals
-	// census holds the last snapshot that recheck has taken, or nil. It also acts as a mutex: it is empty while a
-	// snapshot is taken.
+	// lastSnapshot holds the state of the pods and the chain that checkRebroadcast has read last, or nil. It also acts
+	// as a mutex: it is empty while a snapshot is taken.
 	census chan *census.Census
 
 	mu sync.Mutex
-	// next is the write that still accepts transactions, and last is the newest write. Both may be nil.
+	// openWrite is the write that still accepts transactions. newestWrite is the write that was started last. Both may
+	// be nil.
 	next, last *rosterWrite
-	// settled holds, by ordinal, the value that Close stores in place of a finished transaction: nil, or an earlier
-	// transaction that may still be included.
+	// replacements holds, by ordinal, the value that Close stores in place of a finished transaction. The value is
+	// nil, or an earlier transaction that may still be included.
 	settled map[int]*v1alpha1.InFlightTx
 }
 
@@ -46,77 +49,85 @@ type rosterWrite struct {
 }
 
 // NewSender returns the Sender of one batch, for a run that holds the lock.
-func NewSender(s *step.Session, batch ...int) *Sender {
-	x := &Sender{s: s, batch: slices.Sorted(slices.Values(batch)), census: make(chan *census.Census, 1), settled: map[int]*v1alpha1.InFlightTx{}}
-	x.census <- nil
-	return x
+func NewSender(session *step.Session, batch ...int) *Sender {
+	sender := &Sender{
+		session: session,
+		batch:   slices.Sorted(slices.Values(batch)),
+		census:  make(chan *census.Census, 1),
+		settled: map[int]*v1alpha1.InFlightTx{},
+	}
+	sender.census <- nil
+	return sender
 }
 
 // origin returns the callbacks through which the adapter records, rechecks and settles a validator's transaction.
-func (x *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
-	origin, earlier := x.s.Origin(ordinal), network.InFlight(x.s.Network, ordinal)
-	origin.Recheck = func(ctx context.Context) error { return x.recheck(ctx, kind) }
+func (sender *Sender) origin(ordinal int, kind v1alpha1.TxKind) chain.Origin {
+	origin, earlierTx := sender.s.Origin(ordinal), network.InFlight(sender.s.Network, ordinal)
+	origin.Recheck = func(ctx context.Context) error { return sender.recheck(ctx, kind) }
 	if control.Disabled("record-transactions") {
 		return origin
 	}
 	origin.Record = func(ctx context.Context, tx chain.InFlight) error {
-		err := x.record(ctx, ordinal, network.StoredTx(kind, tx))
+		err := sender.record(ctx, ordinal, network.StoredTx(kind, tx))
 		if err != nil { // the write may have succeeded
-			origin.Settled(false)
+			const final = false
+			origin.Settled(final)
 		}
 		return err
 	}
 	origin.Settled = func(final bool) {
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		// Unless the result is final, an earlier transaction that this one repeats may still be included, and stays
-		// recorded.
+		sender.mu.Lock()
+		defer sender.mu.Unlock()
+		// This transaction may repeat an earlier transaction. Unless the result is final, the earlier transaction may
+		// still be included, so it stays recorded.
 		if final {
-			earlier = nil
+			earlierTx = nil
 		}
-		x.settled[ordinal] = earlier
+		sender.settled[ordinal] = earlierTx
 	}
 	return origin
 }
 
-// record writes a transaction to the roster, together with those that arrive at the same time.
-func (x *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFlightTx) error {
-	x.mu.Lock()
-	w, previous, first := x.next, x.last, x.next == nil
-	if first {
-		w = &rosterWrite{txs: map[int]*v1alpha1.InFlightTx{}, done: make(chan struct{})}
-		x.next, x.last = w, w
+// recordTx writes a transaction to status.roster, together with the transactions that arrive at the same time. The
+// first caller performs the write, and the other callers wait for it.
+func (sender *Sender) record(ctx context.Context, ordinal int, tx *v1alpha1.InFlightTx) error {
+	sender.mu.Lock()
+	write, previous := sender.next, sender.last
+	isFirstCaller := write == nil
+	if isFirstCaller {
+		write = &rosterWrite{txs: map[int]*v1alpha1.InFlightTx{}, done: make(chan struct{})}
+		sender.next, sender.last = write, write
 	}
-	w.txs[ordinal] = tx
-	delete(x.settled, ordinal)
-	x.mu.Unlock()
-	if first {
+	write.txs[ordinal] = tx
+	delete(sender.settled, ordinal)
+	sender.mu.Unlock()
+	if isFirstCaller {
 		time.Sleep(gatherDelay)
 		if previous != nil {
 			<-previous.done
 		}
-		x.mu.Lock()
-		x.next = nil
-		x.mu.Unlock()
-		w.err = x.write(ctx, w.txs)
-		close(w.done)
+		sender.mu.Lock()
+		sender.next = nil
+		sender.mu.Unlock()
+		write.err = sender.write(ctx, write.txs)
+		close(write.done)
 	}
-	<-w.done
-	return w.err
+	<-write.done
+	return write.err
 }
 
-func (x *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
-	n, err := x.s.Store.UpdateStatus(ctx, x.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		for o, tx := range txs {
-			network.SetInFlight(n, o, x.s.Order.Cluster(o), tx)
+func (sender *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) error {
+	vnet, err := sender.s.Store.UpdateStatus(ctx, sender.s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		for ordinal, tx := range txs {
+			network.SetInFlight(vnet, ordinal, sender.s.Order.Cluster(ordinal), tx)
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	for o := range txs {
-		if network.InFlight(n, o) == nil { // the API server prunes unknown fields
+	for ordinal := range txs {
+		if network.InFlight(vnet, ordinal) == nil { // the API server prunes unknown fields
 			return fault.New(fault.Config, "the ValidatorNetwork CRD has no field status.roster.inFlight, so no later run could wait for the transaction").
 				Hint("update the CRDs: %s", remedy.UpdateCRDs())
 		}
@@ -124,17 +135,17 @@ func (x *Sender) write(ctx context.Context, txs map[int]*v1alpha1.InFlightTx) er
 	return nil
 }
 
-// Close removes the records of the transactions whose outcome is known, and refreshes the session's
-// roster. note adds to the same write, and reports whether it has changed the status.
-func (x *Sender) Close(ctx context.Context, note func(*v1alpha1.ValidatorNetwork) bool) error {
-	n, err := x.s.Store.UpdateStatus(ctx, x.s.Held.Token(), func(n *v1alpha1.ValidatorNetwork) bool {
-		for o, tx := range x.settled {
-			network.SetInFlight(n, o, x.s.Order.Cluster(o), tx)
+// Close removes the transactions whose outcome is known from status.roster, and refreshes the session's copy of that
+// list. updateStatus makes further changes in the same write, and reports whether it has changed the status.
+func (sender *Sender) Close(ctx context.Context, updateStatus func(*v1alpha1.ValidatorNetwork) bool) error {
+	vnet, err := sender.s.Store.UpdateStatus(ctx, sender.s.Held.Token(), func(vnet *v1alpha1.ValidatorNetwork) bool {
+		for ordinal, tx := range sender.settled {
+			network.SetInFlight(vnet, ordinal, sender.s.Order.Cluster(ordinal), tx)
 		}
-		return note(n) || len(x.settled) > 0
+		return updateStatus(vnet) || len(sender.settled) > 0
 	})
 	if err == nil {
-		x.s.Network.Status.Roster = n.Status.Roster
+		sender.s.Network.Status.Roster = vnet.Status.Roster
 	}
 	return err
 }

@@ -1,11 +1,14 @@
 // Package staking sends the validators' transactions, with the operator key or signed offline, and changes the
 // consensus set in batches.
 //
-// A batch is sent only after the previous batch has taken effect, and never to a halted chain. The caller chooses
-// the validators: the package does not check that a batch keeps the quorum.
+// A batch is sent only after the previous batch has taken effect, and never to a halted chain. The caller chooses the
+// validators: the package does not check that a batch keeps the quorum.
 //
-// Each transaction is recorded in the ValidatorNetwork's status.roster from before its broadcast until its outcome
-// is known.
+// Each transaction is recorded in status.roster, the ValidatorNetwork's list of validators, from before its broadcast
+// until its outcome is known.
+//
+// A run is one execution of an operation, such as a scale-up. A snapshot (census.Census) is the observed state of the
+// pods and the chain at one moment.
 package staking
 
 import (
@@ -28,147 +31,151 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// poll is how often the chain is checked when no block arrives.
+// pollInterval is how often the chain is checked when no block arrives.
 const poll = 2 * time.Second
 
-// Pick is a caller's choice of the next batch: the validators that still have to enter or leave the set, and what
-// delays them.
+// BatchChoice is a caller's choice of the next batch, or the reason why there is no batch yet.
 type Pick struct {
-	Left    []census.Validator
-	May     int    // how many of them, in order, may form the next batch
-	Refusal error  // why the batch would be empty
-	WaitFor string // what must happen first; empty if nothing
+	Left    []census.Validator // the validators that still have to enter or leave the set
+	May     int                // how many of Remaining, in order, may form the next batch
+	Refusal error              // why the batch would be empty
+	WaitFor string             // what must happen first; empty if nothing
 }
 
-// NextBatch waits until a batch of validators may enter or leave the set, and returns it. The batch is empty when no
-// validator is left. pick chooses the batch at each poll, from a snapshot of the pods and the chain, and its error
-// ends the wait. proven bounds the wait for the previous batch to take effect and sign. settle bounds the wait for a
-// refusal to clear.
+// NextBatch waits until a batch of validators may enter or leave the set, and returns the batch. The batch is empty
+// when no validator remains.
+//
+// choose selects the batch at each poll, and an error from it ends the wait. previousBatchLimit bounds the wait for
+// the previous batch to take effect and sign. refusalLimit bounds the wait for a BatchChoice.Refusal to clear.
 func NextBatch(
-	ctx context.Context, s *step.Session, proven, settle step.Limit, pick func(*census.Census) (Pick, error),
+	ctx context.Context, session *step.Session, previousBatchLimit, refusalLimit step.Limit, choose func(*census.Census) (Pick, error),
 ) (batch []census.Validator, err error) {
-	// The plan step has skipped this wait if the chain was halted.
-	if err := AwaitInFlight(ctx, s); err != nil {
+	// The step that planned the run has skipped this wait if the chain was halted.
+	if err := AwaitInFlight(ctx, session); err != nil {
 		return nil, err
 	}
 	start := time.Now()
-	first := s.PassedHeight(start)
+	startHeight := session.PassedHeight(start)
 	var lag commitLag
-	err = s.WaitBlocks(ctx, "the next batch", proven, poll, func(ctx context.Context, pulse *step.Pulse) (step.Outcome, error) {
-		c, err := s.Take(ctx, census.Options{Wanted: s.Wanted, Next: pulse.Idle()})
+	err = session.WaitBlocks(ctx, "the next batch", previousBatchLimit, poll, func(ctx context.Context, progress *step.Pulse) (step.Outcome, error) {
+		snapshot, err := session.Take(ctx, census.Options{Wanted: session.Wanted, Next: progress.Idle()})
 		if err != nil {
 			return step.Outcome{}, err
 		}
-		p, err := pickConfirmed(c, pick)
-		if err != nil || len(p.Left) == 0 {
+		choice, err := pickConfirmed(snapshot, choose)
+		if err != nil || len(choice.Left) == 0 {
 			batch = nil
 			return step.Done(), err
 		}
-		if first == 0 {
-			first = c.Height
+		if startHeight == 0 {
+			startHeight = snapshot.Height
 		}
 		waited := time.Since(start)
-		advances := c.Height > first || pulse.Blocks() > 0 || pulse.Idle() && allNodesResponded(c)
+		chainAdvances := snapshot.Height > startHeight || progress.Blocks() > 0 || progress.Idle() && allNodesResponded(snapshot)
 		switch {
-		case p.WaitFor != "":
-			return step.Waiting(p.WaitFor), nil
-		case !advances && pulse.Ended() && waited >= settle.Floor:
+		case choice.WaitFor != "":
+			return step.Waiting(choice.WaitFor), nil
+		case !chainAdvances && progress.Ended() && waited >= refusalLimit.Floor:
 			return step.Outcome{}, fault.New(fault.Refused, "the chain is halted: it has been at height %d for %s; %s",
-				c.Height, waited.Round(time.Second), c.Power).
+				snapshot.Height, waited.Round(time.Second), snapshot.Power).
 				Hint("%s", haltedHint)
-		case !advances:
-			return step.Waitingf("a block after height %d%s", c.Height, c.Takes(1)), nil
-		case p.Refusal == nil && !pulse.Idle() && lag.pending(c):
-			return step.Waiting("the commits to show whether " + c.Title(lag.ordinal) + " signs"), nil
-		case p.Refusal == nil:
-			batch = p.Left[:p.May]
+		case !chainAdvances:
+			return step.Waitingf("a block after height %d%s", snapshot.Height, snapshot.Takes(1)), nil
+		case choice.Refusal == nil && !progress.Idle() && lag.pending(snapshot):
+			return step.Waiting("the commits to show whether " + snapshot.Title(lag.ordinal) + " signs"), nil
+		case choice.Refusal == nil:
+			batch = choice.Left[:choice.May]
 			return step.Done(), nil
-		case settle.Over(waited, pulse):
-			return step.Outcome{}, p.Refusal
+		case refusalLimit.Over(waited, progress):
+			return step.Outcome{}, choice.Refusal
 		}
-		return step.Waiting(step.Quote(ctx, p.Refusal)), nil
+		return step.Waiting(step.Quote(ctx, choice.Refusal)), nil
 	})
 	return batch, err
 }
 
-// pickConfirmed calls pick again with only the voting power that has signed most recently, and so limits the batch
-// to what that power allows. A shortfall only causes a wait: within a few blocks, the late validators either sign or
-// count as stopped.
-func pickConfirmed(c *census.Census, pick func(*census.Census) (Pick, error)) (Pick, error) {
-	p, err := pick(c)
-	confirmed := c.Confirmed()
-	batchReady := err == nil && p.Refusal == nil && p.WaitFor == ""
-	if batchReady && confirmed.Power != c.Power {
-		p, err = pick(confirmed)
-		if err == nil && p.Refusal != nil {
-			p.WaitFor = "the next votes of the validators that were late"
+// chooseWithConfirmedPower calls choose, and then calls it again with only the validators that have signed most
+// recently counted as signing. That limits the batch to what their power allows. If their power is too low, the result
+// is a wait and not a failure: within a few blocks, the late validators either sign or count as not signing.
+func pickConfirmed(snapshot *census.Census, choose func(*census.Census) (Pick, error)) (Pick, error) {
+	choice, err := choose(snapshot)
+	confirmed := snapshot.Confirmed()
+	batchReady := err == nil && choice.Refusal == nil && choice.WaitFor == ""
+	if batchReady && confirmed.Power != snapshot.Power {
+		choice, err = choose(confirmed)
+		if err == nil && choice.Refusal != nil {
+			choice.WaitFor = "the next votes of the validators that were late"
 		}
 	}
-	return p, err
+	return choice, err
 }
 
 // allNodesResponded reports whether the nodes of all of this network's validators in the set responded. On a chain
 // that produces no empty blocks, that is the only evidence that a block can be produced.
-func allNodesResponded(c *census.Census) bool {
-	return !slices.ContainsFunc(c.Validators, func(v census.Validator) bool {
-		return v.Member != nil && (v.Pod == nil || v.NodeErr != nil)
+func allNodesResponded(snapshot *census.Census) bool {
+	return !slices.ContainsFunc(snapshot.Validators, func(validator census.Validator) bool {
+		return validator.Member != nil && (validator.Pod == nil || validator.NodeErr != nil)
 	})
 }
 
-// Moving describes the validators whose entry into the set, or exit from it, has not taken effect yet.
-func Moving(c *census.Census) (names []string) {
-	for _, v := range plan.Settling(c) {
-		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", c.Title(v.Ordinal), v.Record.Status))
+// DescribePendingChanges describes the validators whose entry into the set, or exit from it, has not taken effect yet.
+func Moving(snapshot *census.Census) (names []string) {
+	for _, validator := range plan.Settling(snapshot) {
+		names = append(names, fmt.Sprintf("%s (%s) to enter or leave the consensus set", snapshot.Title(validator.Ordinal), validator.Record.Status))
 	}
 	return names
 }
 
-// Move defines the transaction that SendBatch sends for each validator of a batch, and how it is reported.
+// BatchAction defines the transaction that SendBatch sends for each validator of a batch, and how it is reported.
 type Move struct {
 	// Send sends one validator's transaction, if it needs one.
-	Send func(ctx context.Context, x *Sender, v census.Validator, k keys.Validator) (chain.Receipt, error)
-	// Reason and Done are the event's reason and verb, such as Staked and staked.
+	Send func(ctx context.Context, x *Sender, v census.Validator, validatorKeys keys.Validator) (chain.Receipt, error)
+	// EventReason and EventVerb are the reason and the verb of the Kubernetes event, such as "Staked" and "staked".
 	Reason, Done string
-	// Note records a receipt in the validator's entry in status.roster.
+	// RecordReceipt records a receipt in the validator's entry in status.roster.
 	Note func(*v1alpha1.RosterEntry, chain.Receipt)
 }
 
-// SendBatch sends a batch's transactions concurrently, each from its validator's own account, and
-// records the receipts. It returns the number of transactions and the errors by ordinal. err is a
-// failure that concerns no single validator.
-func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m Move) (sent int, failed map[int]error, err error) {
+// SendBatch sends a batch's transactions concurrently, each from its validator's own account, and records the
+// receipts. It returns the number of transactions sent, and the errors by ordinal. err is a failure of the whole
+// batch.
+func SendBatch(ctx context.Context, session *step.Session, batch []census.Validator, action Move) (sent int, failed map[int]error, err error) {
 	ordinals := make([]int, len(batch))
-	for i, v := range batch {
-		ordinals[i] = v.Ordinal
+	for i, validator := range batch {
+		ordinals[i] = validator.Ordinal
 	}
-	ks, err := s.KeysOrRecorded(ctx, ordinals)
+	keysByOrdinal, err := session.KeysOrRecorded(ctx, ordinals)
 	if err != nil {
 		return 0, nil, err
 	}
 	var wg sync.WaitGroup
-	x := NewSender(s, ordinals...)
+	sender := NewSender(session, ordinals...)
 	receipts, errs := make([]chain.Receipt, len(batch)), make([]error, len(batch))
-	for i, v := range batch {
-		wg.Go(func() { receipts[i], errs[i] = sendOne(ctx, x, m, v, ks[v.Ordinal]) })
+	for i, validator := range batch {
+		wg.Go(func() {
+			receipts[i], errs[i] = sendOne(ctx, sender, action, validator, keysByOrdinal[validator.Ordinal])
+		})
 	}
 	wg.Wait()
 	failed = map[int]error{}
-	for i, v := range batch {
-		r := receipts[i]
+	for i, validator := range batch {
+		receipt := receipts[i]
 		if errs[i] != nil {
-			failed[v.Ordinal] = fault.New(fault.CodeOf(errs[i]), "%s: %w", s.Order.Title(v.Ordinal), errs[i])
+			failed[validator.Ordinal] = fault.New(fault.CodeOf(errs[i]), "%s: %w", session.Order.Title(validator.Ordinal), errs[i])
 			continue
 		}
-		s.Log.Info(s.Order.Title(v.Ordinal)+" "+m.Done, "validator", s.ID(v.Ordinal), "sent", r.Sent, "tx", r.Hash, "height", r.Height, "detail", r.Detail)
-		if r.Sent {
+		session.Log.Info(session.Order.Title(validator.Ordinal)+" "+action.Done, "validator", session.ID(validator.Ordinal),
+			"sent", receipt.Sent, "tx", receipt.Hash, "height", receipt.Height, "detail", receipt.Detail)
+		if receipt.Sent {
 			sent++
-			s.Event(ctx, network.Normal, m.Reason, fmt.Sprintf("%s %s: transaction %s in block %d", s.Order.Title(v.Ordinal), m.Done, r.Hash, r.Height))
+			session.Event(ctx, network.Normal, action.Reason,
+				fmt.Sprintf("%s %s: transaction %s in block %d", session.Order.Title(validator.Ordinal), action.Done, receipt.Hash, receipt.Height))
 		}
 	}
-	err = x.Close(ctx, func(n *v1alpha1.ValidatorNetwork) (changed bool) {
-		for i, v := range batch {
+	err = sender.Close(ctx, func(vnet *v1alpha1.ValidatorNetwork) (changed bool) {
+		for i, validator := range batch {
 			if errs[i] == nil {
-				m.Note(network.Ensure(n, v.Ordinal), receipts[i])
+				action.Note(network.Ensure(vnet, validator.Ordinal), receipts[i])
 				changed = true
 			}
 		}
@@ -177,45 +184,46 @@ func SendBatch(ctx context.Context, s *step.Session, batch []census.Validator, m
 	return sent, failed, err
 }
 
-func sendOne(ctx context.Context, x *Sender, m Move, v census.Validator, k keys.Validator) (chain.Receipt, error) {
-	s := x.s
-	if len(k.Consensus) == 0 {
+func sendOne(ctx context.Context, sender *Sender, action Move, validator census.Validator, validatorKeys keys.Validator) (chain.Receipt, error) {
+	session := sender.s
+	if len(validatorKeys.Consensus) == 0 {
 		return chain.Receipt{}, fault.New(fault.Transient, "its cluster cannot be read, and the roster lacks its public key").
 			Hint("%s when the cluster responds", remedy.CommandAgain)
 	}
-	k, err := Signer(ctx, s, withRecordedOperator(k, v))
-	// The staking record does not show whether a tombstoned validator still has a stake. The adapter finds out whether
-	// it needs the operator key.
-	if err != nil && (v.Record.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
+	validatorKeys, err := Signer(ctx, session, withRecordedOperator(validatorKeys, validator))
+	// A missing operator key is tolerated for a tombstoned validator. Its staking record does not show whether it
+	// still has a stake, so only the adapter can find out whether a transaction, and the key, are needed.
+	if err != nil && (validator.Record.Status != chain.Tombstoned || !errors.Is(err, census.ErrNoOperatorKey)) {
 		return chain.Receipt{}, err
 	}
-	id, err := s.Adapter.Identity(k)
+	id, err := session.Adapter.Identity(validatorKeys)
 	if err != nil {
 		return chain.Receipt{}, err
 	}
-	if !strings.EqualFold(id.Address, v.Identity.Address) || v.Identity.Operator != "" && id.Operator != v.Identity.Operator {
+	if !strings.EqualFold(id.Address, validator.Identity.Address) || validator.Identity.Operator != "" && id.Operator != validator.Identity.Operator {
 		return chain.Receipt{}, fault.New(fault.Refused, "the keys in %s changed during the run: their address was %s and is now %s",
-			k.Source, v.Identity.Address, id.Address).
+			validatorKeys.Source, validator.Identity.Address, id.Address).
 			Hint("%s", remedy.CommandAgain)
 	}
-	return m.Send(ctx, x, v, k)
+	return action.Send(ctx, sender, validator, validatorKeys)
 }
 
-// withRecordedOperator adds the operator of the stake record to keys that have none.
-func withRecordedOperator(k keys.Validator, v census.Validator) keys.Validator {
-	if k.OperatorAddress == "" && len(k.Operator) == 0 {
-		k.OperatorAddress = v.Record.Operator
+// withRecordedOperator adds the operator address from the staking record to keys that have no operator.
+func withRecordedOperator(validatorKeys keys.Validator, validator census.Validator) keys.Validator {
+	if validatorKeys.OperatorAddress == "" && len(validatorKeys.Operator) == 0 {
+		validatorKeys.OperatorAddress = validator.Record.Operator
 	}
-	return k
+	return validatorKeys
 }
 
 var haltedHint = remedy.New("restore the pods that were stopped last; no transaction is sent to a halted chain; find the cause with: %s", remedy.Doctor())
 
-// RefuseHalted refuses a dry run on a halted chain, as a real run would be refused after its wait for a block. It
-// accepts a plan that starts pods, because they may resume the chain.
-func RefuseHalted(s *step.Session, c *census.Census, p *plan.Plan) error {
-	if s.Held != nil || !c.Halted() || len(p.Changes) == 0 || len(p.Added) > 0 {
+// CheckChainNotHalted makes a dry run fail on a halted chain, because a real run would fail after its wait for a
+// block. A dry run is a session that does not hold the lock. The check accepts a plan that starts pods, because those
+// pods may resume the chain.
+func RefuseHalted(session *step.Session, snapshot *census.Census, runPlan *plan.Plan) error {
+	if session.Held != nil || !snapshot.Halted() || len(runPlan.Changes) == 0 || len(runPlan.Added) > 0 {
 		return nil
 	}
-	return fault.New(fault.Refused, "the chain is halted at height %d", c.Height).Hint("%s", haltedHint)
+	return fault.New(fault.Refused, "the chain is halted at height %d", snapshot.Height).Hint("%s", haltedHint)
 }

@@ -23,11 +23,11 @@ import (
 
 // Quirks are the ways in which the real release deviates from a correct validator set.
 type Quirks struct {
-	// KeepsCounting keeps unstaked validators in the consensus set permanently.
+	// KeepsUnstakedInSet keeps unstaked validators in the consensus set permanently.
 	KeepsCounting bool
 	// NeverRestakes drops every stake of a validator that was staked before.
 	NeverRestakes bool
-	// FewSignatures limits a quorum certificate to just over two thirds of the validators.
+	// OnlyQuorumSigns limits a quorum certificate to just over two thirds of the validators.
 	FewSignatures bool
 }
 
@@ -43,7 +43,7 @@ type Options struct {
 	Quirks
 }
 
-// Governance parameters, as recorded.
+// Amounts in uPOKT. Fee and MinimumStake are the governance parameters that were recorded from a real node.
 const (
 	Fee          = 10_000
 	MinimumStake = 15_000_000_000
@@ -51,7 +51,7 @@ const (
 	genesisStake = 1_000_000_000_000
 )
 
-// row is an entry of the validator table.
+// validatorRow is an entry of the validator table.
 type row struct {
 	key       ed25519.PublicKey
 	url       string
@@ -73,7 +73,7 @@ type block struct {
 	at      time.Time
 }
 
-// Network is a running network.
+// Network is a running fake network.
 type Network struct {
 	Options
 
@@ -91,28 +91,28 @@ type Network struct {
 }
 
 // Start starts a network: one node for every account.
-func Start(o Options) *Network {
-	n := &Network{
-		Options: o, balances: map[string]uint64{}, rows: map[string]row{}, committed: map[string]bool{},
+func Start(options Options) *Network {
+	network := &Network{
+		Options: options, balances: map[string]uint64{}, rows: map[string]row{}, committed: map[string]bool{},
 		stop: make(chan struct{}),
 	}
-	for i := range o.Accounts {
-		seed := sha256.Sum256(fmt.Appendf(nil, "stand-in %s %d", o.NetworkID, i))
+	for i := range options.Accounts {
+		seed := sha256.Sum256(fmt.Appendf(nil, "stand-in %s %d", options.NetworkID, i))
 		key := ed25519.NewKeyFromSeed(seed[:])
-		n.keys = append(n.keys, key)
+		network.keys = append(network.keys, key)
 		public, _ := key.Public().(ed25519.PublicKey)
-		n.balances[address(public)] = funds
-		if i < o.Validators {
-			n.rows[address(public)] = row{
+		network.balances[address(public)] = funds
+		if i < options.Validators {
+			network.rows[address(public)] = row{
 				key: public, url: fmt.Sprintf("validator-%03d-pocket:42069", i+1), staked: genesisStake, paused: -1, unstaking: -1,
 			}
 		}
-		n.running = append(n.running, true)
-		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { n.serve(i, w, r) })
-		n.servers = append(n.servers, httptest.NewServer(handler))
+		network.running = append(network.running, true)
+		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { network.serve(i, w, r) })
+		network.servers = append(network.servers, httptest.NewServer(handler))
 	}
-	n.done.Go(n.run)
-	return n
+	network.done.Go(network.run)
+	return network
 }
 
 // Close stops the network and its servers.
@@ -124,28 +124,28 @@ func (n *Network) Close() {
 	}
 }
 
-// RPC is the address of node i.
-func (n *Network) RPC(i int) string { return n.servers[i].URL }
+// RPC returns the RPC address of a node.
+func (n *Network) RPC(nodeIndex int) string { return n.servers[nodeIndex].URL }
 
 // Key returns the private key of validator i in 128 hex digits, the format of Pocket's Secret
 // validators-private-keys.
 func (n *Network) Key(i int) string { return hex.EncodeToString(n.keys[i]) }
 
-// Run starts or stops node i.
-func (n *Network) Run(i int, running bool) {
+// SetRunning starts or stops a node.
+func (n *Network) Run(nodeIndex int, running bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.running[i] = running
+	n.running[nodeIndex] = running
 }
 
-// Pause marks a validator as paused.
+// Pause marks validator i as paused, which is Pocket's word for jailed.
 func (n *Network) Pause(i int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	public, _ := n.keys[i].Public().(ed25519.PublicKey)
-	r := n.rows[address(public)]
-	r.paused = int64(len(n.blocks))
-	n.rows[address(public)] = r
+	validator := n.rows[address(public)]
+	validator.paused = int64(len(n.blocks))
+	n.rows[address(public)] = validator
 }
 
 // Height is the latest block.
@@ -175,11 +175,11 @@ func (n *Network) run() {
 	}
 }
 
-// set returns the consensus set of the next block.
+// nextSet returns the consensus set of the next block.
 func (n *Network) set() (members []string) {
-	for _, a := range slices.Sorted(maps.Keys(n.rows)) {
-		if r := n.rows[a]; n.KeepsCounting || r.unstaking == -1 || r.unstaking > int64(len(n.blocks)) {
-			members = append(members, a)
+	for _, addr := range slices.Sorted(maps.Keys(n.rows)) {
+		if validator := n.rows[addr]; n.KeepsCounting || validator.unstaking == -1 || validator.unstaking > int64(len(n.blocks)) {
+			members = append(members, addr)
 		}
 	}
 	return members
@@ -199,54 +199,54 @@ func (n *Network) produceBlock() {
 		return
 	}
 	height := int64(len(n.blocks)) + 1
-	if n.FewSignatures {
-		at := int(height) % len(signers)
-		signers = slices.Concat(signers[at:], signers[:at])[:len(set)*2/3+1]
+	if n.FewSignatures { // rotate the signers, so that each block omits other validators
+		offset := int(height) % len(signers)
+		signers = slices.Concat(signers[offset:], signers[:offset])[:len(set)*2/3+1]
 	}
-	b := block{set: set, signers: signers, at: time.Now().UTC()}
-	for _, t := range n.mempool {
-		if n.apply(t, height) {
-			b.txs = append(b.txs, included{hash: t.hash})
-			n.committed[t.hash] = true
+	produced := block{set: set, signers: signers, at: time.Now().UTC()}
+	for _, pending := range n.mempool {
+		if n.apply(pending, height) {
+			produced.txs = append(produced.txs, included{hash: pending.hash})
+			n.committed[pending.hash] = true
 		}
 	}
 	n.mempool = nil
-	b.rows = maps.Clone(n.rows)
-	n.blocks = append(n.blocks, b)
+	produced.rows = maps.Clone(n.rows)
+	n.blocks = append(n.blocks, produced)
 }
 
 // apply executes a transaction. It returns false for an invalid transaction, which is dropped silently.
-func (n *Network) apply(t tx, height int64) bool {
-	old, exists := n.rows[t.address]
-	stillStaked := old.unstaking == -1 || old.unstaking > height-1
+func (n *Network) apply(transaction tx, height int64) bool {
+	existing, exists := n.rows[transaction.address]
+	stillStaked := existing.unstaking == -1 || existing.unstaking > height-1
 	mayRestake := !n.NeverRestakes && !stillStaked
 	switch {
-	case n.balances[t.address] < Fee+t.amount:
+	case n.balances[transaction.address] < Fee+transaction.amount:
 		return false
-	case t.stake && exists && !mayRestake:
+	case transaction.stake && exists && !mayRestake:
 		return false
-	case t.stake && t.amount < MinimumStake:
+	case transaction.stake && transaction.amount < MinimumStake:
 		return false
-	case t.stake:
-		n.rows[t.address] = row{key: t.key, url: t.url, staked: t.amount, paused: -1, unstaking: -1}
-		n.balances[t.address] -= Fee + t.amount
-	case !exists || old.unstaking != -1:
+	case transaction.stake:
+		n.rows[transaction.address] = row{key: transaction.key, url: transaction.url, staked: transaction.amount, paused: -1, unstaking: -1}
+		n.balances[transaction.address] -= Fee + transaction.amount
+	case !exists || existing.unstaking != -1:
 		return false
 	default:
-		old.unstaking = height + n.UnstakingBlocks
-		n.rows[t.address] = old
-		n.balances[t.address] -= Fee
+		existing.unstaking = height + n.UnstakingBlocks
+		n.rows[transaction.address] = existing
+		n.balances[transaction.address] -= Fee
 	}
 	return true
 }
 
-func (n *Network) serve(i int, w http.ResponseWriter, r *http.Request) {
+func (n *Network) serve(nodeIndex int, w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.running[i] {
+	if !n.running[nodeIndex] {
 		panic(http.ErrAbortHandler)
 	}
-	var q struct {
+	var request struct {
 		Height  int64  `json:"height"`
 		Page    int    `json:"page"`
 		PerPage int    `json:"per_page"`
@@ -255,18 +255,18 @@ func (n *Network) serve(i int, w http.ResponseWriter, r *http.Request) {
 		Raw     string `json:"raw_hex_bytes"`
 	}
 	body, err := io.ReadAll(r.Body)
-	if err != nil || len(body) > 0 && json.Unmarshal(body, &q) != nil {
+	if err != nil || len(body) > 0 && json.Unmarshal(body, &request) != nil {
 		writeError(w, http.StatusBadRequest, "bad request")
 		return
 	}
 	latest := int64(len(n.blocks))
-	at := q.Height
-	if at == 0 {
-		at = latest
+	height := request.Height
+	if height == 0 {
+		height = latest
 	}
 	rows := n.rows
-	if at < latest && at > 0 {
-		rows = n.blocks[at-1].rows
+	if height < latest && height > 0 {
+		rows = n.blocks[height-1].rows
 	}
 	switch r.URL.Path {
 	case "/v1/health":
@@ -278,24 +278,24 @@ func (n *Network) serve(i int, w http.ResponseWriter, r *http.Request) {
 	case "/v1/consensus/state":
 		writeJSON(w, map[string]int64{"height": latest + 1, "round": 0, "step": 1})
 	case "/v1/query/validator":
-		v, ok := rows[q.Address]
+		validator, ok := rows[request.Address]
 		if !ok {
 			writeError(w, http.StatusInternalServerError, "no rows in result set")
 			return
 		}
-		writeJSON(w, validatorJSON(q.Address, v))
+		writeJSON(w, validatorJSON(request.Address, validator))
 	case "/v1/query/validators":
 		all := slices.Sorted(maps.Keys(rows))
-		from := min(len(all), (q.Page-1)*q.PerPage)
+		from := min(len(all), (request.Page-1)*request.PerPage)
 		list := []any{}
-		for _, a := range all[from:min(len(all), from+q.PerPage)] {
-			list = append(list, validatorJSON(a, rows[a]))
+		for _, addr := range all[from:min(len(all), from+request.PerPage)] {
+			list = append(list, validatorJSON(addr, rows[addr]))
 		}
 		writeJSON(w, map[string]any{
-			"page": q.Page, "total_pages": (len(all) + q.PerPage - 1) / q.PerPage, "total_validators": len(all), "validators": list,
+			"page": request.Page, "total_pages": (len(all) + request.PerPage - 1) / request.PerPage, "total_validators": len(all), "validators": list,
 		})
 	case "/v1/query/balance":
-		writeJSON(w, map[string]uint64{"balance": n.balances[q.Address]})
+		writeJSON(w, map[string]uint64{"balance": n.balances[request.Address]})
 	case "/v1/query/param":
 		values := map[string]int64{
 			"validator_minimum_stake":       MinimumStake,
@@ -303,18 +303,18 @@ func (n *Network) serve(i int, w http.ResponseWriter, r *http.Request) {
 			"message_unstake_validator_fee": Fee,
 			"validator_unstaking_blocks":    n.UnstakingBlocks,
 		}
-		writeJSON(w, map[string]string{"parameter_name": q.Name, "parameter_value": strconv.FormatInt(values[q.Name], 10)})
+		writeJSON(w, map[string]string{"parameter_name": request.Name, "parameter_value": strconv.FormatInt(values[request.Name], 10)})
 	case "/v1/query/block":
-		if q.Height < 1 || q.Height > latest {
+		if request.Height < 1 || request.Height > latest {
 			writeError(w, http.StatusInternalServerError, "block not found")
 			return
 		}
-		writeJSON(w, n.blockOf(q.Height))
+		writeJSON(w, n.blockOf(request.Height))
 	case "/v1/query/unconfirmed_txs":
 		// A real node fails like this if its mempool is not empty.
 		writeError(w, http.StatusInternalServerError, "CODE: 135, ERROR: the transaction is not committed")
 	case "/v1/client/broadcast_tx_sync":
-		n.acceptTx(w, q.Raw)
+		n.acceptTx(w, request.Raw)
 	default:
 		http.NotFound(w, r)
 	}
@@ -328,35 +328,35 @@ func (n *Network) acceptTx(w http.ResponseWriter, text string) {
 		writeError(w, http.StatusBadRequest, "cannot decode tx bytes")
 		return
 	}
-	t, err := parse(raw)
+	transaction, err := parse(raw)
 	switch {
 	case err != nil:
 		writeError(w, http.StatusInternalServerError, "CODE: 26, ERROR: an error occurred unmarshalling the structure in protobuf: "+err.Error())
-	case !ed25519.Verify(t.key, t.signed, t.signature):
+	case !ed25519.Verify(transaction.key, transaction.signed, transaction.signature):
 		writeError(w, http.StatusInternalServerError, "CODE: 10, ERROR: the public key / signature combination is not valid for the msg")
-	case n.committed[t.hash]:
+	case n.committed[transaction.hash]:
 		writeError(w, http.StatusInternalServerError, "CODE: 95, ERROR: the transaction is already committed")
-	case !slices.ContainsFunc(n.mempool, func(o tx) bool { return o.hash == t.hash }):
-		n.mempool = append(n.mempool, t)
+	case !slices.ContainsFunc(n.mempool, func(other tx) bool { return other.hash == transaction.hash }):
+		n.mempool = append(n.mempool, transaction)
 	}
 }
 
 func (n *Network) blockOf(height int64) any {
-	b := n.blocks[height-1]
+	stored := n.blocks[height-1]
 	signatures := []any{}
-	for _, a := range b.signers {
-		signatures = append(signatures, map[string]string{"address": a, "signature": "00"})
+	for _, signer := range stored.signers {
+		signatures = append(signatures, map[string]string{"address": signer, "signature": "00"})
 	}
 	txs := []any{}
-	for i, t := range b.txs {
+	for i, transaction := range stored.txs {
 		txs = append(txs, map[string]any{
-			"height": height, "index": i, "result_code": t.code, "tx": map[string]any{"hash": t.hash, "height": height},
+			"height": height, "index": i, "result_code": transaction.code, "tx": map[string]any{"hash": transaction.hash, "height": height},
 		})
 	}
 	state := sha3.Sum256(strconv.AppendInt(nil, height, 10))
 	return map[string]any{
 		"block_header": map[string]any{
-			"height": height, "network_id": n.NetworkID, "state_hash": hex.EncodeToString(state[:]), "timestamp": b.at.String(),
+			"height": height, "network_id": n.NetworkID, "state_hash": hex.EncodeToString(state[:]), "timestamp": stored.at.String(),
 			"quorum_cert": map[string]any{"height": height, "threshold_sig": map[string]any{"signatures": signatures}},
 		},
 		"transactions": txs,

@@ -43,70 +43,70 @@ const (
 	fieldStakeServiceURL = 5
 )
 
-// fields returns a message's length-delimited fields by number. Of a repeated field it keeps the last value.
+// parseFields returns a message's length-delimited fields by number. Of a repeated field it keeps the last value.
 func fields(raw []byte) (map[protowire.Number][]byte, error) {
-	out := map[protowire.Number][]byte{}
+	values := map[protowire.Number][]byte{}
 	for len(raw) > 0 {
-		n, kind, size := protowire.ConsumeTag(raw)
+		fieldNumber, wireType, size := protowire.ConsumeTag(raw)
 		if size < 0 {
 			return nil, errWire
 		}
 		raw = raw[size:]
-		if kind == protowire.BytesType {
-			v, size := protowire.ConsumeBytes(raw)
+		if wireType == protowire.BytesType {
+			value, size := protowire.ConsumeBytes(raw)
 			if size < 0 {
 				return nil, errWire
 			}
-			out[n], raw = v, raw[size:]
+			values[fieldNumber], raw = value, raw[size:]
 			continue
 		}
-		size = protowire.ConsumeFieldValue(n, kind, raw)
+		size = protowire.ConsumeFieldValue(fieldNumber, wireType, raw)
 		if size < 0 {
 			return nil, errWire
 		}
 		raw = raw[size:]
 	}
-	return out, nil
+	return values, nil
 }
 
-// parse reads a core.Transaction.
-func parse(raw []byte) (t tx, err error) {
+// parseTx reads a core.Transaction.
+func parse(raw []byte) (parsed tx, err error) {
 	sum := sha3.Sum256(raw)
-	t.hash = hex.EncodeToString(sum[:])
+	parsed.hash = hex.EncodeToString(sum[:])
 	envelope, err := fields(raw)
 	if err != nil {
-		return t, err
+		return parsed, err
 	}
 	packed, err := fields(envelope[fieldTxMessage])
 	if err != nil {
-		return t, err
+		return parsed, err
 	}
 	message, err := fields(packed[fieldAnyValue])
 	if err != nil {
-		return t, err
+		return parsed, err
 	}
 	signature, err := fields(envelope[fieldTxSignature])
 	if err != nil {
-		return t, err
+		return parsed, err
 	}
-	t.key = signature[fieldSignaturePublicKey]
-	if len(t.key) != ed25519.PublicKeySize {
-		return t, errWire
+	parsed.key = signature[fieldSignaturePublicKey]
+	if len(parsed.key) != ed25519.PublicKeySize {
+		return parsed, errWire
 	}
-	t.signature = signature[fieldSignatureBytes]
-	for _, n := range []protowire.Number{fieldTxMessage, fieldTxNonce} {
-		t.signed = protowire.AppendBytes(protowire.AppendTag(t.signed, n, protowire.BytesType), envelope[n])
+	parsed.signature = signature[fieldSignatureBytes]
+	for _, fieldNumber := range []protowire.Number{fieldTxMessage, fieldTxNonce} {
+		parsed.signed = protowire.AppendBytes(protowire.AppendTag(parsed.signed, fieldNumber, protowire.BytesType), envelope[fieldNumber])
 	}
-	t.address = address(t.key)
+	parsed.address = address(parsed.key)
 	switch {
 	case strings.HasSuffix(string(packed[fieldAnyTypeURL]), "utility.MessageStake"):
-		t.stake, t.url = true, string(message[fieldStakeServiceURL])
-		if t.amount, err = strconv.ParseUint(string(message[fieldStakeAmount]), 10, 63); err != nil {
-			return t, errWire
+		parsed.stake, parsed.url = true, string(message[fieldStakeServiceURL])
+		if parsed.amount, err = strconv.ParseUint(string(message[fieldStakeAmount]), 10, 63); err != nil {
+			return parsed, errWire
 		}
 	case strings.HasSuffix(string(packed[fieldAnyTypeURL]), "utility.MessageUnstake"):
 	default:
-		return t, errWire
+		return parsed, errWire
 	}
-	return t, nil
+	return parsed, nil
 }

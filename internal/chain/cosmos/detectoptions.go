@@ -11,39 +11,39 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/chain"
 )
 
-// Survey detects the chain options from a running chain: the address prefixes, the denomination, the power
+// DetectOptions detects the chain options from a running chain: the address prefixes, the denomination, the power
 // reduction and the type of the operators' keys. Except for bech32Prefix and denom, it omits default values.
-// SetOption is the only configured option that affects the result.
+// ValidatorSetOption is the only configured option that affects the result.
 func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err error) {
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) error {
-		s, fromModule, err := a.surveyStaking(ctx, e)
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) error {
+		staking, determinesSet, err := a.surveyStaking(ctx, endpoint)
 		if err != nil {
 			return err
 		}
-		prefixes, err := a.queryPrefixes(ctx, e, s.records)
+		prefixes, err := a.queryPrefixes(ctx, endpoint, staking.records)
 		if err != nil {
 			return err
 		}
-		if !fromModule {
+		if !determinesSet {
 			options = stakelessOptions(prefixes)
 			return nil
 		}
 		// Before version 0.46 the SDK does not report the prefix of accounts.
 		prefixes.account = cmp.Or(prefixes.account, strings.TrimSuffix(prefixes.operator, "valoper"))
-		key, err := a.usedKey(ctx, e, s.records, prefixes)
+		keyType, err := a.usedKey(ctx, endpoint, staking.records, prefixes)
 		if err != nil {
 			return err
 		}
-		options = map[string]string{"bech32Prefix": prefixes.account, "denom": s.denom}
-		add := func(name, value, usual string) {
-			if value != "" && value != usual {
+		options = map[string]string{"bech32Prefix": prefixes.account, "denom": staking.denom}
+		add := func(name, value, defaultValue string) {
+			if value != "" && value != defaultValue {
 				options[name] = value
 			}
 		}
 		add("validatorPrefix", prefixes.operator, prefixes.account+"valoper")
 		add("consensusPrefix", prefixes.consensus, prefixes.account+"valcons")
-		add("operatorKey", key, secp256k1Key)
-		if reduction := a.reduction(s.records, s.set); reduction != nil {
+		add("operatorKey", keyType, secp256k1Key)
+		if reduction := a.reduction(staking.records, staking.set); reduction != nil {
 			add("powerReduction", reduction.String(), defaults["powerReduction"])
 		}
 		return nil
@@ -51,7 +51,7 @@ func (a *Adapter) Survey(ctx context.Context) (options map[string]string, err er
 	return options, err
 }
 
-// Terms are a validator's self-delegation and commission.
+// ValidatorTerms are a validator's self-delegation and commission.
 type Terms struct {
 	// SelfDelegation is in the smallest unit of the staked denomination.
 	SelfDelegation *big.Int
@@ -59,29 +59,29 @@ type Terms struct {
 	Commission map[string]string
 }
 
-// TermsOf returns the terms of the validator with an operator address.
-func (a *Adapter) TermsOf(ctx context.Context, operator string) (t Terms, err error) {
+// QueryValidatorTerms returns the terms of the validator with an operator address.
+func (a *Adapter) TermsOf(ctx context.Context, operator string) (terms Terms, err error) {
 	account, err := a.accountOf(operator)
 	if err != nil {
-		return t, err
+		return terms, err
 	}
-	err = a.Use(ctx, func(ctx context.Context, e chain.Endpoint) (err error) {
-		t.Commission, _, err = queryAs(ctx, a, e, pathValidator, validatorRequest(operator), 0, parseCommissionOptions)
+	err = a.Use(ctx, func(ctx context.Context, endpoint chain.Endpoint) (err error) {
+		terms.Commission, _, err = queryAs(ctx, a, endpoint, pathValidator, validatorRequest(operator), atLatestHeight, parseCommissionOptions)
 		if err != nil {
 			return err
 		}
-		t.SelfDelegation, _, err = queryAs(ctx, a, e, pathDelegation, delegationRequest(account, operator), 0, parseDelegation)
+		terms.SelfDelegation, _, err = queryAs(ctx, a, endpoint, pathDelegation, delegationRequest(account, operator), atLatestHeight, parseDelegation)
 		if err != nil {
-			t.SelfDelegation = new(big.Int)
+			terms.SelfDelegation = new(big.Int)
 		}
 		return unlessNotFound(err)
 	})
-	return t, err
+	return terms, err
 }
 
 // parseCommissionOptions reads validator.commission.commission_rates of a QueryValidatorResponse.
 func parseCommissionOptions(raw []byte) (map[string]string, error) {
-	one := new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil)
+	decimalOne := new(big.Int).Exp(big.NewInt(10), big.NewInt(18), nil)
 	options := map[string]string{}
 	for name, rateField := range map[string]protowire.Number{
 		"commissionRate":          fieldRatesRate,
@@ -96,7 +96,7 @@ func parseCommissionOptions(raw []byte) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if rate := formatDec(new(big.Rat).SetFrac(scaled, one)); rate != defaults[name] {
+		if rate := formatDec(new(big.Rat).SetFrac(scaled, decimalOne)); rate != defaults[name] {
 			options[name] = rate
 		}
 	}

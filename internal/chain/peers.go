@@ -11,7 +11,7 @@ type Peer struct {
 	IP string // remote IP of the connection; empty if not reported
 }
 
-// Links are a node's peer-to-peer connections.
+// PeerConnections are a node's peer-to-peer connections.
 type Links struct {
 	ID    string // the node's own ID
 	Peers []Peer
@@ -19,7 +19,7 @@ type Links struct {
 	Head Head
 }
 
-// Head describes a node's latest block.
+// LatestBlock describes a node's latest block.
 type Head struct {
 	Height     int64
 	Time       time.Time
@@ -29,9 +29,10 @@ type Head struct {
 // Head returns the node's latest block.
 func (n Node) Head() Head { return Head{Height: n.Height, Time: n.BlockTime, CatchingUp: n.CatchingUp} }
 
-// Linked is an Observer whose nodes identify their peers. Other nodes report only Node.Peers.
+// PeerReporter is an Observer that can list the peers of a node. Any other Observer reports only their number, in
+// Node.Peers.
 type Linked interface {
-	Links(ctx context.Context, e Endpoint) (Links, error)
+	Links(ctx context.Context, endpoint Endpoint) (Links, error)
 }
 
 // PeerState is what a peer has announced to a node. Nothing in it is verified.
@@ -44,5 +45,5 @@ type PeerState struct {
 
 // PeerInspector is an Observer whose nodes report their peers' heights. The response may be large.
 type PeerInspector interface {
-	PeerStates(ctx context.Context, e Endpoint) ([]PeerState, error)
+	PeerStates(ctx context.Context, endpoint Endpoint) ([]PeerState, error)
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file classifies the errors with which a Cosmos SDK application rejects a query or a transaction, and adds
+// advice for the known causes.
+
 // The error codes of the codespace "sdk" (types/errors of the Cosmos SDK), and the codespaces, that the adapter handles.
 const (
 	codeUnauthorized      = 4
@@ -31,7 +34,7 @@ const (
 	spaceSlashing = "slashing"
 )
 
-// Stages at which a chain refuses.
+// The stages at which a chain can reject a request.
 const (
 	StageQuery    = "query"    // an ABCI query
 	StageSimulate = "simulate" // a simulation: nothing was sent
@@ -39,7 +42,7 @@ const (
 	StageBlock    = "block"    // execution in a block: only the fee was charged
 )
 
-// Refusal is a nonzero ABCI result code for a query or a transaction. It is always wrapped in a fault.Error,
+// ABCIError is a nonzero ABCI result code for a query or a transaction. It is always wrapped in a fault.Error,
 // usually with the code fault.Chain.
 type Refusal struct {
 	Stage     string
@@ -65,18 +68,18 @@ func (r *Refusal) Error() string {
 	return text
 }
 
-// isSDK reports whether the SDK itself refused, with that code.
+// hasSDKCode reports whether the error is from the codespace of the SDK itself, and has the given code.
 func (r *Refusal) isSDK(code uint32) bool {
 	return r.Codespace == spaceSDK && r.Code == code
 }
 
-// statePruned reports whether the node has pruned the state at the requested height. The code can be the
+// isStatePruned reports whether the node has pruned the state at the requested height. The code can be the
 // same as for an object that does not exist.
 func (r *Refusal) statePruned() bool {
 	return r.Stage == StageQuery && strings.Contains(r.Log, "failed to load state at height")
 }
 
-// notFound reports whether the queried object does not exist.
+// isObjectNotFound reports whether the queried object does not exist.
 func (r *Refusal) notFound() bool {
 	if r.statePruned() {
 		return false
@@ -85,8 +88,9 @@ func (r *Refusal) notFound() bool {
 	return r.isSDK(codeKeyNotFound) || r.isSDK(codeNotFound) || grpcNotFound
 }
 
-// unavailable reports whether a node cannot serve a query at the moment. Its application is starting, is one
-// block behind its block store, or has pruned the requested height in the meantime.
+// isNodeUnavailable reports whether a node cannot serve a query at the moment. There are three causes: its application
+// is starting, the application is one block behind the block store, or the node has pruned the requested height in the
+// meantime.
 func (r *Refusal) unavailable() bool {
 	if r.Stage != StageQuery {
 		return false
@@ -105,12 +109,13 @@ func (r *Refusal) needsNextBlock() bool {
 
 func (r *Refusal) wrongSequence() bool { return r.isSDK(codeSequence) }
 
-// stateMayHaveChanged reports whether a state change between the query and the transaction may explain the refusal.
+// stateMayHaveChanged reports whether the rejection may be caused by a state change between the adapter's queries and
+// its transaction.
 func (r *Refusal) stateMayHaveChanged() bool {
 	return r.Codespace == spaceStaking || r.Codespace == spaceSlashing
 }
 
-// feeSpaces are the codespaces of modules that refuse fees by rules of their own.
+// feeCodespaces are the codespaces of modules that refuse fees by rules of their own.
 var feeSpaces = []string{"feemarket", "dynamicfee", "txfees", "photon"}
 
 // rejectsFee reports whether the chain refused the transaction's fee.
@@ -125,53 +130,53 @@ var sequencePattern = regexp.MustCompile(`expected ([0-9]+), got ([0-9]+)`)
 
 // expectedSequence returns the sequence number that the chain expects.
 func (r *Refusal) expectedSequence() (uint64, bool) {
-	m := sequencePattern.FindStringSubmatch(r.Log)
-	if m == nil {
+	match := sequencePattern.FindStringSubmatch(r.Log)
+	if match == nil {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(m[1], 10, 64)
-	return n, err == nil
+	sequence, err := strconv.ParseUint(match[1], 10, 64)
+	return sequence, err == nil
 }
 
-// fault wraps the refusal in a fault.Error, with a hint if the cause is known.
+// toFault wraps the error in a fault.Error, with advice if the cause is known.
 func (r *Refusal) fault() error {
-	e := fault.New(fault.Chain, "%w", r)
-	if m := wrongPrefixPattern.FindStringSubmatch(r.Log); m != nil {
+	chainErr := fault.New(fault.Chain, "%w", r)
+	if match := wrongPrefixPattern.FindStringSubmatch(r.Log); match != nil {
 		return fault.New(fault.Config, "%w", r).
 			Hint("set the chain options bech32Prefix, validatorPrefix and consensusPrefix to match the chain: "+
-				"its addresses begin with %s1, not %s1", m[1], m[2])
+				"its addresses begin with %s1, not %s1", match[1], match[2])
 	}
 	switch {
 	case r.unavailable(), r.needsNextBlock():
 		return fault.New(fault.Transient, "%w", r)
 	case r.isSDK(codeInsufficientFunds):
-		return e.Hint("send more funds to the operator account")
+		return chainErr.Hint("send more funds to the operator account")
 	case r.rejectsFee():
-		return e.Hint("set the chain option gasPrice to at least the required price, in a denomination that the chain accepts for fees")
+		return chainErr.Hint("set the chain option gasPrice to at least the required price, in a denomination that the chain accepts for fees")
 	case r.isSDK(codeInvalidPubKey):
-		return e.Hint("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
+		return chainErr.Hint("the chain does not accept this key type: set the chain option operatorKey to the other type (secp256k1 or ethsecp256k1)")
 	case r.isSDK(codeOutOfGas):
-		return e.Hint("raise the chain option gasAdjustment")
+		return chainErr.Hint("raise the chain option gasAdjustment")
 	case isUnknownPath(r) && strings.HasPrefix(r.What, "/cosmos.staking."):
-		return e.Hint("the chain has no x/staking module; " + stakelessHint)
+		return chainErr.Hint("the chain has no x/staking module; " + stakelessHint)
 	case r.Codespace == "" && r.Stage == StageQuery:
-		return e.Hint(otherApplicationHint)
+		return chainErr.Hint(otherApplicationHint)
 	case r.isSDK(codeUnknownRequest) && r.Stage == StageQuery:
-		return e.Hint("check that the endpoint is a node of a Cosmos SDK chain")
+		return chainErr.Hint("check that the endpoint is a node of a Cosmos SDK chain")
 	}
-	return e
+	return chainErr
 }
 
 // isUnknownPath reports whether a chain does not implement a query, usually because it lacks the module.
 func isUnknownPath(err error) bool {
-	var r *Refusal
-	if !errors.As(err, &r) || r.Stage != StageQuery {
+	var rejection *Refusal
+	if !errors.As(err, &rejection) || rejection.Stage != StageQuery {
 		return false
 	}
-	return r.isSDK(codeUnknownRequest) && strings.Contains(r.Log, "unknown query path")
+	return rejection.isSDK(codeUnknownRequest) && strings.Contains(rejection.Log, "unknown query path")
 }
 
 func isNotFound(err error) bool {
-	var r *Refusal
-	return errors.As(err, &r) && r.notFound()
+	var rejection *Refusal
+	return errors.As(err, &rejection) && rejection.notFound()
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Historian is an Observer that reports block hashes, which distinguish two chains with the same chain ID.
+// BlockHashReporter is an Observer that reports block hashes, which distinguish two chains with the same chain ID.
 type Historian interface {
 	// BlockHash returns the hash and the time of a block below the node's latest height. It never
 	// answers from a cache. The error is ErrPruned if the node lacks the block.
-	BlockHash(ctx context.Context, e Endpoint, height int64) (hash string, at time.Time, err error)
+	BlockHash(ctx context.Context, endpoint Endpoint, height int64) (hash string, blockTime time.Time, err error)
 }

@@ -10,13 +10,13 @@ import (
 var _ chain.Linked = (*Client)(nil)
 
 // Links implements chain.Linked.
-func (c *Client) Links(ctx context.Context, e chain.Endpoint) (chain.Links, error) {
-	node, err := c.Status(ctx, e)
+func (c *Client) Links(ctx context.Context, endpoint chain.Endpoint) (chain.Links, error) {
+	node, err := c.Status(ctx, endpoint)
 	if err != nil {
 		return chain.Links{}, err
 	}
 	links := chain.Links{ID: node.NodeID, Head: node.Head()}
-	err = c.call(ctx, e, "net_info", nil, func(raw []byte) (err error) {
+	err = c.call(ctx, endpoint, "net_info", nil, func(raw []byte) (err error) {
 		links.Peers, err = parsePeers(raw)
 		return cmp.Or(err, requireComparable(links))
 	})
@@ -30,18 +30,18 @@ type connection struct {
 }
 
 func parsePeers(raw []byte) (peers []chain.Peer, err error) {
-	var r struct {
+	var response struct {
 		Count *natural     `json:"n_peers"`
 		Peers []connection `json:"peers"`
 	}
-	if err := decode(raw, &r); err != nil {
+	if err := decode(raw, &response); err != nil {
 		return nil, err
 	}
-	for _, p := range r.Peers {
-		if p.Node.ID != "" {
-			peers = append(peers, chain.Peer{ID: nodeID(p.Node.ID), IP: p.IP})
+	for _, peer := range response.Peers {
+		if peer.Node.ID != "" {
+			peers = append(peers, chain.Peer{ID: nodeID(peer.Node.ID), IP: peer.IP})
 		}
 	}
 	// A proxy that removes the list must not make the node seem to have no peers.
-	return peers, requireFields("peers", r.Count != nil && len(peers) == int(*r.Count))
+	return peers, requireFields("peers", response.Count != nil && len(peers) == int(*response.Count))
 }
