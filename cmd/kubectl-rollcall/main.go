@@ -15,7 +15,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// interrupted is the cause of a context that a signal has ended.
+// signalError is the cause of a context that was canceled by a signal.
 type interrupted struct{ syscall.Signal }
 
 func (i interrupted) Error() string { return "stopped by a signal: " + i.String() }
@@ -24,15 +24,15 @@ func (i interrupted) Error() string { return "stopped by a signal: " + i.String(
 // twice: to the process, and then to the process group.
 const duplicateWindow = 500 * time.Millisecond
 
-// untilSignal returns a context that SIGINT or SIGTERM cancels. After the window, another signal
-// ends the process immediately.
+// contextUntilSignal returns a context that SIGINT or SIGTERM cancels. Further signals are ignored for the duration of window. After that,
+// another signal ends the process immediately.
 func untilSignal(window time.Duration) context.Context {
-	ctx, stop := context.WithCancelCause(context.Background())
+	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
-		s, _ := (<-signals).(syscall.Signal)
-		stop(interrupted{s})
+		received, _ := (<-signals).(syscall.Signal)
+		cancel(interrupted{received})
 		time.AfterFunc(window, func() { signal.Stop(signals) })
 	}()
 	return ctx
@@ -48,8 +48,8 @@ func main() {
 	}
 	cli.PrintError(os.Stderr, err)
 	code := int(fault.CodeOf(err))
-	if i := (interrupted{}); errors.As(context.Cause(ctx), &i) {
-		code = 128 + int(i.Signal) // the shell convention
+	if interruption := (interrupted{}); errors.As(context.Cause(ctx), &interruption) {
+		code = 128 + int(interruption.Signal) // the shell convention
 	}
 	os.Exit(code)
 }

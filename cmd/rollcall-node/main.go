@@ -45,27 +45,27 @@ func main() {
 }
 
 func realMain(args []string) (code int, err error) {
-	c := node.Config{Name: os.Getenv("POD_NAME"), IP: os.Getenv("POD_IP")}
-	f := flag.NewFlagSet("rollcall-node", flag.ContinueOnError)
-	f.Usage = func() { fmt.Fprint(f.Output(), usage); f.PrintDefaults() }
-	c.Join.Flags(f)
-	f.StringVar(&c.Home, "home", nodeapi.DefaultHome, "home directory of the chain node, on its volume")
-	f.StringVar(&c.Memory, "memory", "/tmp", "in-memory directory for keys and default files")
-	f.StringVar(&c.Secrets, "secrets", "/secrets", "directory with node_key.json and priv_validator_key.json "+
+	config := node.Config{Name: os.Getenv("POD_NAME"), IP: os.Getenv("POD_IP")}
+	flags := flag.NewFlagSet("rollcall-node", flag.ContinueOnError)
+	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
+	config.Join.Flags(flags)
+	flags.StringVar(&config.Home, "home", nodeapi.DefaultHome, "home directory of the chain node, on its volume")
+	flags.StringVar(&config.Memory, "memory", "/tmp", "in-memory directory for keys and default files")
+	flags.StringVar(&config.Secrets, "secrets", "/secrets", "directory with node_key.json and priv_validator_key.json "+
 		"(pub_validator_key.json if a remote signer holds the key)")
-	f.StringVar(&c.Genesis, "genesis", "/genesis", "directory where ConfigMap chain-genesis is mounted")
-	f.StringVar(&c.Settings, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
-	f.StringVar(&c.Listen, "listen", "0.0.0.0", "run: address that the chain node listens on")
-	f.StringVar(&c.Ready, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
-	f.DurationVar(&c.Wait, "wait", time.Minute,
+	flags.StringVar(&config.Genesis, "genesis", "/genesis", "directory where ConfigMap chain-genesis is mounted")
+	flags.StringVar(&config.Settings, "settings", "/settings", "directory where ConfigMap chain-settings is mounted")
+	flags.StringVar(&config.Listen, "listen", "0.0.0.0", "run: address that the chain node listens on")
+	flags.StringVar(&config.Ready, "ready", ":26670", "run: address of /readyz, which reports whether the node follows its chain")
+	flags.DurationVar(&config.Wait, "wait", time.Minute,
 		"maximum wait for the first peer's name to resolve, and for a peer to report whether the key is in use")
-	f.DurationVar(&c.Settle, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")
-	guard := f.Bool("double-sign-guard", true, "run: refuse to start while another process signs with the key; "+
+	flags.DurationVar(&config.Settle, "settle", 10*time.Second, "maximum wait for the other peers' names after the first name resolves")
+	doubleSignGuard := flags.Bool("double-sign-guard", true, "run: refuse to start while another process signs with the key; "+
 		"disable only if no other process has the key")
-	initCommand := f.String("init", "init", "run: subcommand of the chain binary that writes its default files")
-	chainID := f.String("chain-id", "", "init: ID of the new chain")
-	out := f.String("output", "/work", "init, validate: directory with the genesis files")
-	validateCommand := f.String("validate", "", "validate: subcommand of the chain binary that validates a genesis file, or "+
+	initCommand := flags.String("init", "init", "run: subcommand of the chain binary that writes its default files")
+	chainID := flags.String("chain-id", "", "init: ID of the new chain")
+	outputDir := flags.String("output", "/work", "init, validate: directory with the genesis files")
+	validateCommand := flags.String("validate", "", "validate: subcommand of the chain binary that validates a genesis file, or "+
 		node.SkipValidation+"; by default the usual ones are tried")
 	if len(args) == 0 {
 		args = []string{"--help"}
@@ -76,8 +76,8 @@ func realMain(args []string) (code int, err error) {
 		fmt.Println(version.String())
 		return 0, nil
 	case "help", "-h", "--help":
-		f.SetOutput(os.Stdout)
-		f.Usage()
+		flags.SetOutput(os.Stdout)
+		flags.Usage()
 		return 0, nil
 	case "install":
 		if len(rest) != 1 {
@@ -88,33 +88,33 @@ func realMain(args []string) (code int, err error) {
 	default:
 		return 0, fault.New(fault.Config, "unknown command %q", command).Hint("run: rollcall-node --help")
 	}
-	if err := f.Parse(rest); err != nil {
+	if err := flags.Parse(rest); err != nil {
 		return 0, fault.New(fault.Config, "%w", err)
 	}
-	lacksSubcommand := f.NArg() == 1 && command != "validate"
-	if f.NArg() == 0 || lacksSubcommand {
+	lacksSubcommand := flags.NArg() == 1 && command != "validate"
+	if flags.NArg() == 0 || lacksSubcommand {
 		return 0, fault.New(fault.Config, "specify the chain binary and its subcommand after --").
 			Hint("for example: rollcall-node run -- gaiad start")
 	}
-	c.Program = f.Arg(0)
-	c.Start = f.Args()[1:]
-	c.Init = strings.Fields(*initCommand)
-	c.Unguarded = !*guard
+	config.Program = flags.Arg(0)
+	config.Start = flags.Args()[1:]
+	config.Init = strings.Fields(*initCommand)
+	config.Unguarded = !*doubleSignGuard
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if command == "init" {
-		c.Init = f.Args()[1:]
-		return 0, node.DefaultGenesis(ctx, c, *chainID, *out)
+		config.Init = flags.Args()[1:]
+		return 0, node.DefaultGenesis(ctx, config, *chainID, *outputDir)
 	}
 	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	if command == "validate" {
-		return 0, node.ValidateGenesis(ctx, c, *validateCommand, *out, log)
+		return 0, node.ValidateGenesis(ctx, config, *validateCommand, *outputDir, log)
 	}
 	if text := strings.TrimSpace(os.Getenv(nodeapi.HaltHeightVariable)); text != "" {
-		c.HaltHeight, err = strconv.ParseInt(text, 10, 64)
-		if err != nil || c.HaltHeight < 0 {
+		config.HaltHeight, err = strconv.ParseInt(text, 10, 64)
+		if err != nil || config.HaltHeight < 0 {
 			return 0, fault.New(fault.Config, "%s is %q, which is not a block height", nodeapi.HaltHeightVariable, text)
 		}
 	}
-	return node.Run(ctx, c, log)
+	return node.Run(ctx, config, log)
 }

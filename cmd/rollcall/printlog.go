@@ -11,9 +11,11 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/spool"
 )
 
-// printLog prints the logs of the steps in a workflow's pod. It runs in the container "main". It succeeds even if a
-// step fails, because Argo stops all containers when one fails, and bases a retry on the first container that
-// failed.
+// printLog prints the logs of the named steps, each of which runs in its own container of an Argo Workflow's pod. printLog itself runs in the
+// container "main", whose log Argo shows by default.
+//
+// It exits with 0 even if a step fails. Argo stops all containers when one fails, and decides on a retry from the first container that failed,
+// which must therefore be the step's container.
 func printLog(steps []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -22,7 +24,7 @@ func printLog(steps []string) int {
 		fmt.Fprintf(os.Stderr, "rollcall: %s takes the names of the pod's steps, and their directory in %s\n", spool.Command, spool.Variable)
 		return int(fault.Config)
 	}
-	// Argo's executor logs to standard error, and only lines of one stream keep their order.
+	// Print to standard error, where Argo's executor logs too. Lines keep their order only within one stream.
 	if err := dir.Print(ctx, os.Stderr, steps); err != nil {
 		fmt.Fprintf(os.Stderr, "warning: cannot print the log of the steps: %v; read it with: argo logs WORKFLOW -c %s\n", err, steps[0])
 	}

@@ -1,10 +1,9 @@
 // Package adopt finds the chain nodes of a namespace and proposes the ValidatorNetwork, Role and
 // other objects with which Rollcall manages them.
 //
-// Propose only reads: Kubernetes objects, and the nodes through the API server's proxy. Applying a
-// proposal changes no existing workload, Service or Secret, and sends no transaction. A node that
-// has no pod, or that the selector excludes, is not seen, so its key is not compared with the
-// others. Only CometBFT chains are supported.
+// Propose only reads: it gets Kubernetes objects, and queries the chain nodes through the API server's proxy. Applying a proposal changes no
+// existing workload, Service or Secret, and sends no transaction. Propose does not see a chain node that has no pod or that the selector
+// excludes, so it cannot detect that such a node shares a consensus key with another node. Only CometBFT chains are supported.
 package adopt
 
 import (
@@ -41,19 +40,19 @@ type Options struct {
 	Selector labels.Selector
 	// RPCPort, if set, makes every selected pod count as a chain node with its RPC on this port.
 	RPCPort int32
-	// Spares names nodes without a stake that a later scale-up may stake, in that order.
+	// Spares names chain nodes without a stake that a later scale-up may stake, in that order.
 	Spares []string
-	// NoFollowers leaves out all other nodes without a stake, except those in Followers. By default they become
-	// followers: nodes that Rollcall restarts and upgrades, but never stakes.
+	// By default, all other chain nodes without a stake become followers: non-validator nodes, such as sentries, that Rollcall restarts and
+	// upgrades but never stakes. NoFollowers leaves them out, except for those in Followers.
 	NoFollowers bool
-	// Followers name nodes that become followers, even with another image or a former validator's key.
+	// Followers names chain nodes that become followers even if they run another image or have a former validator's key.
 	Followers []string
-	// PauseRollouts is true if the caller will call Proposal.Pause.
+	// PauseRollouts is true if the caller will call Proposal.PauseRollouts. The proposal then omits the warning about rollouts that are not
+	// paused.
 	PauseRollouts bool
-	// OlderCRDs is true if the installed CRDs are too old to describe followers, Deployments, and pods that a
-	// Kubernetes operator owns.
+	// HasOutdatedCRDs is true if the installed CRDs are too old to describe followers, Deployments, and pods that a Kubernetes operator owns.
 	OlderCRDs bool
-	// WithoutCRDs lists the clusters in which the CRDs are not installed. A proposal for them cannot be applied.
+	// ClustersWithoutCRDs lists the clusters in which the CRDs are not installed. A proposal for them cannot be applied.
 	WithoutCRDs []string
 	// OperatorKeys holds the operator keys to store in Secrets, by node name.
 	OperatorKeys map[string]keys.Secret
@@ -62,7 +61,7 @@ type Options struct {
 	ChainOptions map[string]string
 }
 
-// Role specifies how the network treats a node.
+// Role specifies how the network treats a chain node.
 type Role string
 
 // The roles.
@@ -82,8 +81,8 @@ type node struct {
 	port    int32 // RPC port
 	status  chain.Node
 	key     ed25519.PublicKey
-	// future is true for a pod that the shared StatefulSet will create in a scale-up. pod is then built from the
-	// template.
+	// isFuturePod is true for a pod that does not exist yet, and that the validators' shared StatefulSet will create in a scale-up. The field
+	// pod is then built from the pod template.
 	future bool
 	// extraNodes are the other nodes that use this node's remote signer. They are not in adoption.nodes.
 	extraNodes []*node
@@ -93,30 +92,30 @@ type node struct {
 	listedAsFollower  bool // the existing network lists the pod as a follower
 
 	name       string
-	set        *appsv1.StatefulSet // set and deployment are mutually exclusive
+	set        *appsv1.StatefulSet // statefulSet and deployment are mutually exclusive
 	deployment *appsv1.Deployment
 
 	record  chain.Record
 	role    Role
 	source  keySource
-	account string // of the operator key, if there is one
+	account string // the address of the operator key's account, if Rollcall has that key
 	// newOperatorKey is the node's entry of Options.OperatorKeys.
 	newOperatorKey keys.Secret
 	operations     *Operations
 }
 
-func (v *node) added() bool { return v.role == Validator || v.role == Spare }
+func (n *node) added() bool { return n.role == Validator || n.role == Spare }
 
-// staked reports whether the node's key has a stake that it can sign with, now or after an unjail.
-func (v *node) staked() bool {
-	return v.record.Status.Eligible()
+// isStaked reports whether the node's key has a stake, so that it can sign now or after an unjail.
+func (n *node) staked() bool {
+	return n.record.Status.Eligible()
 }
 
 // adoption is the state of one call of Propose.
 type adoption struct {
 	Options
 	clients     *kube.Clients
-	*inventory                        // of the clients' own cluster
+	*inventory                        // the objects in the cluster that the user has selected
 	inventories map[string]*inventory // by cluster
 	nodes       []*node
 	adapter     chain.Adapter
@@ -127,7 +126,7 @@ type adoption struct {
 
 	existing *v1alpha1.ValidatorNetwork // nil for a new network
 	network  *v1alpha1.ValidatorNetwork // the proposed network
-	// shared is the StatefulSet of all validators; nil if each has its own workload.
+	// sharedSet is the StatefulSet that runs all validators, or nil if each validator has its own workload.
 	shared      *appsv1.StatefulSet
 	newServices []*corev1.Service
 	newSecrets  []*corev1.Secret
@@ -142,9 +141,9 @@ type adoption struct {
 	unpaused        []int // for each StatefulSet whose rollout can be paused, the ordinal of one of its nodes
 }
 
-// Propose examines the namespace and returns what adopting its nodes would apply.
-func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error) {
-	a := &adoption{Options: o, clients: c, secrets: map[string]map[string][]byte{}}
+// Propose examines the namespace and returns the changes that adopting its chain nodes would make.
+func Propose(ctx context.Context, clients *kube.Clients, options Options) (*Proposal, error) {
+	a := &adoption{Options: options, clients: clients, secrets: map[string]map[string][]byte{}}
 	err := inOrder(ctx,
 		a.takeInventory,
 		a.findNodes,
@@ -169,7 +168,7 @@ func Propose(ctx context.Context, c *kube.Clients, o Options) (*Proposal, error)
 	return a.proposal(), nil
 }
 
-// describeAll writes all nodes into the spec of the proposed network.
+// writeSpec writes all chain nodes into the spec of the proposed network.
 func (a *adoption) describeAll(ctx context.Context) error {
 	return inOrder(ctx,
 		a.releaseFollowers,
@@ -201,16 +200,16 @@ func (a *adoption) orderOf(n *v1alpha1.ValidatorNetwork) roster.Order {
 	return roster.OrderOf(n)
 }
 
-// nodesWith returns the nodes that have one of the roles.
+// nodesWithRole returns the nodes that have one of the roles.
 func (a *adoption) nodesWith(roles ...Role) []*node {
-	return slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool { return !slices.Contains(roles, v.role) })
+	return slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool { return !slices.Contains(roles, chainNode.role) })
 }
 
-// find returns the node that has this name or pod name, or nil.
+// nodeNamed returns the node that has this name or, failing that, this pod name. It returns nil if there is none.
 func (a *adoption) find(name string) *node {
 	for _, matches := range []func(*node) bool{
-		func(v *node) bool { return v.name == name },
-		func(v *node) bool { return v.pod.Name == name },
+		func(chainNode *node) bool { return chainNode.name == name },
+		func(chainNode *node) bool { return chainNode.pod.Name == name },
 	} {
 		if i := slices.IndexFunc(a.nodes, matches); i >= 0 {
 			return a.nodes[i]
@@ -228,8 +227,8 @@ func (a *adoption) chainID() string { return a.nodes[0].status.ChainID }
 
 func namesOf(nodes []*node) []string {
 	names := make([]string, len(nodes))
-	for i, v := range nodes {
-		names[i] = v.name
+	for i, chainNode := range nodes {
+		names[i] = chainNode.name
 	}
 	return names
 }

@@ -23,8 +23,8 @@ import (
 
 const cosmosAdapter, cometAdapter = "cosmos", "cometbft"
 
-// queryChain initializes the proposed network, and reads each node's staking record. A new network gets its
-// adapter, chain options and stake from the chain.
+// queryChain initializes the proposed ValidatorNetwork, and reads the staking record of each chain node. For a new network, it also detects
+// the adapter (the code that queries this kind of chain), the chain options, and the stake of later validators.
 func (a *adoption) queryChain(ctx context.Context) error {
 	if a.existing != nil {
 		a.network = a.existing.DeepCopy()
@@ -43,9 +43,9 @@ func (a *adoption) queryChain(ctx context.Context) error {
 			a.chainID()).
 			Hint("omit --stake and --operator-key")
 	}
-	errs := forEach(a.nodes, func(v *node) (err error) {
-		if v.record, err = a.adapter.Record(ctx, chain.Identity{Address: v.status.Address}); err != nil {
-			return fmt.Errorf("read the staking record of %s: %w", v.name, err)
+	errs := forEach(a.nodes, func(chainNode *node) (err error) {
+		if chainNode.record, err = a.adapter.Record(ctx, chain.Identity{Address: chainNode.status.Address}); err != nil {
+			return fmt.Errorf("read the staking record of %s: %w", chainNode.name, err)
 		}
 		return nil
 	})
@@ -55,8 +55,8 @@ func (a *adoption) queryChain(ctx context.Context) error {
 	return a.proposeStake(ctx)
 }
 
-// newNetwork returns a network without validators. It sets the CRD's defaults for the names of Secrets and their
-// entries, because the proposal needs those names before the API server has applied its defaults.
+// newNetwork returns a network without validators. It sets the CRD's defaults for the names of Secrets and their entries, because the proposal
+// needs those names before the API server has applied its defaults.
 func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
 	return &v1alpha1.ValidatorNetwork{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
@@ -71,7 +71,7 @@ func newNetwork(namespace, name, chainID string) *v1alpha1.ValidatorNetwork {
 	}
 }
 
-// connect creates the adapter of the proposed network.
+// createAdapter creates the adapter for the current chain options of the proposed network.
 func (a *adoption) connect() error {
 	endpoints, route, err := a.syncedNodes()
 	if err == nil {
@@ -80,7 +80,7 @@ func (a *adoption) connect() error {
 	return err
 }
 
-// connectSDK returns an adapter for the queries that only the Cosmos SDK answers.
+// newSDKAdapter returns an adapter for the queries that only the Cosmos SDK answers.
 func (a *adoption) connectSDK(options map[string]string) (*cosmos.Adapter, error) {
 	endpoints, route, err := a.syncedNodes()
 	if err != nil {
@@ -91,18 +91,18 @@ func (a *adoption) connectSDK(options map[string]string) (*cosmos.Adapter, error
 
 // syncedNodes returns the nodes to query, highest block first, and a client option that routes requests to their pods.
 func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
-	synced := slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool { return v.status.CatchingUp || v.status.Height == 0 })
+	synced := slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool { return chainNode.status.CatchingUp || chainNode.status.Height == 0 })
 	if len(synced) == 0 {
 		return nil, nil, fault.New(fault.Transient, "no node of chain %s is synced, so the current validators are unknown", a.chainID()).
 			Hint("run the command again when a node has caught up")
 	}
-	slices.SortStableFunc(synced, func(v, w *node) int { return cmp.Compare(w.status.Height, v.status.Height) })
+	slices.SortStableFunc(synced, func(chainNode, other *node) int { return cmp.Compare(other.status.Height, chainNode.status.Height) })
 	var endpoints []chain.Endpoint
 	route := podRouter{}
-	for _, v := range synced {
-		if route[v.pod.Name] == nil { // a name may repeat in another cluster
-			endpoints = append(endpoints, v.endpoint())
-			route[v.pod.Name] = a.clients.In(v.cluster)
+	for _, chainNode := range synced {
+		if route[chainNode.pod.Name] == nil { // requests are routed by pod name, so skip a name that repeats in another cluster
+			endpoints = append(endpoints, chainNode.endpoint())
+			route[chainNode.pod.Name] = a.clients.In(chainNode.cluster)
 		}
 	}
 	return endpoints, comet.Through(route), nil
@@ -110,9 +110,9 @@ func (a *adoption) syncedNodes() ([]chain.Endpoint, comet.Option, error) {
 
 // detectChain sets the adapter and the chain options of a new network.
 func (a *adoption) detectChain(ctx context.Context, spec *v1alpha1.ChainSpec) error {
-	given := maps.Clone(a.ChainOptions)
-	maps.DeleteFunc(given, func(name, _ string) bool { return name != cosmos.SetOption })
-	sdk, err := a.connectSDK(given)
+	validatorSetOption := maps.Clone(a.ChainOptions)
+	maps.DeleteFunc(validatorSetOption, func(name, _ string) bool { return name != cosmos.SetOption })
+	sdk, err := a.connectSDK(validatorSetOption)
 	if err != nil {
 		return err
 	}
@@ -164,16 +164,16 @@ func (a *adoption) proposeStake(ctx context.Context) error {
 		return err
 	}
 	var smallest *cosmos.Terms
-	for _, v := range a.nodes {
-		if !v.staked() {
+	for _, chainNode := range a.nodes {
+		if !chainNode.staked() {
 			continue
 		}
-		t, err := sdk.TermsOf(ctx, v.record.Operator)
+		terms, err := sdk.TermsOf(ctx, chainNode.record.Operator)
 		if err != nil {
-			return fmt.Errorf("read the self-delegation of %s: %w", v.name, err)
+			return fmt.Errorf("read the self-delegation of %s: %w", chainNode.name, err)
 		}
-		if t.SelfDelegation.Sign() > 0 && (smallest == nil || t.SelfDelegation.Cmp(smallest.SelfDelegation) < 0) {
-			smallest = &t
+		if terms.SelfDelegation.Sign() > 0 && (smallest == nil || terms.SelfDelegation.Cmp(smallest.SelfDelegation) < 0) {
+			smallest = &terms
 		}
 	}
 	spec := &a.network.Spec

@@ -47,91 +47,94 @@ func setCluster(object *metav1.ObjectMeta, cluster string) {
 func clusterOf(object metav1.Object) string { return object.GetAnnotations()[clusterAnnotation] }
 
 // podTitle names the node's pod in a message.
-func (v *node) podTitle() string { return v.pod.Name + kube.InCluster(v.cluster) }
+func (n *node) podTitle() string { return n.pod.Name + kube.InCluster(n.cluster) }
 
-// runs reports whether the node runs in a pod. cluster is the cluster whose clients have listed the pod.
-func (v *node) runs(p *corev1.Pod, cluster string) bool {
-	return v.pod.Name == p.Name && v.inCluster(cmp.Or(kube.ClusterOf(p), cluster))
+// runsInPod reports whether the node runs in pod p. cluster is the cluster whose clients have listed the pod.
+func (n *node) runs(p *corev1.Pod, cluster string) bool {
+	return n.pod.Name == p.Name && n.inCluster(cmp.Or(kube.ClusterOf(p), cluster))
 }
 
-func (v *node) inCluster(cluster string) bool { return v.cluster == "" || v.cluster == cluster }
+func (n *node) inCluster(cluster string) bool { return n.cluster == "" || n.cluster == cluster }
 
 // podRouter sends each request to a pod through its cluster's API server, like kube.ToPods. It maps pod names to
 // the clients of their clusters.
 type podRouter map[string]*kube.Clients
 
 // RoundTrip implements http.RoundTripper.
-func (t podRouter) RoundTrip(r *http.Request) (*http.Response, error) {
-	c := t[r.URL.Hostname()]
-	if c == nil {
+func (router podRouter) RoundTrip(r *http.Request) (*http.Response, error) {
+	clients := router[r.URL.Hostname()]
+	if clients == nil {
 		return nil, fmt.Errorf("%s is not a queried pod", r.URL.Hostname())
 	}
-	return kube.ToPods{Clients: c}.RoundTrip(r)
+	return kube.ToPods{Clients: clients}.RoundTrip(r)
 }
 
-// readExisting checks that an existing network has exactly the member clusters of Options.Clusters. It then
-// replaces a.existing, which is one member's copy, with the newest state among all members.
+// readExisting checks that an existing network has exactly the member clusters of Options.Clusters. It then replaces a.existing, which is one
+// member's copy, with the newest state among all members.
 func (a *adoption) readExisting(ctx context.Context) (err error) {
-	n := a.existing
-	if n == nil || n.Spec.Clusters == nil && len(a.Clusters) == 0 {
+	existing := a.existing
+	if existing == nil || existing.Spec.Clusters == nil && len(a.Clusters) == 0 {
 		return nil
 	}
 	for _, cluster := range a.clusters() {
-		own := a.inventoryOf(cluster).networkNamed(n.Name)
-		if own != nil && (own.Spec.Clusters == nil || own.Spec.Clusters.Default == "") {
+		clusterCopy := a.inventoryOf(cluster).networkNamed(existing.Name)
+		if clusterCopy != nil && (clusterCopy.Spec.Clusters == nil || clusterCopy.Spec.Clusters.Default == "") {
 			return fault.New(fault.Config, "ValidatorNetwork %s%s has no spec.clusters.default, so the clusters of its validators are unknown",
-				n.Name, kube.InCluster(cluster)).
-				Hint("set spec.clusters.names and spec.clusters.default, and run the command with --clusters: %s", edit.Network(n))
+				existing.Name, kube.InCluster(cluster)).
+				Hint("set spec.clusters.names and spec.clusters.default, and run the command with --clusters: %s", edit.Network(existing))
 		}
 	}
-	names := n.Spec.Clusters.Names
+	names := existing.Spec.Clusters.Names
 	if !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(a.Clusters))) {
-		return fault.New(fault.Config, "ValidatorNetwork %s has the member clusters %s", n.Name, strings.Join(names, ", ")).
+		return fault.New(fault.Config, "ValidatorNetwork %s has the member clusters %s", existing.Name, strings.Join(names, ", ")).
 			Hint("add --clusters %s", strings.Join(names, ","))
 	}
-	a.existing, err = acrossMembers(a.clients, n.Name).Get(ctx)
+	a.existing, err = acrossMembers(a.clients, existing.Name).Get(ctx)
 	return err
 }
 
+// multiClusterStore returns a store that reads and writes a ValidatorNetwork in all member clusters.
 func acrossMembers(c *kube.Clients, name string) *network.Store {
 	store := network.Open(c, name)
 	store.Across(c.Cluster, c.Members, slog.New(slog.DiscardHandler))
 	return store
 }
 
-// checkNamesAcrossClusters returns an error if two validators or already listed nodes in different clusters have
-// the same pod or StatefulSet name. Any other node may repeat a name, for example a sentry or the destination of a
-// key move. Such a node is renamed to NAME@CLUSTER.
+// checkNamesAcrossClusters returns an error if two managed chain nodes in different clusters have the same pod or StatefulSet name. Managed
+// nodes are validators, the nodes that --spare names, and the nodes that the network already lists.
+//
+// Any other node may repeat a name, for example a sentry, or a node to which a validator's key is about to move. Such a node is renamed to
+// NAME@CLUSTER.
 func (a *adoption) checkNamesAcrossClusters(context.Context) error {
 	var managed, others []*node
-	for _, v := range a.nodes {
-		listed := v.role == Listed || v.listedAsFollower
-		spare := slices.Contains(a.Spares, v.name) || slices.Contains(a.Spares, v.pod.Name)
-		if listed || v.staked() || spare {
-			managed = append(append(managed, v), v.extraNodes...)
+	for _, chainNode := range a.nodes {
+		listed := chainNode.role == Listed || chainNode.listedAsFollower
+		spare := slices.Contains(a.Spares, chainNode.name) || slices.Contains(a.Spares, chainNode.pod.Name)
+		if listed || chainNode.staked() || spare {
+			managed = append(append(managed, chainNode), chainNode.extraNodes...)
 		} else {
-			others = append(others, v)
+			others = append(others, chainNode)
 		}
 	}
-	for i, v := range managed {
-		for _, w := range managed[:i] {
-			sameSetName := v.set != nil && v.workload() == w.workload()
-			if v.cluster != w.cluster && (v.pod.Name == w.pod.Name || sameSetName) {
-				return fault.New(fault.Config, "clusters %s and %s both run a node in %s", w.cluster, v.cluster, v.workload()).
+	for i, chainNode := range managed {
+		for _, other := range managed[:i] {
+			sameSetName := chainNode.set != nil && chainNode.workload() == other.workload()
+			if chainNode.cluster != other.cluster && (chainNode.pod.Name == other.pod.Name || sameSetName) {
+				return fault.New(fault.Config, "clusters %s and %s both run a node in %s", other.cluster, chainNode.cluster, chainNode.workload()).
 					Because("Rollcall identifies StatefulSets and pods by name, so the names must be unique across the clusters").
 					Hint("install one of the nodes under another name, or exclude it with --selector")
 			}
 		}
 	}
-	for _, v := range others {
-		if slices.ContainsFunc(managed, func(w *node) bool { return w.cluster != v.cluster && w.name == v.name }) {
-			v.name += "@" + v.cluster
+	for _, chainNode := range others {
+		if slices.ContainsFunc(managed, func(other *node) bool { return other.cluster != chainNode.cluster && other.name == chainNode.name }) {
+			chainNode.name += "@" + chainNode.cluster
 		}
 	}
 	return nil
 }
 
-// listClusters sets spec.clusters of a new network.
+// setSpecClusters sets spec.clusters of a new network.
 func (a *adoption) listClusters() {
 	if a.existing != nil || len(a.Clusters) == 0 {
 		return
@@ -150,13 +153,13 @@ func (a *adoption) sharedCluster() string {
 	return a.nodesWith(Validator)[0].cluster
 }
 
-// ambiguous reports whether a managed node in another cluster has the same in-cluster address as v.
-func (a *adoption) ambiguous(v *node, at address, find finder) bool {
-	return slices.ContainsFunc(a.managedNodes(), func(w *node) bool {
-		if w.cluster == v.cluster {
+// isAddressAmbiguous reports whether a managed node in another cluster has the same in-cluster address as chainNode.
+func (a *adoption) ambiguous(chainNode *node, addr address, find finder) bool {
+	return slices.ContainsFunc(a.managedNodes(), func(other *node) bool {
+		if other.cluster == chainNode.cluster {
 			return false
 		}
-		other, found := find(a.inventoryOf(w.cluster), w)
-		return found && other == at
+		otherAddr, found := find(a.inventoryOf(other.cluster), other)
+		return found && otherAddr == addr
 	})
 }

@@ -26,129 +26,132 @@ const maxFollowers, maxWitnesses = 256, 8
 func (a *adoption) assignFollowers(context.Context) error {
 	named := map[*node]bool{}
 	for _, name := range a.Followers {
-		v := a.find(name)
-		if v == nil {
+		chainNode := a.find(name)
+		if chainNode == nil {
 			return a.unknownNodeError("--follower", name)
 		}
-		named[v] = true
-		isValidatorOrSpare := v.role != Ignored && v.role != Follower
-		if isValidatorOrSpare || a.inSharedSet(v) {
-			return fault.New(fault.Config, "%s is a validator or a candidate, so it cannot be a follower", v.name).
+		named[chainNode] = true
+		isValidatorOrSpare := chainNode.role != Ignored && chainNode.role != Follower
+		if isValidatorOrSpare || a.inSharedSet(chainNode) {
+			return fault.New(fault.Config, "%s is a validator or a candidate, so it cannot be a follower", chainNode.name).
 				Hint("omit --follower %s", name)
 		}
 	}
 	onlyNamed := a.NoFollowers || a.outdatedReason != ""
-	for _, v := range a.nodesWith(Ignored) {
-		if a.inSharedSet(v) || onlyNamed && !named[v] {
+	for _, chainNode := range a.nodesWith(Ignored) {
+		if a.inSharedSet(chainNode) || onlyNamed && !named[chainNode] {
 			continue
 		}
-		switch why, fix := a.whyNotFollower(v, named[v]); {
-		case why == "":
-			v.role = Follower
-		case named[v]:
-			return fault.New(fault.Config, "%s cannot be a follower", v.name).Because("%s", why).Hint("%s", fix)
+		switch reason, fix := a.whyNotFollower(chainNode, named[chainNode]); {
+		case reason == "":
+			chainNode.role = Follower
+		case named[chainNode]:
+			return fault.New(fault.Config, "%s cannot be a follower", chainNode.name).Because("%s", reason).Hint("%s", fix)
 		default:
-			a.warn(fmt.Sprintf("%s is left out, so an upgrade leaves it behind: %s", v.name, why), fix)
+			a.warn(fmt.Sprintf("%s is left out, so an upgrade leaves it behind: %s", chainNode.name, reason), fix)
 		}
 	}
 	return nil
 }
 
-func (a *adoption) inSharedSet(v *node) bool { return a.shared != nil && v.set == a.shared }
+func (a *adoption) inSharedSet(chainNode *node) bool {
+	return a.shared != nil && chainNode.set == a.shared
+}
 
-// whyNotFollower returns why a node without a stake cannot become a follower, and how to fix that. why is empty if
-// the node can. named is true if the user has named the node with --follower.
-func (a *adoption) whyNotFollower(v *node, named bool) (why string, fix remedy.Advice) {
-	manually, include := remedy.Text("upgrade it with its own tool"), remedy.Text("to include it, add --follower "+v.name)
-	switch owner := metav1.GetControllerOf(v.pod); {
+// reasonNotFollower returns why a node without a stake cannot become a follower, and advice on how to fix that. The reason is empty if the
+// node can become a follower. named is true if the user has named the node with --follower.
+func (a *adoption) whyNotFollower(chainNode *node, named bool) (reason string, fix remedy.Advice) {
+	upgradeManually, includeAdvice := remedy.Text("upgrade it with its own tool"), remedy.Text("to include it, add --follower "+chainNode.name)
+	switch owner := metav1.GetControllerOf(chainNode.pod); {
 	case a.outdatedReason != "":
 		return a.outdatedReason, upgradeRollcall()
-	case v.status.VotingPower > 0:
+	case chainNode.status.VotingPower > 0:
 		return "its key still has voting power", remedy.New("%s when it has left the consensus set", remedy.CommandAgain)
-	case len(v.extraNodes) > 0:
-		return "it shares a remote signer with other nodes", remedy.Text("to make it a candidate, add --spare " + v.name)
+	case len(chainNode.extraNodes) > 0:
+		return "it shares a remote signer with other nodes", remedy.Text("to make it a candidate, add --spare " + chainNode.name)
 	case owner != nil && owner.Kind == "Job":
-		return "a Job runs it", manually
-	case a.nameTaken(v):
+		return "a Job runs it", upgradeManually
+	case a.nameTaken(chainNode):
 		return "another node has its name, or a workload of the same name",
 			remedy.Text("unless it is the destination of a move, install it under a name that is unique across the clusters")
 	case len(a.network.Spec.Workload.Followers)+len(a.newFollowers()) >= maxFollowers:
-		return fmt.Sprintf("a network has at most %d followers", maxFollowers), manually
+		return fmt.Sprintf("a network has at most %d followers", maxFollowers), upgradeManually
 	case named: // --follower overrides the two checks below
-	case v.record.Operator != "":
-		return fmt.Sprintf("its key belongs to validator %s, which is %s", v.record.Operator, v.record.Status), include
-	case a.imageDiffers(v, workload.Repository):
-		return "it runs " + v.image() + ", which is not from the repository of a validator's image", include
+	case chainNode.record.Operator != "":
+		return fmt.Sprintf("its key belongs to validator %s, which is %s", chainNode.record.Operator, chainNode.record.Status), includeAdvice
+	case a.imageDiffers(chainNode, workload.Repository):
+		return "it runs " + chainNode.image() + ", which is not from the repository of a validator's image", includeAdvice
 	}
-	scratch := *a // a copy, because locate may add a Service to the proposal
-	if _, err := scratch.locate(v, v1alpha1.NodeSpec{}); err != nil {
-		r := fault.Describe(err)
-		return r.Summary, r.Advice()
+	scratch := *a // a copy, because withLocation may add a Service to the proposal
+	if _, err := scratch.locate(chainNode, v1alpha1.NodeSpec{}); err != nil {
+		described := fault.Describe(err)
+		return described.Summary, described.Advice()
 	}
 	return "", remedy.None
 }
 
-// nameTaken reports whether a node could be confused with another node, which need not be running.
-func (a *adoption) nameTaken(v *node) bool {
+// isNameTaken reports whether a node could be confused with another node, even with a node that is not running.
+func (a *adoption) nameTaken(chainNode *node) bool {
 	if a.existing != nil {
 		order := a.orderOf(a.existing)
-		_, taken := order.Ordinal(v.name)
-		elsewhere := func(o int) bool { return order.Workload(o).Path() == v.workload() && !v.inCluster(order.Cluster(o)) }
-		if taken || slices.ContainsFunc(order.Separate(), elsewhere) {
+		_, taken := order.Ordinal(chainNode.name)
+		sameWorkloadElsewhere := func(o int) bool {
+			return order.Workload(o).Path() == chainNode.workload() && !chainNode.inCluster(order.Cluster(o))
+		}
+		if taken || slices.ContainsFunc(order.Separate(), sameWorkloadElsewhere) {
 			return true
 		}
 	}
-	return strings.Contains(v.name, "@") || slices.ContainsFunc(slices.Concat(a.nodes, a.validatorNodes()), func(w *node) bool {
-		return w != v && (w.name == v.name || v.sharesWorkloadName(w))
+	return strings.Contains(chainNode.name, "@") || slices.ContainsFunc(slices.Concat(a.nodes, a.validatorNodes()), func(other *node) bool {
+		return other != chainNode && (other.name == chainNode.name || chainNode.sharesWorkloadName(other))
 	})
 }
 
-// imageDiffers reports whether a node's image differs from the image of every validator. part selects what is
-// compared, such as the repository.
-func (a *adoption) imageDiffers(v *node, part func(image string) string) bool {
+// imageDiffers reports whether a node's image differs from the image of every validator. imagePart extracts what is compared, such as the
+// repository.
+func (a *adoption) imageDiffers(chainNode *node, imagePart func(image string) string) bool {
 	validators := a.validatorNodes()
-	return len(validators) > 0 && !slices.ContainsFunc(validators, func(w *node) bool { return part(w.image()) == part(v.image()) })
+	return len(validators) > 0 && !slices.ContainsFunc(validators, func(other *node) bool { return imagePart(other.image()) == imagePart(chainNode.image()) })
 }
 
 func (a *adoption) newFollowers() []*node {
-	return slices.DeleteFunc(a.nodesWith(Follower), func(v *node) bool { return v.listedAsFollower })
+	return slices.DeleteFunc(a.nodesWith(Follower), func(chainNode *node) bool { return chainNode.listedAsFollower })
 }
 
-// releaseFollowers removes the entries of followers that become a validator, a spare, or an additional node behind
-// a validator's remote signer.
+// removePromotedFollowers removes from the spec the followers that become a validator, a spare (a node that a later scale-up may stake), or an
+// additional node behind a validator's remote signer.
 func (a *adoption) releaseFollowers(context.Context) error {
 	spec := &a.network.Spec
-	for _, v := range a.validatorNodes() {
-		if !v.listedAsFollower {
+	for _, chainNode := range a.validatorNodes() {
+		if !chainNode.listedAsFollower {
 			continue
 		}
-		i := slices.IndexFunc(spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == v.name })
-		witness := a.witnessURL(v)
+		i := slices.IndexFunc(spec.Workload.Followers, func(f v1alpha1.FollowerSpec) bool { return f.Name == chainNode.name })
+		witness := a.witnessURL(chainNode)
 		spec.Chain.Witnesses = slices.DeleteFunc(spec.Chain.Witnesses, func(w string) bool { return w == witness })
 		spec.Workload.Followers = slices.Delete(spec.Workload.Followers, i, i+1)
-		why := "its key has a stake"
-		if v.role == Spare {
-			why = "it becomes a spare"
+		reason := "its key has a stake"
+		if chainNode.role == Spare {
+			reason = "it becomes a spare"
 		}
-		a.edits = append(a.edits, fmt.Sprintf("remove %s from the followers, because %s", v.name, why))
+		a.edits = append(a.edits, fmt.Sprintf("remove %s from the followers, because %s", chainNode.name, reason))
 	}
 	return nil
 }
 
-// describeFollowers adds the entries of the new followers. Only new followers become witnesses, so a witness that a
-// user has removed stays removed.
+// writeFollowers adds the new followers to the spec. Only new followers become witnesses, so a witness that a user has removed stays removed.
 func (a *adoption) describeFollowers(context.Context) error {
 	spec, added := &a.network.Spec, a.newFollowers()
 	var witnesses []string
-	for _, v := range added {
-		entry, err := a.locate(v, v1alpha1.NodeSpec{Name: v.name})
+	for _, chainNode := range added {
+		entry, err := a.locate(chainNode, v1alpha1.NodeSpec{Name: chainNode.name})
 		if err != nil {
 			return err
 		}
 		spec.Workload.Followers = append(spec.Workload.Followers, followerOf(entry))
-		if url := a.witnessURL(v); len(spec.Chain.Witnesses) < maxWitnesses && !slices.Contains(spec.Chain.Witnesses, url) {
+		if url := a.witnessURL(chainNode); len(spec.Chain.Witnesses) < maxWitnesses && !slices.Contains(spec.Chain.Witnesses, url) {
 			spec.Chain.Witnesses = append(spec.Chain.Witnesses, url)
-			witnesses = append(witnesses, v.name)
+			witnesses = append(witnesses, chainNode.name)
 		}
 	}
 	if len(added) > 0 {
@@ -169,28 +172,28 @@ func followerOf(e v1alpha1.NodeSpec) v1alpha1.FollowerSpec {
 
 // witnessURL returns a follower's RPC URL with all placeholders expanded, because spec.chain.witnesses does not
 // support them.
-func (a *adoption) witnessURL(v *node) string {
+func (a *adoption) witnessURL(chainNode *node) string {
 	order := a.order()
-	ordinal, _ := order.Ordinal(v.name)
+	ordinal, _ := order.Ordinal(chainNode.name)
 	return order.Expand(order.Node(ordinal).RPC, ordinal)
 }
 
 // checkFollowers reports the followers that are gone, or that run another chain or another image.
 func (a *adoption) checkFollowers() {
 	order := a.units.Order
-	remove := remedy.New("restore it, or remove it from spec.workload.followers and spec.chain.witnesses: %s", edit.Network(a.network))
+	removeAdvice := remedy.New("restore it, or remove it from spec.workload.followers and spec.chain.witnesses: %s", edit.Network(a.network))
 	for _, o := range order.Followers() {
-		if v := nodeAt(order, o, a.otherChains); v != nil {
-			a.warn(fmt.Sprintf("%s now runs chain %+q", order.Title(o), v.status.ChainID), remove)
+		if chainNode := nodeAt(order, o, a.otherChains); chainNode != nil {
+			a.warn(fmt.Sprintf("%s now runs chain %+q", order.Title(o), chainNode.status.ChainID), removeAdvice)
 		} else if a.units.Each[o].Pod == nil {
-			a.warn(order.Title(o)+" has no pod", remove)
+			a.warn(order.Title(o)+" has no pod", removeAdvice)
 		}
 	}
-	whole := func(image string) string { return image }
-	for _, v := range a.nodesWith(Follower) {
-		ordinal, _ := order.Ordinal(v.name)
-		if order.Editable(ordinal) && !a.imageDiffers(v, workload.Repository) && a.imageDiffers(v, whole) {
-			a.warn(fmt.Sprintf("follower %s runs %s, unlike the validators, and an upgrade gives it their new image", v.name, v.image()),
+	wholeImage := func(image string) string { return image }
+	for _, chainNode := range a.nodesWith(Follower) {
+		ordinal, _ := order.Ordinal(chainNode.name)
+		if order.Editable(ordinal) && !a.imageDiffers(chainNode, workload.Repository) && a.imageDiffers(chainNode, wholeImage) {
+			a.warn(fmt.Sprintf("follower %s runs %s, unlike the validators, and an upgrade gives it their new image", chainNode.name, chainNode.image()),
 				remedy.Text("if it needs a build of its own, exclude it with --selector, or remove it from spec.workload.followers"))
 		}
 	}

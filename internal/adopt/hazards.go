@@ -17,7 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Hazard is a risk that the adoption does not remove.
+// Hazard is a risk that the adoption does not remove, such as a setting that could make a validator double-sign. The user sees the hazards
+// before confirming the adoption.
 type Hazard = hazard.Finding
 
 func (a *adoption) warn(message string, fix remedy.Advice) {
@@ -38,24 +39,24 @@ func (a *adoption) findHazards(ctx context.Context) error {
 	}
 	a.checkRollouts()
 	a.checkFollowers()
-	for _, v := range a.validatorNodes() {
-		if v.future {
+	for _, chainNode := range a.validatorNodes() {
+		if chainNode.future {
 			continue
 		}
-		a.checkWorkload(v)
-		if err := a.checkClaims(ctx, v); err != nil {
+		a.checkWorkload(chainNode)
+		if err := a.checkClaims(ctx, chainNode); err != nil {
 			return err
 		}
 	}
 	a.checkSharedSet()
 	a.checkRecoveryHazards(ctx)
 	a.checkRestarts(ctx)
-	for _, v := range a.nodesWith(Validator) {
-		if v.record.Status != chain.Bonded {
-			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", v.name, v.record.Status),
+	for _, chainNode := range a.nodesWith(Validator) {
+		if chainNode.record.Status != chain.Bonded {
+			a.warn(fmt.Sprintf("%s is %s, so it does not sign and verify fails", chainNode.name, chainNode.record.Status),
 				remedy.New("after the adoption: %s", remedy.Doctor()))
-		} else if v.status.VotingPower == 0 && !v.status.CatchingUp {
-			a.warn(v.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators",
+		} else if chainNode.status.VotingPower == 0 && !chainNode.status.CatchingUp {
+			a.warn(chainNode.name+" is bonded but not in the consensus set, which may have fewer places than x/staking has bonded validators",
 				remedy.New("after the adoption: %s", remedy.Status()))
 		}
 	}
@@ -64,72 +65,71 @@ func (a *adoption) findHazards(ctx context.Context) error {
 
 // checkRecoveryHazards reports what would hinder an upgrade or a recovery.
 func (a *adoption) checkRecoveryHazards(ctx context.Context) {
-	r, err := hazard.OfNetwork(ctx, a.clients, a.network, a.units)
+	report, err := hazard.OfNetwork(ctx, a.clients, a.network, a.units)
 	if err != nil {
-		r.Unchecked = append(r.Unchecked, Hazard{Message: step.Line(err)})
+		report.Unchecked = append(report.Unchecked, Hazard{Message: step.Line(err)})
 	}
-	a.recoveryHazards = r
-	for _, f := range r.Findings {
-		a.warn(f.Message, f.Fix)
+	a.recoveryHazards = report
+	for _, finding := range report.Findings {
+		a.warn(finding.Message, finding.Fix)
 	}
-	for _, f := range r.Unchecked {
-		a.warn(f.Message, remedy.New("after the adoption, run as an administrator of the namespace: %s", remedy.Doctor()))
+	for _, finding := range report.Unchecked {
+		a.warn(finding.Message, remedy.New("after the adoption, run as an administrator of the namespace: %s", remedy.Doctor()))
 	}
 }
 
 // checkRestarts runs the checks that precede every restart, and warns about each node that might not start again.
 func (a *adoption) checkRestarts(ctx context.Context) {
-	u := a.units
-	if u.MayHideCosmovisor(u.Asked()) {
+	workloads := a.units
+	if workloads.MayHideCosmovisor(workloads.Asked()) {
 		a.warn("a node sets DAEMON_NAME, but its command does not show Cosmovisor, so an upgrade without a new image raises an alert",
 			remedy.Text("if a script starts Cosmovisor, set spec.workload.cosmovisor to true after the adoption"))
 	}
-	for _, r := range a.checker.Report(ctx, restartcheck.Possible(u, u.AskedNodes())) {
+	for _, result := range a.checker.Report(ctx, restartcheck.Possible(workloads, workloads.AskedNodes())) {
 		// An inconclusive check is reported only if it concerns the node's data. The doctor command lists the others.
-		dataUnknown := r.Verdict == restartcheck.Unknown && r.Check == restartcheck.Data
-		if r.Verdict >= restartcheck.Warning || dataUnknown {
-			a.warn(r.Text(), r.Fix)
+		dataUnknown := result.Verdict == restartcheck.Unknown && result.Check == restartcheck.Data
+		if result.Verdict >= restartcheck.Warning || dataUnknown {
+			a.warn(result.Text(), result.Fix)
 		}
 	}
 }
 
-func (a *adoption) checkWorkload(v *node) {
-	ordinal, _ := a.units.Order.Ordinal(v.name)
-	// checkRestarts covers a Deployment that Rollcall restarts, so this check is for one that it only observes.
-	d := v.deployment
-	if d != nil && a.units.Order.WatchOnly(ordinal) && d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
-		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", d.Name),
+func (a *adoption) checkWorkload(chainNode *node) {
+	ordinal, _ := a.units.Order.Ordinal(chainNode.name)
+	// checkRestarts covers the Deployments that Rollcall restarts. This check is for a Deployment that Rollcall only observes.
+	deployment := chainNode.deployment
+	if deployment != nil && a.units.Order.WatchOnly(ordinal) && deployment.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType {
+		a.warn(fmt.Sprintf("Deployment %s may start a new pod before the old pod stops, and the two would double-sign", deployment.Name),
 			remedy.Text("set strategy.type: Recreate in its manifest or values"))
 	}
-	if !v.persistent() {
-		a.warn(fmt.Sprintf("%s has no persistent volume, so a new pod loses the signing state and may double-sign", v.workload()),
+	if !chainNode.persistent() {
+		a.warn(fmt.Sprintf("%s has no persistent volume, so a new pod loses the signing state and may double-sign", chainNode.workload()),
 			remedy.Text("store the node's data directory on a PersistentVolumeClaim"))
 	}
-	if name := v.source.configMap; name != "" {
+	if name := chainNode.source.configMap; name != "" {
 		a.warn(fmt.Sprintf("ConfigMap %s holds a private consensus key, which every user with the view role can read", name),
 			remedy.Text("move the key to a Secret"))
 	}
 }
 
-func (a *adoption) checkClaims(ctx context.Context, v *node) error {
-	for _, volume := range v.pod.Spec.Volumes {
+func (a *adoption) checkClaims(ctx context.Context, chainNode *node) error {
+	for _, volume := range chainNode.pod.Spec.Volumes {
 		if volume.PersistentVolumeClaim == nil {
 			continue
 		}
 		name := volume.PersistentVolumeClaim.ClaimName
-		claim, err := a.clients.In(v.cluster).Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
+		claim, err := a.clients.In(chainNode.cluster).Kube.CoreV1().PersistentVolumeClaims(a.namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return explain(err, "get", "persistentvolumeclaims", a.namespace, name)
 		}
-		if f, found := hazard.Claim(claim, v.set); found {
+		if f, found := hazard.Claim(claim, chainNode.set); found {
 			a.warn(f.Message, f.Fix)
 		}
 	}
 	return nil
 }
 
-// checkSharedSet warns about the consequences if all validators share one StatefulSet, whose replicas Rollcall then
-// sets.
+// checkSharedSet adds the warnings that apply if all validators share one StatefulSet. Rollcall then controls that StatefulSet's replicas.
 func (a *adoption) checkSharedSet() {
 	if a.shared == nil {
 		return
@@ -139,13 +139,13 @@ func (a *adoption) checkSharedSet() {
 			a.shared.Name, release),
 			remedy.Text("after each change of the count, put the same number of replicas into the release's values (docs/guides/manifests.md)"))
 	}
-	for _, v := range a.nodes {
+	for _, chainNode := range a.nodes {
 		switch {
-		case a.idleInSharedSet(v):
-			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", v.name),
-				remedy.Text("to stake it instead, add --spare "+v.name))
-		case v.role == Spare && !v.future:
-			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", v.name),
+		case a.idleInSharedSet(chainNode):
+			a.warn(fmt.Sprintf("%s has no stake and is recorded as retired: a roll restarts it, and a scale-down may stop it", chainNode.name),
+				remedy.Text("to stake it instead, add --spare "+chainNode.name))
+		case chainNode.role == Spare && !chainNode.future:
+			a.warn(fmt.Sprintf("spare %s runs in the validators' StatefulSet, so the network reports drift and is not Ready until it is staked", chainNode.name),
 				remedy.New("after the adoption: %s", remedy.ScaleN()))
 		}
 	}

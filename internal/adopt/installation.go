@@ -15,25 +15,25 @@ const (
 	olderInstallation = "the installation of Rollcall in this namespace is older than this plugin"
 )
 
-// revisionAnnotation is on the CronJobs of every Rollcall version that supports nodes without a stake, Deployments,
-// and pods that a Kubernetes operator owns.
+// revisionAnnotation shows that the installed Rollcall is recent enough. It is on the CronJobs of every version that supports non-validator
+// nodes, Deployments, and pods that a Kubernetes operator owns.
 const revisionAnnotation = "rollcall.dev/crd-revision"
 
 func upgradeRollcall() remedy.Advice {
 	return remedy.New("upgrade Rollcall (docs/guides/upgrade-rollcall.md), and %s", remedy.CommandAgain)
 }
 
-// findOutdated describes the installed part of Rollcall that is too old for the spec that this version writes. It
-// returns an empty string if it finds none. It checks the CRDs and the namespace's installation separately, because
+// findOutdatedComponent describes the installed part of Rollcall that is too old for the spec that this version writes. It returns an empty
+// string if nothing is too old. The CRDs and the namespace's installation are checked separately, because they can have different versions:
 // all namespaces share the CRDs.
 func (a *adoption) findOutdated(ctx context.Context) string {
 	if a.OlderCRDs {
 		return olderCRDs
 	}
 	for _, cluster := range a.clusters() {
-		c := a.clients.In(cluster)
-		template, err := c.Kube.BatchV1().CronJobs(c.Namespace).Get(ctx, "scale-up", metav1.GetOptions{})
-		if err == nil && template.Labels["app.kubernetes.io/part-of"] == "rollcall" && template.Annotations[revisionAnnotation] == "" {
+		clients := a.clients.In(cluster)
+		cronJob, err := clients.Kube.BatchV1().CronJobs(clients.Namespace).Get(ctx, "scale-up", metav1.GetOptions{})
+		if err == nil && cronJob.Labels["app.kubernetes.io/part-of"] == "rollcall" && cronJob.Annotations[revisionAnnotation] == "" {
 			return olderInstallation
 		}
 		if err != nil && !apierrors.IsNotFound(err) {

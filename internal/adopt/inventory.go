@@ -18,7 +18,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// inventory holds the objects of the namespace.
+// inventory holds the objects of the namespace in one Kubernetes cluster.
 type inventory struct {
 	namespace   string
 	pods        []corev1.Pod // without finished pods
@@ -44,8 +44,8 @@ func (a *adoption) takeInventory(ctx context.Context) error {
 	return nil
 }
 
-// allNetworks returns the ValidatorNetworks of all clusters. If several clusters store a network, it prefers the
-// copy in the clients' own cluster.
+// allNetworks returns an inventory with only the ValidatorNetworks, from all clusters. If several clusters store a network, it prefers the
+// copy in the cluster that the user has selected.
 func (a *adoption) allNetworks() *inventory {
 	all := &inventory{networks: slices.Clone(a.networks)}
 	for _, cluster := range a.Clusters {
@@ -58,27 +58,27 @@ func (a *adoption) allNetworks() *inventory {
 	return all
 }
 
-func (in *inventory) read(ctx context.Context, c *kube.Clients, hasCRDs bool) error {
-	k, ns, all := c.Kube, c.Namespace, metav1.ListOptions{}
-	pods, err := k.CoreV1().Pods(ns).List(ctx, all)
+func (in *inventory) read(ctx context.Context, clients *kube.Clients, hasCRDs bool) error {
+	client, ns, all := clients.Kube, clients.Namespace, metav1.ListOptions{}
+	pods, err := client.CoreV1().Pods(ns).List(ctx, all)
 	if err != nil {
 		return explain(err, "list", "pods", ns, "")
 	}
-	services, err := k.CoreV1().Services(ns).List(ctx, all)
+	services, err := client.CoreV1().Services(ns).List(ctx, all)
 	if err != nil {
 		return explain(err, "list", "services", ns, "")
 	}
-	sets, err := k.AppsV1().StatefulSets(ns).List(ctx, all)
+	sets, err := client.AppsV1().StatefulSets(ns).List(ctx, all)
 	if err != nil {
 		return explain(err, "list", "statefulsets.apps", ns, "")
 	}
-	deployments, err := k.AppsV1().Deployments(ns).List(ctx, all)
+	deployments, err := client.AppsV1().Deployments(ns).List(ctx, all)
 	if err != nil {
 		return explain(err, "list", "deployments.apps", ns, "")
 	}
 	var networks []*v1alpha1.ValidatorNetwork
 	if hasCRDs {
-		networks, err = network.Open(c, "").Others(ctx)
+		networks, err = network.Open(clients, "").Others(ctx)
 	}
 	if status := missingPermission(err); status != nil {
 		return explain(status, "list", networkResource, ns, "")
@@ -103,7 +103,7 @@ func selects(selector labels.Set, p *corev1.Pod) bool {
 
 const networkResource = "validatornetworks.rollcall.dev"
 
-// missingPermission returns the API server's error in err if RBAC has denied a request, and otherwise nil.
+// permissionError returns the API server's error in err if RBAC has denied a request, and otherwise nil.
 func missingPermission(err error) error {
 	status, ok := errors.AsType[*apierrors.StatusError](err)
 	if ok && apierrors.IsForbidden(status) && kube.Refusal(status.Error()).Empty() {
@@ -112,8 +112,8 @@ func missingPermission(err error) error {
 	return nil
 }
 
-// explain adds context and a hint to an API error. Unlike kube.Explain, it assumes that the request was made with
-// the user's credentials, and not with Rollcall's ServiceAccount.
+// explainAPIError adds context and advice to an API error. Unlike kube.Explain, it assumes that the request was made with the user's
+// credentials, and not with Rollcall's ServiceAccount.
 func explain(err error, verb, resource, namespace, name string) error {
 	status := missingPermission(err)
 	if status == nil {

@@ -38,10 +38,10 @@ func (s keySource) String() string {
 	return "volume or signer"
 }
 
-// secret returns the data of a Secret; nil if it does not exist.
+// readSecret returns the data of a Secret, or nil if the Secret does not exist. The result is cached.
 func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string][]byte, error) {
 	id := path.Join(cluster, name)
-	if data, read := a.secrets[id]; read {
+	if data, cached := a.secrets[id]; cached {
 		return data, nil
 	}
 	s, err := a.clients.In(cluster).Kube.CoreV1().Secrets(a.namespace).Get(ctx, name, metav1.GetOptions{})
@@ -57,52 +57,53 @@ func (a *adoption) secret(ctx context.Context, cluster, name string) (map[string
 	return a.secrets[id], nil
 }
 
-// findKeys searches the Secrets and ConfigMaps that each pod references for the consensus key that its node
-// reports. It skips nodes that the network does not list as validators, so that their Secrets are not read.
+// findKeys searches the Secrets and ConfigMaps that each pod references for the consensus key that its chain node reports. It skips the nodes
+// that the network will not list as validators, so that their Secrets are not read.
 func (a *adoption) findKeys(ctx context.Context) (err error) {
-	for _, v := range a.nodes {
-		leftOut := v.role == Ignored && !a.idleInSharedSet(v)
-		if v.future || v.role == Follower || leftOut {
+	for _, chainNode := range a.nodes {
+		leftOut := chainNode.role == Ignored && !a.idleInSharedSet(chainNode)
+		if chainNode.future || chainNode.role == Follower || leftOut {
 			continue
 		}
-		if v.source, err = a.searchSecrets(ctx, v); err != nil {
+		if chainNode.source, err = a.searchSecrets(ctx, chainNode); err != nil {
 			return err
 		}
-		if v.source.secret == "" {
-			v.source.configMap = a.searchConfigMaps(ctx, v)
+		if chainNode.source.secret == "" {
+			chainNode.source.configMap = a.searchConfigMaps(ctx, chainNode)
 		}
 	}
 	return nil
 }
 
-func (a *adoption) searchSecrets(ctx context.Context, v *node) (found keySource, denied error) {
-	for _, name := range workload.SecretsOf(v.pod.Spec) {
-		data, err := a.secret(ctx, v.cluster, name)
-		denied = cmp.Or(denied, err) // irrelevant if another Secret has the key
-		if entry := keys.PrivateEntry(data, keys.Address(v.key)); entry != "" {
+// searchSecrets returns the Secret with the node's private key or, failing that, with its public key.
+func (a *adoption) searchSecrets(ctx context.Context, chainNode *node) (found keySource, readErr error) {
+	for _, name := range workload.SecretsOf(chainNode.pod.Spec) {
+		data, err := a.secret(ctx, chainNode.cluster, name)
+		readErr = cmp.Or(readErr, err) // the error is dropped if another Secret has the private key
+		if entry := keys.PrivateEntry(data, keys.Address(chainNode.key)); entry != "" {
 			return keySource{secret: name, entry: entry}, nil
 		}
-		if public, err := keys.ParsePublic(data[a.network.Spec.Keys.PublicEntry]); err == nil && public.Equal(v.key) {
+		if public, err := keys.ParsePublic(data[a.network.Spec.Keys.PublicEntry]); err == nil && public.Equal(chainNode.key) {
 			found = keySource{secret: name}
 		}
 	}
-	return found, denied
+	return found, readErr
 }
 
 // searchConfigMaps returns the name of a ConfigMap that holds the node's private key, or an empty string. It skips
 // a ConfigMap that cannot be read, because the result mainly serves a warning.
-func (a *adoption) searchConfigMaps(ctx context.Context, v *node) string {
-	for _, name := range configMapsOf(v.pod.Spec) {
-		m, err := a.clients.In(v.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
+func (a *adoption) searchConfigMaps(ctx context.Context, chainNode *node) string {
+	for _, name := range configMapsOf(chainNode.pod.Spec) {
+		configMap, err := a.clients.In(chainNode.cluster).Kube.CoreV1().ConfigMaps(a.namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			continue
 		}
 		data := map[string][]byte{}
-		maps.Copy(data, m.BinaryData)
-		for entry, text := range m.Data {
+		maps.Copy(data, configMap.BinaryData)
+		for entry, text := range configMap.Data {
 			data[entry] = []byte(text)
 		}
-		if keys.PrivateEntry(data, keys.Address(v.key)) != "" {
+		if keys.PrivateEntry(data, keys.Address(chainNode.key)) != "" {
 			return name
 		}
 	}
@@ -110,14 +111,14 @@ func (a *adoption) searchConfigMaps(ctx context.Context, v *node) string {
 }
 
 func configMapsOf(pod corev1.PodSpec) (names []string) {
-	for _, v := range pod.Volumes {
-		if v.ConfigMap != nil {
-			names = append(names, v.ConfigMap.Name)
+	for _, volume := range pod.Volumes {
+		if volume.ConfigMap != nil {
+			names = append(names, volume.ConfigMap.Name)
 		}
-		if v.Projected == nil {
+		if volume.Projected == nil {
 			continue
 		}
-		for _, source := range v.Projected.Sources {
+		for _, source := range volume.Projected.Sources {
 			if source.ConfigMap != nil {
 				names = append(names, source.ConfigMap.Name)
 			}
@@ -128,40 +129,40 @@ func configMapsOf(pod corev1.PodSpec) (names []string) {
 
 // loadFutureKey reads the consensus key of a pod that does not exist yet. The network's name templates determine
 // its Secret.
-func (a *adoption) loadFutureKey(ctx context.Context, v *node) error {
+func (a *adoption) loadFutureKey(ctx context.Context, chainNode *node) error {
 	order := a.order()
-	ordinal, _ := order.Ordinal(v.name)
-	v.source = keySource{secret: order.Secret(ordinal), entry: order.ConsensusEntry(ordinal)}
-	data, err := a.secret(ctx, v.cluster, v.source.secret)
+	ordinal, _ := order.Ordinal(chainNode.name)
+	chainNode.source = keySource{secret: order.Secret(ordinal), entry: order.ConsensusEntry(ordinal)}
+	data, err := a.secret(ctx, chainNode.cluster, chainNode.source.secret)
 	if err != nil {
 		return err
 	}
-	if v.key, err = keys.ParseConsensus(data[v.source.entry]); err != nil {
+	if chainNode.key, err = keys.ParseConsensus(data[chainNode.source.entry]); err != nil {
 		return fault.New(fault.Config, "spare %s has no pod yet, and Secret %s has no valid consensus key in entry %s",
-			v.name, v.source.secret, v.source.entry).
+			chainNode.name, chainNode.source.secret, chainNode.source.entry).
 			Hint("create the key first, in the same way as for the other pods of StatefulSet %s", a.shared.Name)
 	}
-	v.status.Address = keys.Address(v.key)
+	chainNode.status.Address = keys.Address(chainNode.key)
 	return nil
 }
 
-// checkFutureSpares checks the nodes that --spare names but that have no pod yet. Their consensus keys must exist,
-// and must not be in use.
+// checkFutureSpares checks the nodes that --spare names (so that a later scale-up may stake them) but that have no pod yet. Their consensus
+// keys must exist, and must not be in use.
 func (a *adoption) checkFutureSpares(ctx context.Context) (err error) {
-	for _, v := range a.nodes {
-		if !v.future {
+	for _, chainNode := range a.nodes {
+		if !chainNode.future {
 			continue
 		}
-		if err := a.loadFutureKey(ctx, v); err != nil {
+		if err := a.loadFutureKey(ctx, chainNode); err != nil {
 			return err
 		}
-		if v.record, err = a.adapter.Record(ctx, chain.Identity{Address: v.status.Address}); err != nil {
+		if chainNode.record, err = a.adapter.Record(ctx, chain.Identity{Address: chainNode.status.Address}); err != nil {
 			return err
 		}
-		if v.staked() || v.record.Status == chain.Tombstoned {
+		if chainNode.staked() || chainNode.record.Status == chain.Tombstoned {
 			return fault.New(fault.Refused, "the consensus key in Secret %s belongs to validator %s, which is %s, so %s must not start with it",
-				v.source.secret, v.record.Operator, v.record.Status, v.name).
-				Hint("give %s its own consensus key", v.name)
+				chainNode.source.secret, chainNode.record.Operator, chainNode.record.Status, chainNode.name).
+				Hint("give %s its own consensus key", chainNode.name)
 		}
 	}
 	return refuseSharedKeys(a.nodes)

@@ -31,9 +31,9 @@ const (
 	// CometBFT's default ports.
 	defaultRPCPort, defaultP2PPort = 26657, 26656
 	rpcPortName                    = "rpc"
-	// parallel bounds the requests in flight.
+	// maxConcurrentRequests limits the requests in flight.
 	parallel = 16
-	// maxStatus bounds a node's answer to /status, which has about 1 KiB.
+	// maxStatusBytes limits the size of a chain node's response to /status, which is normally about 1 KiB.
 	maxStatus = 64 << 10
 )
 
@@ -41,18 +41,18 @@ const (
 func (a *adoption) findNodes(ctx context.Context) error {
 	candidates := a.candidates()
 	var unreachable []string
-	for i, err := range forEach(candidates, func(v *node) error { return a.probe(ctx, v) }) {
-		switch v := candidates[i]; {
+	for i, err := range forEach(candidates, func(chainNode *node) error { return a.probe(ctx, chainNode) }) {
+		switch chainNode := candidates[i]; {
 		case err == nil:
-			a.nodes = append(a.nodes, v)
+			a.nodes = append(a.nodes, chainNode)
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case fault.Is(err, fault.Config):
-			return kube.FailedIn(v.cluster, err)
-		case errors.Is(err, chain.ErrInvalidResponse) && v.port != defaultRPCPort && a.RPCPort == 0:
+			return kube.FailedIn(chainNode.cluster, err)
+		case errors.Is(err, chain.ErrInvalidResponse) && chainNode.port != defaultRPCPort && a.RPCPort == 0:
 			// Other applications have ports named rpc, too.
 		default:
-			unreachable = append(unreachable, fmt.Sprintf("pod %s, port %d: %v", v.podTitle(), v.port, err))
+			unreachable = append(unreachable, fmt.Sprintf("pod %s, port %d: %v", chainNode.podTitle(), chainNode.port, err))
 		}
 	}
 	if unreachable != nil {
@@ -69,7 +69,7 @@ func (a *adoption) findNodes(ctx context.Context) error {
 	return nil
 }
 
-// candidates returns the selected pods that may serve a node's RPC.
+// possibleNodes returns the selected pods that may serve a chain node's RPC.
 func (a *adoption) candidates() (all []*node) {
 	for _, cluster := range a.clusters() {
 		in := a.inventoryOf(cluster)
@@ -86,7 +86,7 @@ func (a *adoption) candidates() (all []*node) {
 	return all
 }
 
-// forEach calls do for every node, concurrently, and returns the errors in the same order.
+// forEachConcurrently calls do for every node, and returns the errors in the order of the nodes.
 func forEach(nodes []*node, do func(*node) error) []error {
 	return concurrent.Map(nodes, parallel, do)
 }
@@ -125,116 +125,116 @@ func containerPorts(p *corev1.Pod) (ports []corev1.ContainerPort) {
 }
 
 // endpoint returns the node's RPC URL with the pod's name as host, which kube.ToPods routes through the API server.
-func (v *node) endpoint() chain.Endpoint {
-	return chain.Endpoint("http://" + net.JoinHostPort(v.pod.Name, strconv.Itoa(int(v.port))))
+func (n *node) endpoint() chain.Endpoint {
+	return chain.Endpoint("http://" + net.JoinHostPort(n.pod.Name, strconv.Itoa(int(n.port))))
 }
 
 // probe queries a node's status and public consensus key. It returns a fault.Config for a problem that a retry
 // cannot fix.
-func (a *adoption) probe(ctx context.Context, v *node) (err error) {
-	switch p := v.pod; {
+func (a *adoption) probe(ctx context.Context, chainNode *node) (err error) {
+	switch p := chainNode.pod; {
 	case p.DeletionTimestamp != nil:
 		return errors.New("the pod is terminating")
 	case p.Status.Phase != corev1.PodRunning:
 		return errors.New(cmp.Or(workload.Trouble(p), "the pod has not started"))
 	}
-	proxy := kube.ToPods{Clients: a.clients.In(v.cluster)}
-	v.status, err = comet.New(comet.Through(proxy)).Status(ctx, v.endpoint())
+	proxy := kube.ToPods{Clients: a.clients.In(chainNode.cluster)}
+	chainNode.status, err = comet.New(comet.Through(proxy)).Status(ctx, chainNode.endpoint())
 	if missingPermission(err) != nil {
-		return explain(err, "create", "pods/proxy", a.namespace, v.pod.Name)
+		return explain(err, "create", "pods/proxy", a.namespace, chainNode.pod.Name)
 	}
-	if trouble := workload.Trouble(v.pod); err != nil && trouble != "" {
+	if trouble := workload.Trouble(chainNode.pod); err != nil && trouble != "" {
 		return errors.New(trouble)
 	}
 	if err != nil {
 		return err
 	}
 	// The parsed status has only the key's address, so the public key is read from the raw response.
-	status, err := rawStatus(ctx, proxy, v.endpoint())
+	status, err := rawStatus(ctx, proxy, chainNode.endpoint())
 	if missingPermission(err) != nil {
-		return explain(err, "get", "pods/proxy", a.namespace, v.pod.Name)
+		return explain(err, "get", "pods/proxy", a.namespace, chainNode.pod.Name)
 	}
 	if err != nil {
 		return err
 	}
-	if v.key, err = keys.ParsePublic(status); err != nil {
-		return fault.New(fault.Config, "cannot use the consensus key of pod %s", v.pod.Name).Because("%w", err).
+	if chainNode.key, err = keys.ParsePublic(status); err != nil {
+		return fault.New(fault.Config, "cannot use the consensus key of pod %s", chainNode.pod.Name).Because("%w", err).
 			Hint("exclude the pod with --selector")
 	}
-	if keys.Address(v.key) != v.status.Address {
+	if keys.Address(chainNode.key) != chainNode.status.Address {
 		return errors.New("the node reported two different consensus keys")
 	}
 	return nil
 }
 
-func rawStatus(ctx context.Context, transport http.RoundTripper, e chain.Endpoint) ([]byte, error) {
+func rawStatus(ctx context.Context, transport http.RoundTripper, endpoint chain.Endpoint) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, comet.DefaultTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(e)+"/status", http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(endpoint)+"/status", http.NoBody)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := transport.RoundTrip(request)
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET /status: %s", answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET /status: %s", response.Status)
 	}
-	return io.ReadAll(io.LimitReader(answer.Body, maxStatus))
+	return io.ReadAll(io.LimitReader(response.Body, maxStatus))
 }
 
 // chooseChain keeps the nodes of the chain that the user has named. Without a name, all nodes must run the same
 // chain.
 func (a *adoption) chooseChain() error {
-	pods := map[string][]string{}
-	for _, v := range a.nodes {
-		pods[v.status.ChainID] = append(pods[v.status.ChainID], v.podTitle())
+	podsByChain := map[string][]string{}
+	for _, chainNode := range a.nodes {
+		podsByChain[chainNode.status.ChainID] = append(podsByChain[chainNode.status.ChainID], chainNode.podTitle())
 	}
-	var found []string
-	for _, id := range slices.Sorted(maps.Keys(pods)) {
-		found = append(found, fmt.Sprintf("%+q in %s", id, fault.Names(pods[id])))
+	var descriptions []string
+	for _, chainID := range slices.Sorted(maps.Keys(podsByChain)) {
+		descriptions = append(descriptions, fmt.Sprintf("%+q in %s", chainID, fault.Names(podsByChain[chainID])))
 	}
-	id := a.ChainID
+	chainID := a.ChainID
 	if n := a.allNetworks().networkNamed(a.Network); n != nil {
-		id = cmp.Or(id, n.Spec.Chain.ChainID)
+		chainID = cmp.Or(chainID, n.Spec.Chain.ChainID)
 	}
 	switch {
-	case len(pods) == 0:
+	case len(podsByChain) == 0:
 		return fault.New(fault.Config, "found no chain node in namespace %s", a.namespace).
 			Because("no selected pod serves CometBFT's RPC on port %d, or on a port named %s", defaultRPCPort, rpcPortName).
 			Hint("check -n NAMESPACE; for another port, add --selector SELECTOR --rpc-port PORT")
-	case id == "" && len(pods) > 1:
-		return fault.New(fault.Config, "namespace %s has nodes of %d chains", a.namespace, len(pods)).
-			Because("%s", strings.Join(found, "; ")).
+	case chainID == "" && len(podsByChain) > 1:
+		return fault.New(fault.Config, "namespace %s has nodes of %d chains", a.namespace, len(podsByChain)).
+			Because("%s", strings.Join(descriptions, "; ")).
 			Hint("adopt one chain at a time: add --chain-id ID")
-	case id != "" && pods[id] == nil:
-		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", id, a.namespace).
-			Because("the nodes run %s", strings.Join(found, "; ")).
+	case chainID != "" && podsByChain[chainID] == nil:
+		return fault.New(fault.Config, "found no node of chain %+q in namespace %s", chainID, a.namespace).
+			Because("the nodes run %s", strings.Join(descriptions, "; ")).
 			Hint("correct --chain-id or --network")
 	}
-	for _, v := range a.nodes {
-		if id != "" && v.status.ChainID != id {
-			a.inventoryOf(v.cluster).findOwner(v)
-			a.otherChains = append(a.otherChains, v)
+	for _, chainNode := range a.nodes {
+		if chainID != "" && chainNode.status.ChainID != chainID {
+			a.inventoryOf(chainNode.cluster).findOwner(chainNode)
+			a.otherChains = append(a.otherChains, chainNode)
 		}
 	}
-	a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return slices.Contains(a.otherChains, v) })
+	a.nodes = slices.DeleteFunc(a.nodes, func(chainNode *node) bool { return slices.Contains(a.otherChains, chainNode) })
 	return nil
 }
 
-// refuseSharedKeys refuses two nodes that report the same consensus key.
+// requireDistinctKeys returns an error if two nodes report the same consensus key.
 func refuseSharedKeys(nodes []*node) error {
 	pods := map[string]string{}
-	for _, v := range nodes {
-		if other, taken := pods[v.status.Address]; taken {
-			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, v.podTitle(), v.status.Address).
+	for _, chainNode := range nodes {
+		if other, taken := pods[chainNode.status.Address]; taken {
+			return fault.New(fault.Refused, "pods %s and %s run with the same consensus key %s", other, chainNode.podTitle(), chainNode.status.Address).
 				Because("two processes with one key double-sign, and the chain then slashes the validator and bans it permanently").
 				Hint("stop one of the pods now; only if both use one remote signer, " +
 					"give them priv_validator_laddr as a flag or a variable and no private key, or exclude all but one with --selector")
 		}
-		pods[v.status.Address] = v.podTitle()
+		pods[chainNode.status.Address] = chainNode.podTitle()
 	}
 	return nil
 }

@@ -12,14 +12,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Operations predicts whether a rolling restart, an upgrade and a resync will work on a node after the adoption.
+// Operations predicts whether three operations will work on a chain node after the adoption: a rolling restart (Roll), an upgrade, and a
+// replacement of the chain data (Resync).
 type Operations struct {
 	Roll, Upgrade, Resync capability.Verdict
-	// ResyncByJob is true if a resync needs an archive, and the permission to create a Job.
+	// ResyncByJob is true if a resync would run in a Job. It then needs a snapshot archive, and the permission to create the Job.
 	ResyncByJob bool
 }
 
-// listUnits reads the pods and workloads of the proposed network, in the same way as an operation does.
+// listWorkloads reads the pods and workloads of the proposed network, in the same way as an operation does.
 func (a *adoption) listUnits(ctx context.Context) (err error) {
 	a.units, err = workload.New(a.clients, a.network).List(ctx)
 	a.checker = restartcheck.Checker{
@@ -32,7 +33,7 @@ func (a *adoption) listUnits(ctx context.Context) (err error) {
 	return err
 }
 
-// readPower reads the voting power of the whole chain, which includes other operators' validators.
+// readTotalPower reads the voting power of the whole chain, which includes the validators outside this network.
 func (a *adoption) readPower(ctx context.Context) error {
 	set, err := a.adapter.Set(ctx, a.adapter.Endpoints()[0], 0)
 	if err != nil {
@@ -44,51 +45,51 @@ func (a *adoption) readPower(ctx context.Context) error {
 
 // predictOperations sets the Operations of each node of the proposed network.
 func (a *adoption) predictOperations(ctx context.Context) error {
-	for _, v := range a.managedNodes() {
-		if !v.future {
-			v.operations = a.operationsOf(ctx, v)
+	for _, chainNode := range a.managedNodes() {
+		if !chainNode.future {
+			chainNode.operations = a.operationsOf(ctx, chainNode)
 		}
 	}
-	var obstacle capability.Verdict // one obstacle prevents the upgrade of all nodes
-	for _, v := range a.validatorNodes() {
-		if v.operations != nil && v.operations.Upgrade.Answer == capability.No && v.status.VotingPower > 0 {
-			obstacle = v.operations.Upgrade
-			obstacle.Reason = "an upgrade must include validator " + v.name
+	var obstacle capability.Verdict // an upgrade covers all nodes, so one obstacle blocks it for every node
+	for _, chainNode := range a.validatorNodes() {
+		if chainNode.operations != nil && chainNode.operations.Upgrade.Answer == capability.No && chainNode.status.VotingPower > 0 {
+			obstacle = chainNode.operations.Upgrade
+			obstacle.Reason = "an upgrade must include validator " + chainNode.name
 		}
 	}
-	if f, blocks := a.recoveryHazards.Blocking(false); blocks {
-		obstacle = capability.Verdict{Answer: capability.No, Reason: f.Message, Fix: f.Fix}
+	if finding, blocks := a.recoveryHazards.Blocking(false); blocks {
+		obstacle = capability.Verdict{Answer: capability.No, Reason: finding.Message, Fix: finding.Fix}
 	}
-	for _, v := range a.managedNodes() {
-		if v.operations != nil && v.operations.Upgrade.Answer == capability.Yes && obstacle.Reason != "" {
-			v.operations.Upgrade = obstacle
+	for _, chainNode := range a.managedNodes() {
+		if chainNode.operations != nil && chainNode.operations.Upgrade.Answer == capability.Yes && obstacle.Reason != "" {
+			chainNode.operations.Upgrade = obstacle
 		}
 	}
 	return nil
 }
 
-func (a *adoption) operationsOf(ctx context.Context, v *node) *Operations {
-	ordinal, _ := a.units.Order.Ordinal(v.name)
-	if why, fix := a.whyWatchOnly(v); why != "" && a.units.Order.WatchOnly(ordinal) {
-		no := capability.Verdict{Answer: capability.No, Reason: why, Fix: fix}
-		return &Operations{Roll: no, Upgrade: no, Resync: no}
+func (a *adoption) operationsOf(ctx context.Context, chainNode *node) *Operations {
+	ordinal, _ := a.units.Order.Ordinal(chainNode.name)
+	if reason, fix := a.whyWatchOnly(chainNode); reason != "" && a.units.Order.WatchOnly(ordinal) {
+		unsupported := capability.Verdict{Answer: capability.No, Reason: reason, Fix: fix}
+		return &Operations{Roll: unsupported, Upgrade: unsupported, Resync: unsupported}
 	}
-	o := &Operations{Roll: capability.Roll(ctx, a.checker, ordinal), Upgrade: capability.Upgrade(ctx, a.checker, ordinal)}
-	o.Resync, o.ResyncByJob = capability.Resync(ctx, a.checker, ordinal)
-	if v.role == Follower && o.Upgrade.Answer == capability.Yes && a.imageDiffers(v, workload.Repository) {
-		o.Upgrade = capability.Verdict{
-			Answer: capability.No, Reason: v.image() + " is not from the repository of a validator's image",
+	operations := &Operations{Roll: capability.Roll(ctx, a.checker, ordinal), Upgrade: capability.Upgrade(ctx, a.checker, ordinal)}
+	operations.Resync, operations.ResyncByJob = capability.Resync(ctx, a.checker, ordinal)
+	if chainNode.role == Follower && operations.Upgrade.Answer == capability.Yes && a.imageDiffers(chainNode, workload.Repository) {
+		operations.Upgrade = capability.Verdict{
+			Answer: capability.No, Reason: chainNode.image() + " is not from the repository of a validator's image",
 			Fix: remedy.Text("run the validators' image, or upgrade the node with its own tool"),
 		}
 	}
-	all := quorum.Power{Total: a.totalPower, Live: a.totalPower}
-	if len(v.signerGroup) == 0 && !all.MayStop(v.status.VotingPower) {
-		for _, verdict := range []*capability.Verdict{&o.Roll, &o.Resync} {
+	power := quorum.Power{Total: a.totalPower, Live: a.totalPower}
+	if len(chainNode.signerGroup) == 0 && !power.MayStop(chainNode.status.VotingPower) {
+		for _, verdict := range []*capability.Verdict{&operations.Roll, &operations.Resync} {
 			if verdict.Reason == "" {
 				verdict.Reason = "the validator has a third of the voting power or more, so blocks pause while it restarts"
 				verdict.Fix = remedy.Text("add --allow-pause to the operation")
 			}
 		}
 	}
-	return o
+	return operations
 }

@@ -45,7 +45,7 @@ type Node struct {
 	Account string
 }
 
-// Proposal is the result of Propose.
+// Proposal is the result of Propose: the chain nodes that were found, and the objects to create or change so that Rollcall manages them.
 type Proposal struct {
 	Height  int64
 	Nodes   []Node
@@ -59,12 +59,12 @@ type Proposal struct {
 	existing        *v1alpha1.ValidatorNetwork // nil if the network is new
 	clusters        []string
 	copies          map[string]*v1alpha1.ValidatorNetwork // each cluster's copy of the existing network
-	grant           rbac.Grant
+	grant           rbac.Grant                            // the network's Role and RoleBinding
 	services        []*corev1.Service
-	earlierServices []*corev1.Service
+	earlierServices []*corev1.Service // created by an earlier adoption
 	secrets         []*corev1.Secret
-	edits           []string
-	unpaused        []int
+	edits           []string // descriptions of the changes to the network, other than new validators
+	unpaused        []int    // one chain node's ordinal for each StatefulSet whose rollout can be paused
 }
 
 func (a *adoption) proposal() *Proposal {
@@ -87,29 +87,29 @@ func (a *adoption) proposal() *Proposal {
 	for _, cluster := range a.Clusters {
 		p.copies[cluster] = a.inventoryOf(cluster).networkNamed(a.Network)
 	}
-	for _, v := range a.otherChains {
-		p.OtherChains[v.status.ChainID] = append(p.OtherChains[v.status.ChainID], v.podTitle())
+	for _, chainNode := range a.otherChains {
+		p.OtherChains[chainNode.status.ChainID] = append(p.OtherChains[chainNode.status.ChainID], chainNode.podTitle())
 	}
-	for _, v := range a.nodes {
+	for _, chainNode := range a.nodes {
 		found := Node{
-			Name:       v.name,
-			Cluster:    v.cluster,
-			Role:       v.role,
-			Workload:   v.workload(),
-			Address:    v.status.Address,
-			Operator:   v.record.Operator,
-			State:      v.record.Status,
-			Power:      v.status.VotingPower,
-			Account:    v.account,
-			Operations: v.operations,
+			Name:       chainNode.name,
+			Cluster:    chainNode.cluster,
+			Role:       chainNode.role,
+			Workload:   chainNode.workload(),
+			Address:    chainNode.status.Address,
+			Operator:   chainNode.record.Operator,
+			State:      chainNode.record.Status,
+			Power:      chainNode.status.VotingPower,
+			Account:    chainNode.account,
+			Operations: chainNode.operations,
 		}
-		if v.role != Ignored && v.role != Follower {
-			found.Key = v.source.String()
+		if chainNode.role != Ignored && chainNode.role != Follower {
+			found.Key = chainNode.source.String()
 		}
 		p.Nodes = append(p.Nodes, found)
-		p.Height = max(p.Height, v.status.Height)
+		p.Height = max(p.Height, chainNode.status.Height)
 		// Additional nodes behind the same remote signer share the validator's identity, but add no voting power.
-		for _, extra := range v.extraNodes {
+		for _, extra := range chainNode.extraNodes {
 			found.Name = extra.name
 			found.Cluster = extra.cluster
 			found.Role = Further
@@ -184,13 +184,13 @@ func (p *Proposal) networkManifest() *v1alpha1.ValidatorNetwork {
 		Spec:       *p.Network.Spec.DeepCopy(),
 	}
 	n.Spec.Wanted, n.Spec.Token = 0, 0
-	if slices.Equal(n.Spec.Retired, p.Network.Status.Retired) { // the status keeps the list
+	if slices.Equal(n.Spec.Retired, p.Network.Status.Retired) { // the status also stores this list, so the manifest can omit it
 		n.Spec.Retired = nil
 	}
 	return n
 }
 
-// manifest converts an object, without its status and without empty sections of its spec.
+// toManifest converts an object to unstructured form, without its status and without the empty sections of its spec.
 func manifest(object runtime.Object) (*unstructured.Unstructured, error) {
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
@@ -207,24 +207,24 @@ func manifest(object runtime.Object) (*unstructured.Unstructured, error) {
 	return &unstructured.Unstructured{Object: content}, nil
 }
 
-// Check asks the API server whether it would accept every change, and changes nothing.
+// DryRun asks the API server whether it would accept every change, and changes nothing.
 func (p *Proposal) Check(ctx context.Context) error { return p.write(ctx, []string{metav1.DryRunAll}) }
 
-// Apply makes the changes. The ValidatorNetwork is written last, because Rollcall's watcher reconciles it
-// immediately. After a failure, a new proposal contains the remaining changes.
+// Apply makes the changes. The ValidatorNetwork is written last, because Rollcall starts to reconcile it immediately. If Apply fails, calling
+// Propose again returns the remaining changes.
 func (p *Proposal) Apply(ctx context.Context) error {
 	err := p.write(ctx, nil)
-	if err == nil && p.Network.Spec.Clusters != nil { // so that a later edit of one copy is recognized as newer
+	if err == nil && p.Network.Spec.Clusters != nil { // sync the clusters' copies, so that a later edit of one copy is recognized as newer
 		_, err = acrossMembers(p.clients, p.Network.Name).Sync(ctx)
 	}
 	return err
 }
 
 func (p *Proposal) write(ctx context.Context, dryRun []string) error {
-	create := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict}
+	options := metav1.CreateOptions{DryRun: dryRun, FieldManager: fieldmanager.Rollcall, FieldValidation: metav1.FieldValidationStrict}
 	for _, stage := range []func(context.Context, string, metav1.CreateOptions) error{p.prepare, p.writeNetwork} {
 		for _, cluster := range p.clusters {
-			if err := stage(ctx, cluster, create); err != nil {
+			if err := stage(ctx, cluster, options); err != nil {
 				return kube.FailedIn(cluster, err)
 			}
 		}
@@ -232,15 +232,15 @@ func (p *Proposal) write(ctx context.Context, dryRun []string) error {
 	return nil
 }
 
-// prepare writes a cluster's Secrets, Services and Role.
-func (p *Proposal) prepare(ctx context.Context, cluster string, create metav1.CreateOptions) error {
-	c := p.clients.In(cluster)
-	core, ns := c.Kube.CoreV1(), c.Namespace
+// writeSupportingObjects writes a cluster's Secrets, Services and Role.
+func (p *Proposal) prepare(ctx context.Context, cluster string, options metav1.CreateOptions) error {
+	clients := p.clients.In(cluster)
+	core, ns := clients.Kube.CoreV1(), clients.Namespace
 	for _, s := range p.secrets {
 		if clusterOf(s) != cluster {
 			continue
 		}
-		if _, err := core.Secrets(ns).Create(ctx, s, create); err != nil {
+		if _, err := core.Secrets(ns).Create(ctx, s, options); err != nil {
 			return explain(err, "create", "secrets", ns, s.Name)
 		}
 	}
@@ -248,18 +248,17 @@ func (p *Proposal) prepare(ctx context.Context, cluster string, create metav1.Cr
 		if clusterOf(s) != cluster {
 			continue
 		}
-		if _, err := core.Services(ns).Create(ctx, s, create); err != nil {
+		if _, err := core.Services(ns).Create(ctx, s, options); err != nil {
 			return explain(err, "create", "services", ns, s.Name)
 		}
 	}
-	return p.grant.Apply(ctx, c, create.DryRun != nil)
+	return p.grant.Apply(ctx, clients, options.DryRun != nil)
 }
 
 // writeNetwork creates or extends a cluster's copy of the network.
-func (p *Proposal) writeNetwork(ctx context.Context, cluster string, create metav1.CreateOptions) error {
+func (p *Proposal) writeNetwork(ctx context.Context, cluster string, options metav1.CreateOptions) error {
 	networks := p.clients.In(cluster).Dynamic.Resource(v1alpha1.NetworkResource).Namespace(p.clients.Namespace)
-	// Once the first cluster has the change, Rollcall's watcher may copy it to the other clusters before this write
-	// does.
+	// Once the first cluster has the change, Rollcall may replicate it to the other clusters before this function writes it there.
 	alreadyCopied := func(err error) bool {
 		conflict := apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || errors.Is(err, errChanged)
 		return cluster != p.clusters[0] && conflict && p.describedIn(ctx, cluster)
@@ -268,22 +267,22 @@ func (p *Proposal) writeNetwork(ctx context.Context, cluster string, create meta
 	case stored == nil:
 		n := p.networkManifest()
 		n.Spec = p.Network.Spec // the complete spec, so that all clusters' copies are equal
-		o, err := manifest(n)
+		object, err := manifest(n)
 		if err == nil {
-			_, err = networks.Create(ctx, o, create)
+			_, err = networks.Create(ctx, object, options)
 		}
 		if !alreadyCopied(err) {
 			return p.explainNetwork(err, "create")
 		}
 	case p.needsWrite(cluster):
-		if err := p.patchNetwork(ctx, networks, stored, create.DryRun); !alreadyCopied(err) {
+		if err := p.patchNetwork(ctx, networks, stored, options.DryRun); !alreadyCopied(err) {
 			return p.explainNetwork(err, "patch")
 		}
 	}
 	return nil
 }
 
-// describedIn reports whether a cluster's copy has the proposed nodes by now.
+// hasProposedNodesIn reports whether a cluster's copy of the network already has the proposed nodes.
 func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
 	n, err := network.Open(p.clients.In(cluster), p.Network.Name).Get(ctx)
 	want := p.Network.Spec.Workload
@@ -293,8 +292,8 @@ func (p *Proposal) describedIn(ctx context.Context, cluster string) bool {
 		slices.Equal(n.Spec.Workload.Followers, want.Followers)
 }
 
-// patchNetwork writes only the changed fields, and only if the spec is still the one that was read.
-// The status may change meanwhile, so the resource version is read again.
+// patchNetwork writes only the changed fields, and only if the spec has not changed since the proposal was made. A change of the status must
+// not cause a conflict, so patchNetwork compares the generation, and then uses the current resource version.
 func (p *Proposal) patchNetwork(
 	ctx context.Context, networks dynamic.ResourceInterface, stored *v1alpha1.ValidatorNetwork, dryRun []string,
 ) error {

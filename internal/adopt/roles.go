@@ -19,6 +19,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// This file decides which ValidatorNetwork the adoption creates or extends, and which Role each chain node gets in it. A node with a stake
+// becomes a validator. A node without a stake becomes a spare if the user wants a later scale-up to stake it.
+
 func (in *inventory) networkNamed(name string) *v1alpha1.ValidatorNetwork {
 	if i := slices.IndexFunc(in.networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Name == name }); i >= 0 {
 		return in.networks[i]
@@ -26,17 +29,17 @@ func (in *inventory) networkNamed(name string) *v1alpha1.ValidatorNetwork {
 	return nil
 }
 
-// findNetwork decides which ValidatorNetwork is created or extended. It marks the nodes that this
-// network describes, and drops those of other networks.
+// findNetwork decides which ValidatorNetwork is created or extended. It marks the nodes that this network already lists, and drops the nodes
+// that belong to other networks.
 func (a *adoption) findNetwork(ctx context.Context) error {
-	id := a.chainID()
-	same := slices.DeleteFunc(a.allNetworks().networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != id })
-	if len(same) == 0 {
+	chainID := a.chainID()
+	networksOfChain := slices.DeleteFunc(a.allNetworks().networks, func(n *v1alpha1.ValidatorNetwork) bool { return n.Spec.Chain.ChainID != chainID })
+	if len(networksOfChain) == 0 {
 		if err := a.refuseRelaunched(); err != nil {
 			return err
 		}
 	}
-	if err := a.chooseNetwork(same); err != nil {
+	if err := a.chooseNetwork(networksOfChain); err != nil {
 		return err
 	}
 	if err := a.readExisting(ctx); err != nil {
@@ -49,7 +52,7 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 	}
 	for _, cluster := range a.clusters() {
 		for _, n := range a.inventoryOf(cluster).networks {
-			if n.Name == a.Network || n.Spec.Chain.ChainID != id {
+			if n.Name == a.Network || n.Spec.Chain.ChainID != chainID {
 				continue
 			}
 			if err := a.dropNodesOf(ctx, n, cluster); err != nil {
@@ -60,12 +63,14 @@ func (a *adoption) findNetwork(ctx context.Context) error {
 	return nil
 }
 
-// refuseRelaunched returns an error if the nodes' workloads belong to a ValidatorNetwork with another chain ID, as
-// after a relaunch of the chain. A second network would not be allowed to change those workloads.
+// checkNotRelaunched returns an error if the nodes' workloads belong to a ValidatorNetwork with another chain ID, as after a relaunch of the
+// chain. A second network would not be allowed to change those workloads.
 func (a *adoption) refuseRelaunched() error {
 	for _, n := range a.allNetworks().networks {
 		order := roster.OrderOf(n)
-		inSet := func(v *node) bool { return !order.Named() && v.set != nil && v.set.Name == order.Pattern() }
+		inSet := func(chainNode *node) bool {
+			return !order.Named() && chainNode.set != nil && chainNode.set.Name == order.Pattern()
+		}
 		listed := func(o int) bool { return nodeAt(order, o, a.nodes) != nil }
 		if slices.ContainsFunc(a.nodes, inSet) || slices.ContainsFunc(roster.WithoutFollowers(order.Separate()), listed) {
 			return fault.New(fault.Refused, "the nodes run chain %s, but their workloads belong to ValidatorNetwork %s of chain %s",
@@ -83,14 +88,14 @@ func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork
 		return fault.New(fault.Config, "ValidatorNetwork %s has validators of this chain in several clusters", n.Name).
 			Hint("add --clusters %s", strings.Join(n.Spec.Clusters.Names, ","))
 	}
-	units, err := workload.New(a.clients.In(cluster), n).List(ctx)
+	workloads, err := workload.New(a.clients.In(cluster), n).List(ctx)
 	if err != nil {
 		return err
 	}
-	for _, p := range units.Pods() {
-		if i := slices.IndexFunc(a.nodes, func(v *node) bool { return v.runs(p, cluster) }); i >= 0 {
+	for _, pod := range workloads.Pods() {
+		if i := slices.IndexFunc(a.nodes, func(chainNode *node) bool { return chainNode.runs(pod, cluster) }); i >= 0 {
 			key := a.nodes[i].status.Address // all nodes with this consensus key belong to that network
-			a.nodes = slices.DeleteFunc(a.nodes, func(v *node) bool { return v.status.Address == key })
+			a.nodes = slices.DeleteFunc(a.nodes, func(chainNode *node) bool { return chainNode.status.Address == key })
 		}
 	}
 	if len(a.nodes) == 0 {
@@ -101,20 +106,20 @@ func (a *adoption) dropNodesOf(ctx context.Context, n *v1alpha1.ValidatorNetwork
 	return nil
 }
 
-// Extends reports whether nodes can be adopted into an existing network with this chain adapter.
+// CanExtend reports whether chain nodes can be adopted into an existing network with this chain adapter.
 func Extends(c v1alpha1.ChainSpec) bool {
 	return c.Adapter == cosmosAdapter || adapters.ConsensusOnly(c)
 }
 
-// chooseNetwork sets the network's name. same are the networks of the nodes' chain.
-func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
+// chooseNetwork sets the network's name. networksOfChain are the existing networks with the nodes' chain ID.
+func (a *adoption) chooseNetwork(networksOfChain []*v1alpha1.ValidatorNetwork) error {
 	switch {
 	case a.Network != "":
-	case len(same) > 1:
-		return fault.New(fault.Config, "ValidatorNetworks %s and %s both manage chain %s", same[0].Name, same[1].Name, a.chainID()).
+	case len(networksOfChain) > 1:
+		return fault.New(fault.Config, "ValidatorNetworks %s and %s both manage chain %s", networksOfChain[0].Name, networksOfChain[1].Name, a.chainID()).
 			Hint("add --network NAME")
-	case len(same) == 1:
-		a.Network = same[0].Name
+	case len(networksOfChain) == 1:
+		a.Network = networksOfChain[0].Name
 	default:
 		a.Network = dnsLabel(a.chainID())
 	}
@@ -124,7 +129,7 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 		return fault.New(fault.Config, "%+q is not a valid name for a ValidatorNetwork", fault.Clip(a.Network, 80)).
 			Hint("add --network NAME, with at most 63 lowercase letters, digits and hyphens")
 	case n == nil:
-	case !slices.Contains(same, n):
+	case !slices.Contains(networksOfChain, n):
 		return fault.New(fault.Config, "ValidatorNetwork %s manages chain %s, not %s", n.Name, n.Spec.Chain.ChainID, a.chainID()).
 			Hint("add --network with another name")
 	case !Extends(n.Spec.Chain):
@@ -137,12 +142,12 @@ func (a *adoption) chooseNetwork(same []*v1alpha1.ValidatorNetwork) error {
 	return nil
 }
 
-// markListed gives the nodes that the existing network describes their names in that network, and gives its
-// validators the role Listed. A pod of a shared StatefulSet beyond the desired count counts as new, unless it is in
+// markExistingNodes finds the nodes that the existing network already lists. It gives them their names in that network, and gives the
+// validators among them the role ExistingValidator. A pod of a shared StatefulSet beyond the desired count is treated as new, unless it is in
 // spec.retired.
 //
-// It matches pods against the spec itself, because workload's List refuses a StatefulSet with a pod that the
-// network does not describe yet.
+// It matches the pods against the spec directly. Listing the network's workloads is not possible yet, because that fails for a StatefulSet
+// with a pod that the network does not list.
 func (a *adoption) markListed(ctx context.Context) error {
 	order, err := workload.New(a.clients, a.existing).Order(ctx)
 	if err != nil {
@@ -154,18 +159,18 @@ func (a *adoption) markListed(ctx context.Context) error {
 		a.shared = &sets[i]
 		ordinals = ordinals.And(workload.UnitsOf(order, a.shared).Asked())
 	}
-	desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // too few names are an error for reconcile to report
+	desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // if the spec has too few names, reconcile reports that
 	for _, ordinal := range ordinals {
-		v := nodeAt(order, ordinal, a.nodes)
-		if v == nil || v.listedAsValidator { // listUnits reports a pod with two entries
+		chainNode := nodeAt(order, ordinal, a.nodes)
+		if chainNode == nil || chainNode.listedAsValidator { // listWorkloads reports a pod that has two entries
 			continue
 		}
-		v.name = order.Name(ordinal)
-		v.listedAsFollower = roster.IsFollower(ordinal)
-		v.listedAsValidator = !v.listedAsFollower
+		chainNode.name = order.Name(ordinal)
+		chainNode.listedAsFollower = roster.IsFollower(ordinal)
+		chainNode.listedAsValidator = !chainNode.listedAsFollower
 		counted := order.Named() || desired.Has(ordinal) || order.IsRetired(ordinal)
 		if !roster.IsFurther(ordinal) && counted {
-			v.role = Listed
+			chainNode.role = Listed
 		}
 	}
 	a.sortNodes()
@@ -174,15 +179,15 @@ func (a *adoption) markListed(ctx context.Context) error {
 
 // assignRoles decides what each new node becomes, and whether the validators share a StatefulSet.
 func (a *adoption) assignRoles(context.Context) (err error) {
-	for _, v := range a.nodes {
+	for _, chainNode := range a.nodes {
 		switch {
-		case v.role == Listed:
-		case v.staked():
-			v.role = Validator
-		case v.listedAsFollower:
-			v.role = Follower
+		case chainNode.role == Listed:
+		case chainNode.staked():
+			chainNode.role = Validator
+		case chainNode.listedAsFollower:
+			chainNode.role = Follower
 		default:
-			v.role = Ignored
+			chainNode.role = Ignored
 		}
 	}
 	if a.existing == nil && len(a.nodesWith(Validator)) == 0 {
@@ -190,11 +195,11 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 			Because("the chain has no staked validator with the consensus key of %s", strings.Join(namesOf(a.nodes), ", ")).
 			Hint("to create a first validator, see docs/guides/join-a-network.md")
 	}
-	var future []string
+	var namesWithoutPod []string
 	for _, name := range a.Spares {
-		if v := a.find(name); v == nil {
-			future = append(future, name)
-		} else if err := a.makeSpare(v); err != nil {
+		if chainNode := a.find(name); chainNode == nil {
+			namesWithoutPod = append(namesWithoutPod, name)
+		} else if err := a.makeSpare(chainNode); err != nil {
 			return err
 		}
 	}
@@ -203,7 +208,7 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 			return err
 		}
 	}
-	for _, name := range future {
+	for _, name := range namesWithoutPod {
 		if err := a.addFutureSpare(name); err != nil {
 			return err
 		}
@@ -212,57 +217,57 @@ func (a *adoption) assignRoles(context.Context) (err error) {
 }
 
 // makeSpare marks a node without a stake as a spare, which a later scale-up may stake.
-func (a *adoption) makeSpare(v *node) error {
+func (a *adoption) makeSpare(chainNode *node) error {
 	switch {
-	case a.existing != nil && v.role == Listed && slices.Contains(roster.Retired(a.existing), v.name):
-		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", v.name).Hint("to stake it: %s", remedy.Reinstate(v.name))
-	case v.role == Listed:
+	case a.existing != nil && chainNode.role == Listed && slices.Contains(roster.Retired(a.existing), chainNode.name):
+		return fault.New(fault.Config, "%s is retired, so it cannot be a spare", chainNode.name).Hint("to stake it: %s", remedy.Reinstate(chainNode.name))
+	case chainNode.role == Listed:
 		return nil
-	case v.role == Validator:
-		return fault.New(fault.Config, "%s has a stake, so it is a validator and not a spare", v.name).Hint("omit --spare %s", v.name)
-	case v.record.Status == chain.Tombstoned:
-		return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be staked again", v.name).
+	case chainNode.role == Validator:
+		return fault.New(fault.Config, "%s has a stake, so it is a validator and not a spare", chainNode.name).Hint("omit --spare %s", chainNode.name)
+	case chainNode.record.Status == chain.Tombstoned:
+		return fault.New(fault.Refused, "%s is tombstoned: its key double-signed and can never be staked again", chainNode.name).
 			Hint("give the node a new consensus key and an empty volume")
 	}
-	v.role = Spare
+	chainNode.role = Spare
 	return nil
 }
 
 // addFutureSpare adds a spare whose pod the validators' shared StatefulSet has yet to create.
 func (a *adoption) addFutureSpare(name string) error {
-	if a.find(name) != nil { // named twice
+	if a.find(name) != nil { // the user has named it twice
 		return nil
 	}
-	var v *node
+	var chainNode *node
 	if a.shared != nil {
-		v = futureNode(a.shared, name, a.nodes[0].port)
+		chainNode = futureNode(a.shared, name, a.nodes[0].port)
 	}
-	if v == nil {
+	if chainNode == nil {
 		return a.unknownNodeError("--spare", name)
 	}
-	v.cluster = a.sharedCluster()
-	v.role = Spare
-	v.record.Status = chain.Unstaked
-	v.status.ChainID = a.chainID()
-	a.nodes = append(a.nodes, v)
+	chainNode.cluster = a.sharedCluster()
+	chainNode.role = Spare
+	chainNode.record.Status = chain.Unstaked
+	chainNode.status.ChainID = a.chainID()
+	a.nodes = append(a.nodes, chainNode)
 	return nil
 }
 
 // runsInSharedSet compares the node's StatefulSet with a.shared by name and cluster.
-func (a *adoption) runsInSharedSet(v *node) bool {
-	return v.set != nil && v.set.Name == a.shared.Name && v.cluster == a.sharedCluster()
+func (a *adoption) runsInSharedSet(chainNode *node) bool {
+	return chainNode.set != nil && chainNode.set.Name == a.shared.Name && chainNode.cluster == a.sharedCluster()
 }
 
-// refuseConflicts returns an error for a new node that conflicts with the network's other validators: it runs
-// outside their shared StatefulSet, or its name or its consensus key is taken.
+// checkNewNodeConflicts returns an error for a new node that conflicts with the network's other validators: it runs outside their shared
+// StatefulSet, or its name or its consensus key is taken.
 func (a *adoption) refuseConflicts() error {
-	for i, v := range a.nodes {
-		if !v.added() {
+	for i, chainNode := range a.nodes {
+		if !chainNode.added() {
 			continue
 		}
-		if a.shared != nil && !a.runsInSharedSet(v) {
+		if a.shared != nil && !a.runsInSharedSet(chainNode) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s, whose validators share StatefulSet %s",
-				v.workload(), a.Network, a.shared.Name).
+				chainNode.workload(), a.Network, a.shared.Name).
 				Hint("adopt it as a separate network with --network NAME, or exclude it with --selector; " +
 					"two networks share no lock, so operate one at a time")
 		}
@@ -271,16 +276,16 @@ func (a *adoption) refuseConflicts() error {
 		if a.existing != nil {
 			listed, entries = a.existing.Spec.Workload.Names, a.existing.Status.Roster
 		}
-		if slices.Contains(listed, v.name) || slices.Contains(namesOf(a.nodes[:i]), v.name) {
+		if slices.Contains(listed, chainNode.name) || slices.Contains(namesOf(a.nodes[:i]), chainNode.name) {
 			return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: another workload has the name %s",
-				v.workload(), a.Network, v.name).
+				chainNode.workload(), a.Network, chainNode.name).
 				Hint("if it is the same validator, correct spec.workload.nodes; otherwise exclude it with --selector, and list it under another name")
 		}
-		for _, e := range entries {
-			name := roster.OrderOf(a.existing).Name(int(e.Ordinal))
-			if e.Address == v.status.Address && e.Address != "" && name != v.name {
+		for _, entry := range entries {
+			name := roster.OrderOf(a.existing).Name(int(entry.Ordinal))
+			if entry.Address == chainNode.status.Address && entry.Address != "" && name != chainNode.name {
 				return fault.New(fault.Refused,
-					"%s runs with the consensus key of validator %s, and would double-sign beside that validator's own pod", v.workload(), name).
+					"%s runs with the consensus key of validator %s, and would double-sign beside that validator's own pod", chainNode.workload(), name).
 					Hint("if the validator has moved, correct its entry of spec.workload.nodes: %s", edit.Network(a.existing))
 			}
 		}

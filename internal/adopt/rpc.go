@@ -22,15 +22,15 @@ type address struct {
 	port int32
 }
 
-func (at address) url() string { return fmt.Sprintf("http://%s.{namespace}:%d", at.host, at.port) }
+func (a address) url() string { return fmt.Sprintf("http://%s.{namespace}:%d", a.host, a.port) }
 
-// finder searches the Services of a node's cluster for its address.
+// addressFinder searches the Services of a chain node's cluster for an address of that node.
 type finder func(*inventory, *node) (address, bool)
 
 // addressOf returns an address that leads only to this node. The address must work while the pod is not ready, for
 // example on a halted chain. If no such address exists, addressOf proposes a new Service.
-func (a *adoption) addressOf(v *node) (address, error) {
-	in := a.inventoryOf(v.cluster)
+func (a *adoption) addressOf(chainNode *node) (address, error) {
+	objects := a.inventoryOf(chainNode.cluster)
 	// In a shared StatefulSet the pod's DNS name is preferred, because the same pattern also fits pods that are
 	// added later.
 	finders := []finder{(*inventory).ownService, (*inventory).podDNS}
@@ -38,59 +38,60 @@ func (a *adoption) addressOf(v *node) (address, error) {
 		slices.Reverse(finders)
 	}
 	for _, find := range finders {
-		if at, ok := find(in, v); ok && !a.ambiguous(v, at, find) {
-			return at, nil
+		if addr, ok := find(objects, chainNode); ok && !a.ambiguous(chainNode, addr, find) {
+			return addr, nil
 		}
 	}
-	selector, err := in.selectorOf(v)
+	selector, err := objects.selectorOf(chainNode)
 	if err != nil {
 		return address{}, err
 	}
-	s := rpcService(a.network.ObjectMeta, dnsLabel("rollcall-rpc-"+v.name), selector, v.port)
-	if i := slices.IndexFunc(in.services, func(other corev1.Service) bool { return other.Name == s.Name }); i >= 0 {
-		// An interrupted adoption may have created this Service, if the node's other address is ambiguous across clusters.
-		if at, ok := (&inventory{pods: in.pods, services: in.services[i : i+1]}).ownService(v); ok {
-			return at, nil
+	service := rpcService(a.network.ObjectMeta, dnsLabel("rollcall-rpc-"+chainNode.name), selector, chainNode.port)
+	if i := slices.IndexFunc(objects.services, func(other corev1.Service) bool { return other.Name == service.Name }); i >= 0 {
+		// The Service may be from an interrupted adoption. Reuse it if it leads to this node. The loop above misses it if it has found another
+		// Service, whose address is ambiguous across clusters.
+		if addr, ok := (&inventory{pods: objects.pods, services: objects.services[i : i+1]}).ownService(chainNode); ok {
+			return addr, nil
 		}
 		return address{}, fault.New(fault.Config,
-			"no Service with publishNotReadyAddresses selects only pod %s, and the name %s for a new Service is taken", v.pod.Name, s.Name).
-			Hint("create a Service with publishNotReadyAddresses: true that selects only that pod and exposes its port %d", v.port)
+			"no Service with publishNotReadyAddresses selects only pod %s, and the name %s for a new Service is taken", chainNode.pod.Name, service.Name).
+			Hint("create a Service with publishNotReadyAddresses: true that selects only that pod and exposes its port %d", chainNode.port)
 	}
-	setCluster(&s.ObjectMeta, v.cluster)
-	a.newServices = append(a.newServices, s)
-	return address{s.Name, v.port}, nil
+	setCluster(&service.ObjectMeta, chainNode.cluster)
+	a.newServices = append(a.newServices, service)
+	return address{service.Name, chainNode.port}, nil
 }
 
-// ownService finds a Service that selects only the node's pod. It prefers the type ClusterIP,
-// because an external Service is more likely to lose its RPC port.
-func (in *inventory) ownService(v *node) (at address, ok bool) {
-	for _, s := range in.services {
-		i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return kube.TargetPort(v.pod, p.TargetPort) == v.port })
-		usable := i >= 0 && s.Spec.Type != corev1.ServiceTypeExternalName && s.Spec.PublishNotReadyAddresses
-		if !usable || !in.matchesOnly(s.Spec.Selector, v.pod) {
+// findDedicatedService finds a Service that selects only the node's pod. It prefers the type ClusterIP, because an externally exposed Service
+// is more likely to have its RPC port removed.
+func (in *inventory) ownService(chainNode *node) (addr address, ok bool) {
+	for _, service := range in.services {
+		i := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return kube.TargetPort(chainNode.pod, p.TargetPort) == chainNode.port })
+		usable := i >= 0 && service.Spec.Type != corev1.ServiceTypeExternalName && service.Spec.PublishNotReadyAddresses
+		if !usable || !in.matchesOnly(service.Spec.Selector, chainNode.pod) {
 			continue
 		}
-		at, ok = address{s.Name, s.Spec.Ports[i].Port}, true
-		if headless(s) { // its name resolves to the pod, so no port is translated
-			at.port = v.port
+		addr, ok = address{service.Name, service.Spec.Ports[i].Port}, true
+		if headless(service) { // its name resolves to the pod, so no port is translated
+			addr.port = chainNode.port
 		}
-		if s.Spec.Type == corev1.ServiceTypeClusterIP {
+		if service.Spec.Type == corev1.ServiceTypeClusterIP {
 			break
 		}
 	}
-	return at, ok
+	return addr, ok
 }
 
-// podDNS finds the name that a headless Service gives a pod with a hostname and a subdomain.
-func (in *inventory) podDNS(v *node) (address, bool) {
-	pod := v.pod.Spec
+// findPodDNSName finds the DNS name that a headless Service gives a pod with a hostname and a subdomain.
+func (in *inventory) podDNS(chainNode *node) (address, bool) {
+	pod := chainNode.pod.Spec
 	hasService := slices.ContainsFunc(in.services, func(s corev1.Service) bool {
 		return s.Name == pod.Subdomain &&
 			headless(s) &&
 			s.Spec.PublishNotReadyAddresses &&
-			selects(s.Spec.Selector, v.pod)
+			selects(s.Spec.Selector, chainNode.pod)
 	})
-	return address{pod.Hostname + "." + pod.Subdomain, v.port}, hasService && pod.Hostname != ""
+	return address{pod.Hostname + "." + pod.Subdomain, chainNode.port}, hasService && pod.Hostname != ""
 }
 
 func headless(s corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }

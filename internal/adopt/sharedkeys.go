@@ -18,73 +18,72 @@ import (
 // Several nodes may report one consensus key if a remote signer, such as Horcrux, serves all of them. One node then
 // represents the validator, and the others are its extra nodes. Without a remote signer, they would double-sign.
 
-// sharingKey returns the other nodes that report a node's consensus key.
-func (a *adoption) sharingKey(v *node) []*node {
+// nodesSharingKey returns the other nodes that report the same consensus key as chainNode.
+func (a *adoption) sharingKey(chainNode *node) []*node {
 	return slices.DeleteFunc(slices.Clone(a.nodes), func(other *node) bool {
-		return other == v || other.status.Address != v.status.Address
+		return other == chainNode || other.status.Address != chainNode.status.Address
 	})
 }
 
 // checkSharedKeys returns an error for nodes with the same consensus key, unless each of them is known to use a
 // remote signer and has no access to the private key.
 func (a *adoption) checkSharedKeys(ctx context.Context) error {
-	for _, v := range a.nodes {
-		if others := a.sharingKey(v); len(others) > 0 && !a.signsRemotely(ctx, v) {
-			return refuseSharedKeys([]*node{v, others[0]})
+	for _, chainNode := range a.nodes {
+		if others := a.sharingKey(chainNode); len(others) > 0 && !a.signsRemotely(ctx, chainNode) {
+			return refuseSharedKeys([]*node{chainNode, others[0]})
 		}
 	}
 	return nil
 }
 
-func (a *adoption) signsRemotely(ctx context.Context, v *node) bool {
-	for _, name := range workload.SecretsOf(v.pod.Spec) {
-		if data, err := a.secret(ctx, v.cluster, name); err != nil || keys.PrivateEntry(data, keys.Address(v.key)) != "" {
+func (a *adoption) signsRemotely(ctx context.Context, chainNode *node) bool {
+	for _, name := range workload.SecretsOf(chainNode.pod.Spec) {
+		if data, err := a.secret(ctx, chainNode.cluster, name); err != nil || keys.PrivateEntry(data, keys.Address(chainNode.key)) != "" {
 			return false
 		}
 	}
-	return a.searchConfigMaps(ctx, v) == "" && hazard.UsesRemoteSigner(ctx, a.clients.In(v.cluster), v.pod)
+	return a.searchConfigMaps(ctx, chainNode) == "" && hazard.UsesRemoteSigner(ctx, a.clients.In(chainNode.cluster), chainNode.pod)
 }
 
-// groupSharedKeys keeps one node for each key, so that its power counts once. It prefers the node
-// that the network lists already, and then one that runs in a StatefulSet with other validators.
+// groupSharedKeys keeps one node for each consensus key, so that its voting power counts once, and makes the others its extra nodes. It
+// prefers the node that the network already lists, and then a node that runs in a StatefulSet with other validators.
 func (a *adoption) groupSharedKeys(context.Context) error {
-	amongValidators := slices.DeleteFunc(slices.Clone(a.nodes), func(v *node) bool {
+	amongValidators := slices.DeleteFunc(slices.Clone(a.nodes), func(chainNode *node) bool {
 		return !slices.ContainsFunc(a.nodes, func(other *node) bool {
-			return v.set != nil && other.set == v.set && other.status.Address != v.status.Address
+			return chainNode.set != nil && other.set == chainNode.set && other.status.Address != chainNode.status.Address
 		})
 	})
-	for _, v := range slices.Concat(a.nodesWith(Listed), amongValidators, a.nodes) {
-		others := a.sharingKey(v)
-		if len(others) == 0 || !slices.Contains(a.nodes, v) {
+	for _, chainNode := range slices.Concat(a.nodesWith(Listed), amongValidators, a.nodes) {
+		others := a.sharingKey(chainNode)
+		if len(others) == 0 || !slices.Contains(a.nodes, chainNode) {
 			continue
 		}
-		if err := a.refuseGroup(v, others); err != nil {
+		if err := a.refuseGroup(chainNode, others); err != nil {
 			return err
 		}
-		v.extraNodes = others
-		v.signerGroup = append([]*node{v}, others...)
+		chainNode.extraNodes = others
+		chainNode.signerGroup = append([]*node{chainNode}, others...)
 		for _, other := range others {
-			other.signerGroup = v.signerGroup
+			other.signerGroup = chainNode.signerGroup
 		}
 		a.nodes = slices.DeleteFunc(a.nodes, func(other *node) bool { return slices.Contains(others, other) })
-		names := strings.Join(namesOf(v.signerGroup), ", ")
+		names := strings.Join(namesOf(chainNode.signerGroup), ", ")
 		a.warn(fmt.Sprintf("%s get one consensus key from a remote signer, so Rollcall counts one validator", names),
 			remedy.Text("make sure that one signer serves all of them; two independent signers would double-sign"))
 	}
 	return nil
 }
 
-// refuseGroup returns an error if the existing network counts one of a validator's extra nodes as a separate
-// validator.
-func (a *adoption) refuseGroup(v *node, others []*node) error {
+// checkCountedOnce returns an error if the existing network counts one of a validator's extra nodes as a separate validator.
+func (a *adoption) refuseGroup(chainNode *node, others []*node) error {
 	for _, other := range others {
 		refusal := fault.New(fault.Config, "%s and %s share a remote signer, but ValidatorNetwork %s counts each as a validator",
-			v.name, other.name, a.Network)
+			chainNode.name, other.name, a.Network)
 		switch {
 		case a.shared != nil && other.set != nil && other.set.Name == a.shared.Name:
 			return refusal.Hint("run the further nodes in another StatefulSet than %s", a.shared.Name)
 		case other.role == Listed:
-			return refusal.Hint("list only %s in spec.workload, and run the command again: %s", v.name, edit.Network(a.existing))
+			return refusal.Hint("list only %s in spec.workload, and run the command again: %s", chainNode.name, edit.Network(a.existing))
 		}
 	}
 	return nil
@@ -97,25 +96,25 @@ func (a *adoption) managedNodes() []*node {
 
 // validatorNodes returns each validator of the proposed network, followed by its extra nodes.
 func (a *adoption) validatorNodes() (all []*node) {
-	for _, v := range a.nodesWith(Validator, Spare, Listed) {
-		all = append(append(all, v), v.extraNodes...)
+	for _, chainNode := range a.nodesWith(Validator, Spare, Listed) {
+		all = append(append(all, chainNode), chainNode.extraNodes...)
 	}
 	return all
 }
 
-// describeExtraNodes adds an entry for each extra node that the network lacks.
+// writeExtraNodes adds an entry to spec.workload.nodes for each extra node that the network does not list yet.
 func (a *adoption) describeExtraNodes(context.Context) error {
-	for _, v := range a.nodesWith(Validator, Spare, Listed) {
-		for _, extra := range v.extraNodes {
+	for _, chainNode := range a.nodesWith(Validator, Spare, Listed) {
+		for _, extra := range chainNode.extraNodes {
 			if extra.listedAsValidator {
 				continue
 			}
 			if _, taken := a.order().Ordinal(extra.name); taken {
 				return fault.New(fault.Config, "cannot add %s to ValidatorNetwork %s: the name %s is taken",
 					extra.workload(), a.Network, extra.name).
-					Hint("add it to spec.workload.nodes under another name, with signsFor: %s", v.name)
+					Hint("add it to spec.workload.nodes under another name, with signsFor: %s", chainNode.name)
 			}
-			entry, err := a.locate(extra, v1alpha1.NodeSpec{Name: extra.name, SignsFor: v.name})
+			entry, err := a.locate(extra, v1alpha1.NodeSpec{Name: extra.name, SignsFor: chainNode.name})
 			if err != nil {
 				return err
 			}

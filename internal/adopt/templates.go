@@ -7,35 +7,38 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/roster"
 )
 
-// commonTemplate returns the name template, such as "{pod}-keys", that expands to the most of the values. It
-// returns an empty string if no template fits. values holds one name for each validator, by ordinal. If
-// allowConstant is true, a name that several validators share also counts as a template.
+// commonTemplate returns the name template that produces the largest number of the given names. For example, for the Secrets validator-0-keys
+// and validator-1-keys it returns "{pod}-keys". It returns an empty string if no template fits.
+//
+// values holds one name for each validator, by ordinal (the validator's index in the network). If allowConstant is true, a name that several
+// validators share also counts as a template.
 func commonTemplate(order roster.Order, ordinals []int, values map[int]string, allowConstant bool) (best string) {
 	placeholders := []string{"{pod}", "{ordinal}", "{id}"}
 	if order.Named() { // validators are listed by name, so their ordinals may change
 		placeholders = []string{roster.NamePlaceholder}
 	}
-	bestFits, tried := 0, map[string]bool{}
-	try := func(template string, minFits int) {
+	bestMatches, tried := 0, map[string]bool{}
+	try := func(template string, minMatches int) {
 		if tried[template] {
 			return
 		}
 		tried[template] = true
-		fits := len(slices.DeleteFunc(slices.Clone(ordinals), func(o int) bool {
-			return values[o] == "" || order.Expand(template, o) != order.Expand(values[o], o)
+		matches := len(slices.DeleteFunc(slices.Clone(ordinals), func(ordinal int) bool {
+			return values[ordinal] == "" || order.Expand(template, ordinal) != order.Expand(values[ordinal], ordinal)
 		}))
-		if fits > bestFits && fits >= minFits {
-			best, bestFits = template, fits
+		if matches > bestMatches && matches >= minMatches {
+			best, bestMatches = template, matches
 		}
 	}
-	for _, o := range ordinals {
+	const minMatchesForPattern, minMatchesForConstant = 1, 2
+	for _, ordinal := range ordinals {
 		for _, placeholder := range placeholders {
-			for _, template := range substitutions(values[o], order.Expand(placeholder, o), placeholder) {
-				try(template, 1)
+			for _, template := range substitutions(values[ordinal], order.Expand(placeholder, ordinal), placeholder) {
+				try(template, minMatchesForPattern)
 			}
 		}
 		if allowConstant {
-			try(values[o], 2)
+			try(values[ordinal], minMatchesForConstant)
 		}
 	}
 	return best

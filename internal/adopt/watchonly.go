@@ -18,57 +18,57 @@ import (
 // A node's entry in the ValidatorNetwork names either its workload or a label selector. Rollcall can restart a node
 // only in the first case. A node with a selector is watch-only: Rollcall observes it, but never changes it.
 
-// whyWatchOnly returns why a node must be described by a selector, and how to fix that. why is empty if the node's
-// entry can name its workload.
-func (a *adoption) whyWatchOnly(v *node) (why string, fix remedy.Advice) {
-	switch missing := a.undescribedReplica(v); {
-	case !v.persistent():
-		return v.workload() + " has no persistent volume, so a restart would lose the chain data",
+// reasonWatchOnly returns why a node must be described by a selector, and advice on how to fix that. The reason is empty if the node's entry
+// can name its workload.
+func (a *adoption) whyWatchOnly(chainNode *node) (reason string, fix remedy.Advice) {
+	switch unmanagedPod := a.undescribedReplica(chainNode); {
+	case !chainNode.persistent():
+		return chainNode.workload() + " has no persistent volume, so a restart would lose the chain data",
 			remedy.New("store the node's data directory on a PersistentVolumeClaim, and %s", remedy.CommandAgain)
-	case v.set == nil && v.deployment == nil && workload.OwnerOf(v.pod).Kind != roster.OperatorPod:
-		return "no controller recreates pod " + v.pod.Name + " under its name", remedy.Text("run the node in a StatefulSet")
-	case v.deployment != nil && ptr.Deref(v.deployment.Spec.Replicas, 1) != 1:
-		return "Deployment " + v.deployment.Name + " does not have exactly one replica",
+	case chainNode.set == nil && chainNode.deployment == nil && workload.OwnerOf(chainNode.pod).Kind != roster.OperatorPod:
+		return "no controller recreates pod " + chainNode.pod.Name + " under its name", remedy.Text("run the node in a StatefulSet")
+	case chainNode.deployment != nil && ptr.Deref(chainNode.deployment.Spec.Replicas, 1) != 1:
+		return "Deployment " + chainNode.deployment.Name + " does not have exactly one replica",
 			remedy.New("set replicas: 1, and %s", remedy.CommandAgain)
-	case a.outdatedReason != "" && !v.ownsSet():
+	case a.outdatedReason != "" && !chainNode.ownsSet():
 		return a.outdatedReason, upgradeRollcall()
-	case v.deployment != nil && slices.ContainsFunc(a.managedNodes(), v.sharesWorkloadName):
-		return "another cluster also has a Deployment " + v.deployment.Name,
+	case chainNode.deployment != nil && slices.ContainsFunc(a.managedNodes(), chainNode.sharesWorkloadName):
+		return "another cluster also has a Deployment " + chainNode.deployment.Name,
 			remedy.Text("give each Deployment a name that is unique across the clusters")
-	case missing != "":
-		return fmt.Sprintf("StatefulSet %s also runs pod %s, which the network does not describe", v.set.Name, missing),
+	case unmanagedPod != "":
+		return fmt.Sprintf("StatefulSet %s also runs pod %s, which the network does not describe", chainNode.set.Name, unmanagedPod),
 			remedy.Text("adopt every pod of the StatefulSet: select it with --selector, and name a pod without a stake with --follower")
 	}
 	return "", remedy.None
 }
 
-// sharesWorkloadName reports whether w runs in another cluster, in a workload with the same name as v's.
-func (v *node) sharesWorkloadName(w *node) bool {
-	return w.cluster != v.cluster && w.workload() == v.workload()
+// sharesWorkloadName reports whether other runs in another cluster, in a workload with the same name as the workload of n.
+func (n *node) sharesWorkloadName(other *node) bool {
+	return other.cluster != n.cluster && other.workload() == n.workload()
 }
 
-// undescribedReplica returns a pod of the node's StatefulSet that stays outside the network; empty if there
-// is none. A change of the pod template would reach that pod, which may be a validator.
-func (a *adoption) undescribedReplica(v *node) string {
-	if v.set == nil {
+// findUnmanagedReplica returns the name of a pod of the node's StatefulSet that stays outside the network, or "" if there is none. Rollcall
+// must not edit such a StatefulSet, because a change of the pod template would also reach that pod, which may be a validator.
+func (a *adoption) undescribedReplica(chainNode *node) string {
+	if chainNode.set == nil {
 		return ""
 	}
-	described := map[string]bool{v.pod.Name: true}
-	for _, w := range a.managedNodes() {
-		if w.set == v.set {
-			described[w.pod.Name] = true
+	managedPods := map[string]bool{chainNode.pod.Name: true}
+	for _, other := range a.managedNodes() {
+		if other.set == chainNode.set {
+			managedPods[other.pod.Name] = true
 		}
 	}
 	if a.existing != nil {
 		order := roster.OrderOf(a.existing)
-		for _, o := range order.Separate() {
-			if order.StatefulSet(o) == v.set.Name {
-				described[order.Pod(o)] = true
+		for _, ordinal := range order.Separate() {
+			if order.StatefulSet(ordinal) == chainNode.set.Name {
+				managedPods[order.Pod(ordinal)] = true
 			}
 		}
 	}
-	for _, replica := range workload.UnitsOf(roster.Order{}, v.set).Asked() {
-		if pod := roster.PodName(v.set.Name, replica); !described[pod] {
+	for _, replica := range workload.UnitsOf(roster.Order{}, chainNode.set).Asked() {
+		if pod := roster.PodName(chainNode.set.Name, replica); !managedPods[pod] {
 			return pod
 		}
 	}
@@ -76,34 +76,34 @@ func (a *adoption) undescribedReplica(v *node) string {
 }
 
 // withWorkload returns an entry that names the node's workload.
-func (v *node) withWorkload(entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
+func (n *node) withWorkload(entry v1alpha1.NodeSpec) v1alpha1.NodeSpec {
 	entry.Selector = ""
 	switch {
-	case v.set != nil:
-		entry.StatefulSet, entry.Replica = v.set.Name, v.replica()
-	case v.deployment != nil:
-		entry.Deployment = v.deployment.Name
+	case n.set != nil:
+		entry.StatefulSet, entry.Replica = n.set.Name, n.replica()
+	case n.deployment != nil:
+		entry.Deployment = n.deployment.Name
 	default:
-		entry.Pod = v.pod.Name
+		entry.Pod = n.pod.Name
 	}
 	return entry
 }
 
-// nodeAt returns the node that a network describes at an ordinal, or nil if it is not among nodes.
+// nodeAt returns the node that a network lists at an ordinal (an index in the network), or nil if that node is not among nodes.
 func nodeAt(order roster.Order, ordinal int, nodes []*node) *node {
-	matches := func(v *node) bool {
-		alone := v.set == nil || order.OwnsSet(ordinal) && workload.Replicas(v.set) == 1
-		sameWorkload := alone && order.Workload(ordinal).Path() == v.workload()
-		samePod := !order.PodNameVaries(ordinal) && v.pod.Name == order.Pod(ordinal)
+	matches := func(chainNode *node) bool {
+		aloneInWorkload := chainNode.set == nil || order.OwnsSet(ordinal) && workload.Replicas(chainNode.set) == 1
+		sameWorkload := aloneInWorkload && order.Workload(ordinal).Path() == chainNode.workload()
+		samePod := !order.PodNameVaries(ordinal) && chainNode.pod.Name == order.Pod(ordinal)
 		return sameWorkload || samePod
 	}
 	if order.WatchOnly(ordinal) {
-		selector, err := labels.Parse(order.Node(ordinal).Selector) // listUnits reports an error
-		matches = func(v *node) bool { return err == nil && selector.Matches(labels.Set(v.pod.Labels)) }
+		selector, err := labels.Parse(order.Node(ordinal).Selector) // listWorkloads reports an invalid selector
+		matches = func(chainNode *node) bool { return err == nil && selector.Matches(labels.Set(chainNode.pod.Labels)) }
 	}
-	for _, v := range nodes {
-		if v.inCluster(order.Cluster(ordinal)) && matches(v) {
-			return v
+	for _, chainNode := range nodes {
+		if chainNode.inCluster(order.Cluster(ordinal)) && matches(chainNode) {
+			return chainNode
 		}
 	}
 	return nil
@@ -112,23 +112,24 @@ func nodeAt(order roster.Order, ordinal int, nodes []*node) *node {
 // replaceSelectors replaces the selector of each watch-only node in the existing network with its workload, where
 // that is possible.
 func (a *adoption) replaceSelectors(context.Context) error {
-	for _, v := range a.managedNodes() {
+	for _, chainNode := range a.managedNodes() {
 		order := a.order()
-		ordinal, _ := order.Ordinal(v.name)
-		if why, _ := a.whyWatchOnly(v); a.outdatedReason != "" || !order.WatchOnly(ordinal) || why != "" {
+		ordinal, _ := order.Ordinal(chainNode.name)
+		if reason, _ := a.whyWatchOnly(chainNode); a.outdatedReason != "" || !order.WatchOnly(ordinal) || reason != "" {
 			continue
 		}
-		if n, ok := withEntry(a.network, ordinal, v.withWorkload(order.Node(ordinal))); ok {
+		if n, ok := withEntry(a.network, ordinal, chainNode.withWorkload(order.Node(ordinal))); ok {
 			a.network = n
-			a.edits = append(a.edits, fmt.Sprintf("replace the selector of %s with %s, so that Rollcall can restart it", v.name, v.workload()))
+			a.edits = append(a.edits, fmt.Sprintf("replace the selector of %s with %s, so that Rollcall can restart it", chainNode.name, chainNode.workload()))
 		}
 	}
 	return nil
 }
 
-// withEntry returns a copy of a network in which entry replaces a node's entry. A new workload changes the value of
-// {pod} in name templates, so the node's current RPC URL and Secret are written into the entry. ok is false if
-// another Secret or Secret entry of the node would change its name.
+// withEntry returns a copy of a network in which entry replaces a node's entry.
+//
+// Naming a workload changes the value of {pod} in name templates such as "{pod}-keys". To keep the node's RPC URL and Secret unchanged,
+// withEntry writes their current values into the entry. ok is false if another Secret or Secret entry of the node would get a different name.
 func withEntry(n *v1alpha1.ValidatorNetwork, ordinal int, entry v1alpha1.NodeSpec) (next *v1alpha1.ValidatorNetwork, ok bool) {
 	next = n.DeepCopy()
 	store := func() {
@@ -143,18 +144,18 @@ func withEntry(n *v1alpha1.ValidatorNetwork, ordinal int, entry v1alpha1.NodeSpe
 	}
 	store()
 	before, after, keysSpec := roster.OrderOf(n), roster.OrderOf(next), n.Spec.Keys
-	changes := func(template string) bool { return before.Expand(template, ordinal) != after.Expand(template, ordinal) }
-	if rpc := cmp.Or(entry.RPC, n.Spec.Chain.RPC); changes(rpc) {
+	expandsDifferently := func(template string) bool { return before.Expand(template, ordinal) != after.Expand(template, ordinal) }
+	if rpc := cmp.Or(entry.RPC, n.Spec.Chain.RPC); expandsDifferently(rpc) {
 		entry.RPC = before.Expand(rpc, ordinal)
 	}
 	hasKeys := !roster.IsFurther(ordinal)
 	usesSecret := entry.PublicKey == "" || entry.Secret != "" || keysSpec.OperatorSecret == ""
-	if hasKeys && usesSecret && changes(cmp.Or(entry.Secret, keysSpec.Secret)) {
+	if hasKeys && usesSecret && expandsDifferently(cmp.Or(entry.Secret, keysSpec.Secret)) {
 		entry.Secret = before.Secret(ordinal)
 	}
 	store()
 	otherTemplates := []string{
 		entry.ConsensusEntry, keysSpec.ConsensusEntry, keysSpec.PublicEntry, keysSpec.OperatorSecret, keysSpec.OperatorEntry,
 	}
-	return next, !hasKeys || !slices.ContainsFunc(otherTemplates, changes)
+	return next, !hasKeys || !slices.ContainsFunc(otherTemplates, expandsDifferently)
 }

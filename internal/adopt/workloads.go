@@ -24,24 +24,24 @@ const (
 	instanceLabel     = "app.kubernetes.io/instance"
 )
 
-// identifyWorkloads finds each node's workload, gives each node the first of its possibleNames that is unique, and
-// sorts the nodes by name.
+// identifyWorkloads finds the workload of each chain node, gives each node the first of its possibleNames that is unique, and sorts the nodes
+// by name.
 func (a *adoption) identifyWorkloads() {
-	// uses lists the pods that could have each name. checkNamesAcrossClusters handles pod names that repeat.
-	uses := map[string][]string{}
-	for _, v := range a.nodes {
-		a.inventoryOf(v.cluster).findOwner(v)
-		for _, name := range v.possibleNames() {
-			if !slices.Contains(uses[name], v.pod.Name) {
-				uses[name] = append(uses[name], v.pod.Name)
+	// podsByName lists the pods that could have each name. checkNamesAcrossClusters handles pod names that repeat in several clusters.
+	podsByName := map[string][]string{}
+	for _, chainNode := range a.nodes {
+		a.inventoryOf(chainNode.cluster).findOwner(chainNode)
+		for _, name := range chainNode.possibleNames() {
+			if !slices.Contains(podsByName[name], chainNode.pod.Name) {
+				podsByName[name] = append(podsByName[name], chainNode.pod.Name)
 			}
 		}
 	}
-	for _, v := range a.nodes {
-		names := v.possibleNames()
-		v.name = names[len(names)-1]
-		if i := slices.IndexFunc(names, func(name string) bool { return len(uses[name]) == 1 }); i >= 0 {
-			v.name = names[i]
+	for _, chainNode := range a.nodes {
+		names := chainNode.possibleNames()
+		chainNode.name = names[len(names)-1]
+		if i := slices.IndexFunc(names, func(name string) bool { return len(podsByName[name]) == 1 }); i >= 0 {
+			chainNode.name = names[i]
 		}
 	}
 	a.sortNodes()
@@ -49,39 +49,39 @@ func (a *adoption) identifyWorkloads() {
 
 // sortNodes sorts the nodes by name. Trailing digits are compared as numbers, so that node-2 precedes node-10.
 func (a *adoption) sortNodes() {
-	stem := func(v *node) string { return strings.TrimRight(v.name, "0123456789") }
-	slices.SortFunc(a.nodes, func(v, w *node) int {
+	stem := func(chainNode *node) string { return strings.TrimRight(chainNode.name, "0123456789") }
+	slices.SortFunc(a.nodes, func(chainNode, other *node) int {
 		return cmp.Or(
-			cmp.Compare(stem(v), stem(w)),
-			cmp.Compare(len(v.name), len(w.name)),
-			cmp.Compare(v.name, w.name),
-			cmp.Compare(v.cluster, w.cluster),
+			cmp.Compare(stem(chainNode), stem(other)),
+			cmp.Compare(len(chainNode.name), len(other.name)),
+			cmp.Compare(chainNode.name, other.name),
+			cmp.Compare(chainNode.cluster, other.cluster),
 		)
 	})
 }
 
-func (in *inventory) findOwner(v *node) {
+func (in *inventory) findOwner(chainNode *node) {
 	for i := range in.sets {
-		if metav1.IsControlledBy(v.pod, &in.sets[i]) {
-			v.set = &in.sets[i]
+		if metav1.IsControlledBy(chainNode.pod, &in.sets[i]) {
+			chainNode.set = &in.sets[i]
 		}
 	}
-	name := workload.DeploymentOf(v.pod)
+	name := workload.DeploymentOf(chainNode.pod)
 	if i := slices.IndexFunc(in.deployments, func(d appsv1.Deployment) bool { return d.Name == name }); i >= 0 {
-		v.deployment = &in.deployments[i]
+		chainNode.deployment = &in.deployments[i]
 	}
 }
 
 // possibleNames returns the names of the node's Helm release, workload and pod, without repetitions.
-func (v *node) possibleNames() (names []string) {
-	all := []string{v.pod.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.pod.Name}
+func (n *node) possibleNames() (names []string) {
+	all := []string{n.pod.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.pod.Name}
 	switch {
-	case v.set != nil && workload.Replicas(v.set) > 1:
-		all = []string{v.pod.Name}
-	case v.set != nil:
-		all = []string{v.set.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.set.Name, v.pod.Name}
-	case v.deployment != nil:
-		all = []string{v.deployment.Annotations[releaseAnnotation], v.pod.Labels[instanceLabel], v.deployment.Name, v.pod.Name}
+	case n.set != nil && workload.Replicas(n.set) > 1:
+		all = []string{n.pod.Name}
+	case n.set != nil:
+		all = []string{n.set.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.set.Name, n.pod.Name}
+	case n.deployment != nil:
+		all = []string{n.deployment.Annotations[releaseAnnotation], n.pod.Labels[instanceLabel], n.deployment.Name, n.pod.Name}
 	}
 	for _, name := range all {
 		name = dnsLabel(name)
@@ -104,43 +104,43 @@ func dnsLabel(text string) string {
 }
 
 // workload returns the node's workload in kubectl's format, such as statefulset/alice.
-func (v *node) workload() string {
+func (n *node) workload() string {
 	switch {
-	case v.set != nil:
-		return "statefulset/" + v.set.Name
-	case v.deployment != nil:
-		return "deployment/" + v.deployment.Name
+	case n.set != nil:
+		return "statefulset/" + n.set.Name
+	case n.deployment != nil:
+		return "deployment/" + n.deployment.Name
 	}
-	return "pod/" + v.pod.Name
+	return "pod/" + n.pod.Name
 }
 
-// persistent reports whether the pod has a volume that outlives it.
-func (v *node) persistent() bool {
-	return slices.ContainsFunc(v.pod.Spec.Volumes, func(volume corev1.Volume) bool {
+// hasPersistentVolume reports whether the pod has a volume that outlives the pod.
+func (n *node) persistent() bool {
+	return slices.ContainsFunc(n.pod.Spec.Volumes, func(volume corev1.Volume) bool {
 		return volume.PersistentVolumeClaim != nil || volume.HostPath != nil
 	})
 }
 
 // image returns the node's image as its workload specifies it. A mutating webhook may have changed the pod's image.
-func (v *node) image() string {
-	t := corev1.PodTemplateSpec{ObjectMeta: v.pod.ObjectMeta, Spec: v.pod.Spec}
+func (n *node) image() string {
+	template := corev1.PodTemplateSpec{ObjectMeta: n.pod.ObjectMeta, Spec: n.pod.Spec}
 	switch {
-	case v.set != nil:
-		t = v.set.Spec.Template
-	case v.deployment != nil:
-		t = v.deployment.Spec.Template
+	case n.set != nil:
+		template = n.set.Spec.Template
+	case n.deployment != nil:
+		template = n.deployment.Spec.Template
 	}
-	return workload.NodeContainer(&corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}).Image
+	return workload.NodeContainer(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}).Image
 }
 
-// ownsSet reports whether the node's StatefulSet runs only nodes of its validator.
-func (v *node) ownsSet() bool {
-	if v.set == nil || int(v.replica()) >= workload.Replicas(v.set) {
+// hasOwnStatefulSet reports whether the node's StatefulSet runs only this node, or other nodes that share its remote signer.
+func (n *node) ownsSet() bool {
+	if n.set == nil || int(n.replica()) >= workload.Replicas(n.set) {
 		return false
 	}
-	for replica := range workload.Replicas(v.set) {
-		runs := func(other *node) bool { return other.pod.Name == roster.PodName(v.set.Name, replica) }
-		if !runs(v) && !slices.ContainsFunc(v.signerGroup, runs) {
+	for replica := range workload.Replicas(n.set) {
+		runs := func(other *node) bool { return other.pod.Name == roster.PodName(n.set.Name, replica) }
+		if !runs(n) && !slices.ContainsFunc(n.signerGroup, runs) {
 			return false
 		}
 	}
@@ -148,24 +148,23 @@ func (v *node) ownsSet() bool {
 }
 
 // replica returns the ordinal of the node's pod in its StatefulSet.
-func (v *node) replica() int32 {
-	ordinal, _ := roster.Ordinal(v.set.Name, v.pod.Name)
+func (n *node) replica() int32 {
+	ordinal, _ := roster.Ordinal(n.set.Name, n.pod.Name)
 	return int32(ordinal)
 }
 
-// findSharedSet returns the StatefulSet that runs all the given nodes, if it has several replicas. Otherwise it
-// returns nil. Rollcall manages all pods of such a StatefulSet, so each of its pods must be a node that was
-// queried.
+// findSharedSet returns the StatefulSet that runs all the given nodes, if it has several replicas. Otherwise it returns nil. Rollcall manages
+// all pods of such a StatefulSet, so it qualifies only if each of its pods is a chain node that the adoption has queried.
 func (a *adoption) findSharedSet(nodes []*node) (*appsv1.StatefulSet, error) {
 	set := nodes[0].set
-	unsuitable := func(v *node) bool { return v.set != set || !v.persistent() }
+	unsuitable := func(chainNode *node) bool { return chainNode.set != set || !chainNode.persistent() }
 	if set == nil || workload.Replicas(set) < 2 || slices.ContainsFunc(nodes, unsuitable) {
 		return nil, nil
 	}
 	for _, ordinal := range workload.UnitsOf(roster.Order{}, set).Asked() {
 		name := roster.PodName(set.Name, ordinal)
 		switch {
-		case slices.ContainsFunc(a.nodes, func(v *node) bool { return v.set == set && v.pod.Name == name }):
+		case slices.ContainsFunc(a.nodes, func(chainNode *node) bool { return chainNode.set == set && chainNode.pod.Name == name }):
 			continue
 		case slices.ContainsFunc(a.inventoryOf(nodes[0].cluster).pods, func(p corev1.Pod) bool { return p.Name == name }):
 			return nil, nil
@@ -192,32 +191,32 @@ func futureNode(set *appsv1.StatefulSet, name string, port int32) *node {
 	return &node{pod: p, port: port, future: true, name: name, set: set}
 }
 
-// identityLabels keep their values when a pod is replaced, unlike versions, revisions and states.
+// identityLabels are the labels that keep their values when a pod is replaced, unlike labels for a version, a revision or a state.
 var identityLabels = []string{instanceLabel, "app.kubernetes.io/name", "app.kubernetes.io/component", "app", "name"}
 
 // selectorOf returns labels that select only the node's pod, and the pods that will replace it.
-func (in *inventory) selectorOf(v *node) (labels.Set, error) {
+func (in *inventory) selectorOf(chainNode *node) (labels.Set, error) {
 	selector := labels.Set{}
 	switch {
-	case v.set != nil:
-		return labels.Set{appsv1.StatefulSetPodNameLabel: v.pod.Name}, nil
-	case v.deployment != nil:
-		maps.Copy(selector, v.deployment.Spec.Selector.MatchLabels)
-		if in.matchesOnly(selector, v.pod) {
+	case chainNode.set != nil:
+		return labels.Set{appsv1.StatefulSetPodNameLabel: chainNode.pod.Name}, nil
+	case chainNode.deployment != nil:
+		maps.Copy(selector, chainNode.deployment.Spec.Selector.MatchLabels)
+		if in.matchesOnly(selector, chainNode.pod) {
 			return selector, nil
 		}
 	}
 	// All identifying labels are used, so that a later pod of the same Helm release, such as a hook's pod, is less
 	// likely to match. Kubernetes operators label a pod with its own name, or with the name of their custom resource.
-	owner := metav1.GetControllerOf(v.pod)
-	for key, value := range v.pod.Labels {
+	owner := metav1.GetControllerOf(chainNode.pod)
+	for key, value := range chainNode.pod.Labels {
 		namesOwner := owner != nil && value == owner.Name
-		if slices.Contains(identityLabels, key) || value == v.pod.Name || namesOwner {
+		if slices.Contains(identityLabels, key) || value == chainNode.pod.Name || namesOwner {
 			selector[key] = value
 		}
 	}
-	if !in.matchesOnly(selector, v.pod) {
-		return nil, fault.New(fault.Config, "no stable labels select only pod %s, so Rollcall could not find its successor", v.pod.Name).
+	if !in.matchesOnly(selector, chainNode.pod) {
+		return nil, fault.New(fault.Config, "no stable labels select only pod %s, so Rollcall could not find its successor", chainNode.pod.Name).
 			Hint("give each node's pod its own value of the label %s, or run the nodes in a StatefulSet", instanceLabel)
 	}
 	return selector, nil

@@ -2,12 +2,12 @@ package operation
 
 import "strings"
 
-// Argo has no escape sequence, and expands a parameter's value again after each substitution. An
-// invisible character after each opening brace hides the tags from Argo. A step of an earlier
-// release keeps that character, which changes no visible text.
+// Argo Workflows replaces tags such as {{workflow.name}} even inside a parameter's value, and has no escape sequence. To pass user text
+// unchanged, an invisible character is inserted after each opening brace, and the receiving container removes it. A container of an earlier
+// Rollcall release keeps that character, which changes no visible text.
 const brace, hiddenBrace = "{", "{\u2060"
 
-// HideTags returns a value in which Argo finds no tag such as {{workflow.name}}.
+// EscapeArgoTags returns a value in which Argo finds no tag such as {{workflow.name}}.
 func HideTags(value string) string {
 	if !strings.Contains(value, brace+brace) {
 		return value
@@ -15,5 +15,5 @@ func HideTags(value string) string {
 	return strings.ReplaceAll(value, brace, hiddenBrace)
 }
 
-// RestoreTags is the inverse of HideTags.
+// UnescapeArgoTags is the inverse of EscapeArgoTags.
 func RestoreTags(value string) string { return strings.ReplaceAll(value, hiddenBrace, brace) }

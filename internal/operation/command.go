@@ -12,16 +12,16 @@ type Command struct {
 	Name string
 	// Argument is the parameter that the positional arguments set; empty if the command takes none.
 	Argument string
-	// Args shows the positional arguments in the help. With "..." there may be several.
+	// ArgsUsage shows the positional arguments in the help, such as "NAME...". With "...", the command accepts several arguments.
 	Args string
 	// Short replaces the operation's title in the help.
 	Short string
 	// Notes follow the operation's description in the help.
 	Notes   string
 	Example string
-	// Exclusive are flags that cannot be combined.
+	// ExclusiveFlags are flags that cannot be combined.
 	Exclusive []string
-	// Followers is true if the argument may also name followers.
+	// AcceptsFollowers is true if the argument may also name followers, which are non-validator nodes such as sentries.
 	Followers bool
 	// PlanInCluster is true if a dry run is always submitted to the cluster, because its plan
 	// needs Secrets that the user may not have permission to read.
@@ -30,18 +30,19 @@ type Command struct {
 	Confirm *Confirmation
 }
 
-// Confirmation is the question that a command asks before it submits a run. --yes answers it.
+// Confirmation is the question that a command asks before it submits a run (the Workflow or Job of an operation). --yes answers it.
 type Confirmation struct {
-	// Consequence states what the run does that cannot be undone. TARGET stands for the named
-	// validators, or for the network.
+	// Consequence states what the run does that cannot be undone. The word TARGET in it is replaced with the named validators, or with the
+	// network.
 	Consequence string
-	// Always is true if a script must confirm too. Otherwise the command asks only on a terminal.
+	// RequiredInScripts is true if a script must confirm too, with --yes. Otherwise the command asks only on a terminal.
 	Always bool
-	// Unless is a Boolean parameter that avoids the consequence; optional.
+	// SkipIfParameter optionally names a Boolean parameter that avoids the consequence. If that parameter is true, the command does not ask.
 	Unless string
 }
 
-// RetrySource specifies which part of a failed run's status supplies the arguments of the command that retries it.
+// RetrySource tells how to build the command that retries a failed run. It specifies which values in the ValidatorNetwork's status become the
+// command's arguments.
 type RetrySource int
 
 // The sources of a retry command.
@@ -50,9 +51,9 @@ const (
 	RetryCount                 // the desired count
 	RetryUnstaked              // the validators that the plan unstakes
 	RetryChanged               // all validators that the plan changes
-	RetryRestarted             // the validators that a roll was asked to restart, noRollback and allowPause
+	RetryRestarted             // the validators that a rolling restart was asked to restart, and the parameters noRollback and allowPause
 	RetryImage                 // the image of an upgrade or a recovery, and the halt height
-	RetryHandover              // the validator, the cluster, the side and the minimum signing height
+	RetryHandover              // for the move of a consensus key: the validator, the cluster, the direction and the minimum signing height
 )
 
 // ByCommand returns the operations that a subcommand submits.
@@ -62,16 +63,16 @@ func ByCommand(name string) []Operation {
 
 // Flags returns the flags that set a parameter, such as --lock-wait. A positional or implicit
 // parameter has none.
-func (o Operation) Flags(p Parameter) []string {
-	if p.Implicit || p.Name == o.Command.Argument || o.Command.Name == "" {
+func (o Operation) Flags(param Parameter) []string {
+	if param.Implicit || param.Name == o.Command.Argument || o.Command.Name == "" {
 		return nil
 	}
-	if len(p.Choices) == 0 {
-		return []string{"--" + p.Flag()}
+	if len(param.Choices) == 0 {
+		return []string{"--" + param.Flag()}
 	}
 	var flags []string
-	for _, c := range p.Choices {
-		flags = append(flags, "--"+c.Value)
+	for _, choice := range param.Choices {
+		flags = append(flags, "--"+choice.Value)
 	}
 	return flags
 }

@@ -1,9 +1,10 @@
-// Package operation declares Rollcall's operations in one table: their steps, parameters, traits (Boolean properties
-// such as Stakes) and commands of the kubectl plugin.
+// Package operation declares Rollcall's operations, such as scale-up or upgrade, in one table. For each operation, the table has the steps,
+// the parameters, the command of the kubectl plugin, and Boolean properties such as Stakes. One execution of an operation, as an Argo Workflow
+// or a Job, is called a run.
 //
-// The WorkflowTemplates, the CronJobs, the plugin's commands and flags, the checks of kubectl rollcall doctor, the
-// status display's step list and the reference are derived from the table. The package does not run anything: steps are
-// declared by name, and steps/run resolves them.
+// The WorkflowTemplates, the CronJobs, the plugin's commands and flags, the checks of kubectl rollcall doctor, the list of steps in the status
+// display, and the reference documentation are all derived from the table. The package does not run anything: steps are declared by name, and
+// package steps/run resolves the names.
 package operation
 
 import (
@@ -22,27 +23,27 @@ func (n *Name) UnmarshalText(text []byte) error {
 		return nil
 	}
 	var names []string
-	for _, o := range All {
-		names = append(names, string(o.Name))
+	for _, op := range All {
+		names = append(names, string(op.Name))
 	}
 	last := len(names) - 1
 	return fmt.Errorf("must be %s or %s, not %+.40q", strings.Join(names[:last], ", "), names[last], text)
 }
 
-// Operation is an entry of the table.
+// Operation is an entry of the table All.
 type Operation struct {
 	Name Name
-	// Title is one line in the imperative.
+	// Title is a one-line summary in the imperative, such as "Scale the validator set up".
 	Title string
 	// Description is a paragraph with line breaks. It names neither flags nor parameters, because
 	// both the plugin and Argo show it.
 	Description string
-	// Activity describes a run in progress in the status display, after the user's name. It is empty if the validator
-	// counts describe the run.
+	// Activity describes a run in progress. The status display prints it after the user's name, as in "alice unjails a validator". It is empty
+	// if the validator counts describe the run.
 	Activity string
 	Steps    []Step
-	// Own are the operation's parameters in addition to the shared parameters. An entry with the name of a shared
-	// parameter overrides it.
+	// OwnParameters are the operation's parameters in addition to those that all operations share. An entry with the name of a shared
+	// parameter overrides that parameter.
 	Own     []Parameter
 	Command Command
 	Retry   RetrySource
@@ -55,21 +56,21 @@ type Operation struct {
 	// ChangesKey is true if it changes the key or the signer of the named validator, and RegistersKey if
 	// it sends that key to the chain.
 	ChangesKey, RegistersKey bool
-	// SelectsPods is true if its plan decides which validators a run without names restarts.
+	// SelectsPods is true if the operation's plan chooses the validators to restart when the user names none.
 	SelectsPods bool
-	// Restarts is true if the operation restarts validators or changes their signer, and moves no
-	// stake. Only its recorded plan shows how far it has come.
+	// Restarts is true if the operation restarts validators or changes their signer, and moves no stake. The progress of such an operation
+	// cannot be derived from the stakes, only from the plan in the ValidatorNetwork's status.
 	Restarts bool
 	// RollsBack is true if a run undoes a change that fails, and then exits with fault.TimedOut. Its Job is
 	// not retried after that code, because a retry would stop the validator again for the same change.
 	RollsBack bool
-	// Resumes is true if reconcile continues an interrupted run from its recorded request.
+	// IsResumable is true if reconcile, Rollcall's drift repair, continues an interrupted run from the request that the run has recorded.
 	Resumes bool
-	// Retires is true if the named validators are added to spec.retired.
+	// Retires is true if the named validators are added to spec.retired, which keeps them out at any validator count.
 	Retires bool
-	// Repairs is true if reconcile may run the operation.
+	// IsUsableForRepair is true if reconcile may run the operation to repair drift.
 	Repairs bool
-	// WaitsForHeight is true if a run may wait for months. Its workflow first tries the image on
+	// WaitsForHeight is true if a run waits for a block height, which may take months. Before the wait, its Workflow tests the new image on
 	// each Kubernetes node.
 	WaitsForHeight bool
 	// ContainerPerStep is true if the workflow's pod has a container for each step. Otherwise one
@@ -77,16 +78,17 @@ type Operation struct {
 	ContainerPerStep bool
 }
 
-// Step is a step in its role within one operation.
+// Step is one part of an operation, such as acquire-lock. Several operations can use the same step.
 type Step struct {
 	Name    string
 	Summary string
-	// As is the operation whose rules the step follows; empty for the run's own operation.
+	// ActsAs is the operation whose rules the step follows. For example, the steps of replace act first as scale-up and then as scale-down. It
+	// is empty if the step follows the rules of the run's own operation.
 	As Name
 }
 
-// Find returns the operation with a name. For an unknown name, such as one that a later release
-// has recorded, it returns an operation without steps or traits.
+// Find returns the operation with a name, and whether it exists. For an unknown name, such as a name that a later release has recorded, it
+// returns an operation without steps whose Boolean properties are all false.
 func Find[T ~string](name T) (Operation, bool) {
 	i := slices.IndexFunc(All, func(o Operation) bool { return o.Name == Name(name) })
 	if i < 0 {
@@ -95,13 +97,13 @@ func Find[T ~string](name T) (Operation, bool) {
 	return All[i], true
 }
 
-// Of is Find for callers that treat an unknown operation as one without traits.
+// Get is like Find, but does not report whether the operation exists.
 func Of[T ~string](name T) Operation {
 	o, _ := Find(name)
 	return o
 }
 
-// Scales reports whether the operation's goal is a validator count.
+// TargetsCount reports whether the operation's goal is a validator count, as for scale-up and scale-down.
 func (o Operation) Scales() bool { return o.Command.Argument == ParamValidators }
 
 // Headline names a run, such as "scale-up to 5" or "roll".
@@ -112,7 +114,7 @@ func (o Operation) Headline(validators int) string {
 	return string(o.Name)
 }
 
-// Subject names a run at the start of a message, such as "scale-up to 5 validators" or "roll".
+// HeadlineWithUnit names a run at the start of a message, such as "scale-up to 5 validators" or "roll".
 func (o Operation) Subject(validators int) string {
 	switch {
 	case !o.Scales():
@@ -132,5 +134,5 @@ func (o Operation) StepNames() []string {
 	return names
 }
 
-// Templates returns everything that has a WorkflowTemplate: all operations, and Repair.
+// AllWithTemplates returns everything that has a WorkflowTemplate: all operations, and Repair.
 func Templates() []Operation { return append(slices.Clone(All), Repair()) }

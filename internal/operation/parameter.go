@@ -15,11 +15,11 @@ const (
 	Integer
 	Boolean
 	Duration
-	Concurrency // an AtOnce
+	Concurrency // a RestartLimit: a number or "auto"
 )
 
-// Parameter is an input of an operation. It has three spellings: lockWait in a workflow,
-// --lock-wait in the plugin, and ROLLCALL_LOCK_WAIT in a step's environment.
+// Parameter is an input of an operation. Its name has three spellings: lockWait in an Argo Workflow, --lock-wait in the kubectl plugin, and
+// ROLLCALL_LOCK_WAIT in a container's environment.
 type Parameter struct {
 	Name string
 	Kind Kind
@@ -27,22 +27,22 @@ type Parameter struct {
 	Description string
 	Default     string
 	Required    bool
-	// Choices restrict a text. The plugin has a Boolean flag for each choice.
+	// Choices are the allowed values of a Text parameter. The plugin has a Boolean flag for each choice.
 	Choices []Choice
 
 	// Implicit is true if the plugin determines the value itself, and has no flag for it.
 	Implicit bool
-	// AlwaysSent is true if the plugin submits the default too. Otherwise the installed template's
-	// default applies, which its owner may have changed.
+	// AlwaysSent is true if the plugin submits the value even when the user has not set the flag. Otherwise the default of the installed
+	// WorkflowTemplate or CronJob applies, which an administrator may have changed.
 	AlwaysSent bool
-	// InCronJob is true if the CronJob sets the default. Otherwise the step's own default applies.
+	// InCronJob is true if the operation's CronJob sets the default in an environment variable. Otherwise the default in the code applies.
 	InCronJob bool
 }
 
 // Choice is an allowed value of a parameter.
 type Choice struct{ Value, Description string }
 
-// Values are the values of a run's parameters, by name.
+// Values are the parameter values for one execution of an operation, by name.
 type Values map[string]string
 
 // Parameters returns the operation's own parameters, followed by the shared ones.
@@ -74,16 +74,16 @@ func (o Operation) Parameter(name string) (Parameter, bool) {
 
 func (p Parameter) sameName(other Parameter) bool { return p.Name == other.Name }
 
-// with returns a copy with another default and description.
+// withDefaultAndDescription returns a copy with another default and description.
 func (p Parameter) with(defaultValue, description string) Parameter {
 	p.Default, p.Description = defaultValue, description
 	return p
 }
 
-// Variable returns the parameter's environment variable.
+// EnvVar returns the name of the parameter's environment variable.
 func (p Parameter) Variable() string { return Variable(p.Name) }
 
-// Variable returns the environment variable of a parameter: lockWait is ROLLCALL_LOCK_WAIT.
+// EnvVar returns the name of a parameter's environment variable: lockWait becomes ROLLCALL_LOCK_WAIT.
 func Variable(parameter string) string {
 	return "ROLLCALL_" + strings.ToUpper(splitWords(parameter, '_'))
 }

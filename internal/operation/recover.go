@@ -2,6 +2,7 @@ package operation
 
 import "slices"
 
+// recoverOperation is the entry of the table All for the operation recover.
 var recoverOperation = Operation{
 	Name:  Recover,
 	Title: "Restart all validators of a halted chain",

@@ -1,6 +1,7 @@
 package operation
 
-// RepairName is the name of the WorkflowTemplate that reconcile and the watcher submit.
+// RepairName is the name of the WorkflowTemplate with which Rollcall repairs drift, which is any difference between a network's desired and
+// observed state. The reconcile CronJob and the watcher Deployment detect drift, and submit this template.
 const RepairName = "repair"
 
 // The parameters that only a repair has.
@@ -10,20 +11,21 @@ const (
 	ParamResume     = "resume"
 )
 
-// Repair describes the WorkflowTemplate that runs the operation that reconcile has chosen. It has
-// no steps of its own, no CronJob and no command.
+// Repair describes the WorkflowTemplate that runs whichever operation was chosen to repair the drift. It has no steps of its own, no CronJob
+// and no command.
 func Repair() Operation {
-	chosen := Parameter{Name: ParamOperation, Required: true, Description: "Operation to run."}
-	for _, o := range All {
-		if o.Repairs {
-			chosen.Choices = append(chosen.Choices, Choice{string(o.Name), o.Title})
+	operationParam := Parameter{Name: ParamOperation, Required: true, Description: "Operation to run."}
+	for _, op := range All {
+		if op.Repairs {
+			operationParam.Choices = append(operationParam.Choices, Choice{string(op.Name), op.Title})
 		}
 	}
-	parameters := []Parameter{chosen, validators}
+	parameters := []Parameter{operationParam, validators}
 	for _, p := range shared {
 		switch p.Name {
 		case ParamLockWait, ParamDryRun:
-			// A repair is decided from the current state, which a wait for the lock would make stale.
+			// A repair has neither parameter. It must not wait for the lock, because it was chosen for the current state, which the wait would
+			// make stale.
 		case ParamNetwork:
 			parameters = append(parameters, p,
 				Parameter{Name: ParamAfterToken, Kind: Integer, Description: "Fencing token at the time of the decision; the run exits with code 3 if another run has held the lock since."},

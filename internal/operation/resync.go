@@ -2,6 +2,7 @@ package operation
 
 import "slices"
 
+// resyncOperation is the entry of the table All for the operation resync.
 var resyncOperation = Operation{
 	Name:  Resync,
 	Title: "Replace a validator's chain data, and keep its signing state",
@@ -41,6 +42,6 @@ hold both, and the data has failed, the validator is jailed, or --delete-first i
   kubectl rollcall resync validator-2 --snapshot '{ROLLCALL_RPC_SNAPSHOT}'   # a URL with credentials, from a Secret
   kubectl rollcall resync validator-2 --from validator-0 --keep-old`,
 	},
-	// Reconcile only finishes a resync that a user has started.
+	// Rollcall's drift repair never starts a resync. It only finishes a resync that a user has started.
 	Restarts: true, RollsBack: true, Unjails: true, Repairs: true,
 }

@@ -45,7 +45,7 @@ const (
 	ParamAbandonDelegations = "abandonDelegations"
 )
 
-// shared are the parameters of every operation.
+// sharedParameters are the parameters of every operation.
 var shared = []Parameter{
 	{Name: ParamNetwork, Implicit: true, Description: "Name of the ValidatorNetwork; optional if the namespace has exactly one."},
 	{
@@ -94,14 +94,14 @@ var (
 	makePlan    = Step{Name: "plan", Summary: "plan the operation and check that it is safe"}
 
 	begin = []Step{acquireLock, {Name: "load-keys", Summary: "validate the validators' keys"}, makePlan}
-	// join adds validators. A node is synced before it is staked.
+	// joinSteps add validators. A chain node is synced before it is staked.
 	join = []Step{
 		{Name: "scale", Summary: "start the new validators' pods"},
 		{Name: "wait-ready", Summary: "wait until the new nodes are synced"},
 		{Name: "stake", Summary: "stake the new validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the new validators sign blocks"},
 	}
-	// leave removes validators. A validator leaves consensus before its pod stops.
+	// leaveSteps remove validators. A validator leaves consensus before its pod stops.
 	leave = []Step{
 		{Name: "unstake", Summary: "unstake the departing validators in safe batches"},
 		{Name: "verify-consensus", Summary: "verify that the departing validators have left consensus"},
@@ -114,7 +114,8 @@ var (
 	}
 )
 
-// as returns a copy of steps that follow the rules of the named operation instead of the run's operation.
+// actingAs returns a copy of steps that follow the rules of the named operation, and not those of the operation that contains them. For
+// example, the operation replace uses the steps of scale-up and of scale-down.
 func as(name Name, steps []Step) []Step {
 	steps = slices.Clone(steps)
 	for i := range steps {
@@ -133,7 +134,7 @@ var scale = Command{
   kubectl rollcall scale 7 --ready-timeout 30m   # nodes are provisioned slowly`,
 }
 
-// All is the table of operations.
+// All is the table of operations. The WorkflowTemplates, the CronJobs and the commands of the kubectl plugin are generated from it.
 var All = []Operation{
 	{
 		Name:  ScaleUp,
@@ -283,7 +284,7 @@ that the new key signs. First put the new key in the Secret, and keep the old ke
 run has ended. With a remote signer, put the new public key in the Secret; the run reports
 when to switch signers.`,
 		Activity: "rotates a consensus key",
-		// The chain accepts the new key before the pod loads it.
+		// The key is registered first, so that the chain accepts the new key before the pod loads it.
 		Steps: slices.Concat(begin, []Step{
 			{Name: "rotate", Summary: "register the new consensus key with the chain"},
 			{Name: "roll", Summary: "restart the validator and verify that the new key signs"},

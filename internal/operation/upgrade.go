@@ -2,6 +2,7 @@ package operation
 
 import "slices"
 
+// upgradeOperation is the entry of the table All for the operation upgrade.
 var upgradeOperation = Operation{
 	Name:  Upgrade,
 	Title: "Deploy a new binary at the chain's upgrade height",
@@ -10,8 +11,8 @@ height without holding the lock. Each node that halts there gets the image and m
 above that height. An upgrade is never rolled back. If the run is lost, the watcher or the
 reconcile CronJob carries out the upgrade.`,
 	Activity: "deploys the chain upgrade",
-	// The lock is acquired only when the height is near. Before that, only a governance proposal needs the lock and the
-	// keys.
+	// The step that acquires the network's lock comes second, so that other operations can run while the upgrade height is still far away.
+	// During that wait, the lock and the keys are needed only to submit a governance proposal.
 	Steps: slices.Concat([]Step{
 		{Name: "await-height", Summary: "record the upgrade and wait until its height is near"},
 		acquireLock, makePlan,

@@ -27,25 +27,24 @@ const (
 // instanceSearchLimit is how many Workflows are searched for the controller's instance ID.
 const instanceSearchLimit = 500
 
-// instance returns the instance ID of the Argo controller that serves the namespace. It uses the template's
-// label, or else that of the newest Workflow that a controller has picked up. A default installation has no
-// ID.
-func (c *Workflows) instance(ctx context.Context, t *wfv1.WorkflowTemplate) string {
-	if id := t.Labels[instanceLabel]; id != "" {
+// detectInstanceID returns the instance ID of the Argo controller that serves the namespace. It uses the template's label, or else the label
+// of the newest Workflow that a controller has picked up. A default Argo installation has no ID.
+func (w *Workflows) instance(ctx context.Context, template *wfv1.WorkflowTemplate) string {
+	if id := template.Labels[instanceLabel]; id != "" {
 		return id
 	}
-	ctx, cancel := c.bounded(ctx)
+	ctx, cancel := w.bounded(ctx)
 	defer cancel()
-	taken, err := c.labels.List(ctx, metav1.ListOptions{LabelSelector: phaseLabel, Limit: instanceSearchLimit})
-	if err != nil || len(taken.Items) == 0 {
+	pickedUp, err := w.labels.List(ctx, metav1.ListOptions{LabelSelector: phaseLabel, Limit: instanceSearchLimit})
+	if err != nil || len(pickedUp.Items) == 0 {
 		return ""
 	}
-	return slices.MaxFunc(taken.Items, func(a, b metav1.PartialObjectMetadata) int {
+	return slices.MaxFunc(pickedUp.Items, func(a, b metav1.PartialObjectMetadata) int {
 		return a.CreationTimestamp.Compare(b.CreationTimestamp.Time)
 	}).Labels[instanceLabel]
 }
 
-// NoControllerError is a Workflow that no controller has picked up.
+// NoControllerError reports that no Argo controller has picked up a Workflow.
 type NoControllerError struct {
 	Run      Run
 	Instance string // the instance ID that the Workflow specifies
@@ -66,57 +65,57 @@ func (e *NoControllerError) explain(consequence remedy.Advice) error {
 		Hint("check it with %s; pass its instance ID with --instanceid, or ROLLCALL_INSTANCE_ID for reconcile", remedy.Kubectl("get pods -A -l app=workflow-controller"))
 }
 
-// NoController reports whether err wraps a NoControllerError.
+// IsNoController reports whether err wraps a NoControllerError.
 func NoController(err error) bool { return errors.As(err, new(*NoControllerError)) }
 
 const (
-	// startPoll is short because a controller normally picks up a Workflow immediately.
+	// startPollInterval is short, because a controller normally picks up a Workflow immediately.
 	startPoll = 200 * time.Millisecond
-	// startNotice is how long AwaitStart waits before it reports the delay.
+	// startNoticeDelay is how long AwaitStart waits before it reports the delay.
 	startNotice = 10 * time.Second
 )
 
-// AwaitStart waits until a controller has picked up a Workflow.
-func (c *Workflows) AwaitStart(ctx context.Context, run Run, watch Watch) error {
-	if watch.StartTimeout == 0 {
+// AwaitStart waits until a controller has picked up a Workflow, for at most options.StartTimeout.
+func (w *Workflows) AwaitStart(ctx context.Context, run Run, options Watch) error {
+	if options.StartTimeout == 0 {
 		return nil
 	}
 	start, reported := time.Now(), false
 	return retry.Do(ctx, retry.NewConstant(startPoll), func(ctx context.Context) error {
-		w, err := c.get(ctx, run.Name)
+		wf, err := w.get(ctx, run.Name)
 		switch {
 		case apierrors.IsNotFound(err):
 			return run.deleted()
 		case err != nil:
 			return retry.RetryableError(err)
-		case w.Status.Phase != wfv1.WorkflowUnknown:
+		case wf.Status.Phase != wfv1.WorkflowUnknown:
 			return nil
 		}
-		pending := &NoControllerError{run, w.Labels[instanceLabel]}
+		noController := &NoControllerError{run, wf.Labels[instanceLabel]}
 		if time.Since(start) > startNotice && !reported {
 			reported = true
-			watch.waiting(pending.Error())
+			options.waiting(noController.Error())
 		}
 		switch {
-		case time.Since(start) <= watch.StartTimeout:
-			return retry.RetryableError(pending)
-		case watch.Withdraw:
-			return c.withdraw(ctx, w, pending)
+		case time.Since(start) <= options.StartTimeout:
+			return retry.RetryableError(noController)
+		case options.Withdraw:
+			return w.withdraw(ctx, wf, noController)
 		}
-		return pending.explain(remedy.None)
+		return noController.explain(remedy.None)
 	})
 }
 
-// withdraw deletes a Workflow, unless it has changed since it was read.
-func (c *Workflows) withdraw(ctx context.Context, w *wfv1.Workflow, pending *NoControllerError) error {
-	ctx, cancel := c.bounded(ctx)
+// deleteUnstarted deletes a Workflow that no controller has picked up, unless the Workflow has changed since it was read.
+func (w *Workflows) withdraw(ctx context.Context, wf *wfv1.Workflow, noController *NoControllerError) error {
+	ctx, cancel := w.bounded(ctx)
 	defer cancel()
-	err := c.workflows.Delete(ctx, w.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &w.UID, ResourceVersion: &w.ResourceVersion}})
+	err := w.workflows.Delete(ctx, wf.Name, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &wf.UID, ResourceVersion: &wf.ResourceVersion}})
 	switch {
 	case apierrors.IsConflict(err): // a controller may just have picked it up
 		return retry.RetryableError(err)
 	case err != nil && !apierrors.IsNotFound(err):
-		return pending.explain(remedy.New("; it may still start unless you run %s", remedy.Kubectl("delete workflow %s", w.Name).In(c.namespace)))
+		return noController.explain(remedy.New("; it may still start unless you run %s", remedy.Kubectl("delete workflow %s", wf.Name).In(w.namespace)))
 	}
-	return pending.explain(remedy.Text("; it was deleted and nothing was changed"))
+	return noController.explain(remedy.Text("; it was deleted and nothing was changed"))
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/spool"
 )
 
-// OneContainer is the template that runs all steps in one container, in a WorkflowTemplate whose
-// entrypoint has a container for each step. Its pod starts several seconds sooner.
+// OneContainerTemplate names an alternative template in Rollcall's Argo WorkflowTemplates. The default entrypoint runs each step of an
+// operation in its own container. This template runs all steps in one container, so its pod starts several seconds sooner.
 const OneContainer = "one-container"
 
-// entrypoint returns OneContainer if that template is equivalent to the WorkflowTemplate's own
-// entrypoint, and "" otherwise. An owner may have patched only the entrypoint, for example with a
-// memory limit, a node selector or an additional step, and a run must not bypass such a patch.
-func entrypoint(t *wfv1.WorkflowTemplate) string {
-	perStep, single := t.GetTemplateByName(t.Spec.Entrypoint), t.GetTemplateByName(OneContainer)
+// fasterEntrypoint returns OneContainerTemplate if that template is equivalent to the WorkflowTemplate's default entrypoint, and "" otherwise.
+// The two can differ, because an administrator may have patched only the default entrypoint, for example with a memory limit, a node selector
+// or an additional step. A Workflow must not bypass such a patch.
+func entrypoint(workflowTemplate *wfv1.WorkflowTemplate) string {
+	perStep, single := workflowTemplate.GetTemplateByName(workflowTemplate.Spec.Entrypoint), workflowTemplate.GetTemplateByName(OneContainer)
 	if perStep == nil || single == nil {
 		return ""
 	}
@@ -29,16 +29,16 @@ func entrypoint(t *wfv1.WorkflowTemplate) string {
 	// templates.
 	expanded := single.DeepCopy()
 	expanded.Name, expanded.Annotations, expanded.ContainerSet.Containers = perStep.Name, perStep.Annotations, nil
-	for _, step := range operation.Of(t.Name).StepNames() {
-		c := single.ContainerSet.Containers[0]
-		c.Name, c.Command = step, []string{step}
-		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, c)
+	for _, step := range operation.Of(workflowTemplate.Name).StepNames() {
+		container := single.ContainerSet.Containers[0]
+		container.Name, container.Command = step, []string{step}
+		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, container)
 	}
-	for _, c := range single.ContainerSet.Containers[1:] {
-		if slices.Contains(c.Command, spool.Command) {
-			c.Args = operation.Of(t.Name).StepNames()
+	for _, container := range single.ContainerSet.Containers[1:] {
+		if slices.Contains(container.Command, spool.Command) {
+			container.Args = operation.Of(workflowTemplate.Name).StepNames()
 		}
-		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, c)
+		expanded.ContainerSet.Containers = append(expanded.ContainerSet.Containers, container)
 	}
 	if !equality.Semantic.DeepEqual(expanded, perStep) {
 		return ""

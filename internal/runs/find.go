@@ -16,7 +16,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Found is a run that was submitted earlier, by any client.
+// FoundRun is a run (the Argo Workflow or Job of an operation) that was submitted earlier, by any client.
 type Found struct {
 	Run
 	Runner    Runner
@@ -38,14 +38,14 @@ func Find(ctx context.Context, workflows *Workflows, jobs Jobs, ref string) (Fou
 	}
 	find := map[string]func(context.Context, string) (Found, error){jobKind: jobs.find, workflowKind: workflows.find}
 	for _, kind := range kinds {
-		f, err := find[kind](ctx, name)
+		run, err := find[kind](ctx, name)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
-		if _, known := operation.Find(f.Operation); err == nil && !known {
-			err = fault.New(fault.Config, "%s does not run an operation of Rollcall", f.Run).Hint("%s", f.Inspect())
+		if _, known := operation.Find(run.Operation); err == nil && !known {
+			err = fault.New(fault.Config, "%s does not run an operation of Rollcall", run.Run).Hint("%s", run.Inspect())
 		}
-		return f, err
+		return run, err
 	}
 	return Found{}, fault.New(fault.Config, "run %s does not exist in namespace %s", ref, jobs.Namespace).
 		Hint("a run is deleted a day after it ends; find its result with %s", remedy.History())
@@ -66,14 +66,14 @@ func (j Jobs) find(ctx context.Context, name string) (Found, error) {
 	return found(j, run, func(parameter string) string { return variables[operation.Variable(parameter)] }), nil
 }
 
-func (c *Workflows) find(ctx context.Context, name string) (Found, error) {
-	w, err := c.get(ctx, name)
+func (w *Workflows) find(ctx context.Context, name string) (Found, error) {
+	wf, err := w.get(ctx, name)
 	if err != nil {
-		return Found{}, kube.Explain(err, "get", "workflows.argoproj.io", c.namespace, name)
+		return Found{}, kube.Explain(err, "get", "workflows.argoproj.io", w.namespace, name)
 	}
-	f := found(c, Run{Kind: workflowKind, Namespace: c.namespace, Name: name, UID: string(w.UID)}, func(parameter string) string {
-		arguments := w.Spec.Arguments
-		if stored := w.Status.StoredWorkflowSpec; stored != nil { // it also has the template's defaults
+	run := found(w, Run{Kind: workflowKind, Namespace: w.namespace, Name: name, UID: string(wf.UID)}, func(parameter string) string {
+		arguments := wf.Spec.Arguments
+		if stored := wf.Status.StoredWorkflowSpec; stored != nil { // it also has the template's defaults
 			arguments = stored.Arguments
 		}
 		if p := arguments.GetParameterByName(parameter); p != nil && p.Value != nil {
@@ -81,19 +81,19 @@ func (c *Workflows) find(ctx context.Context, name string) (Found, error) {
 		}
 		return ""
 	})
-	if t := w.Spec.WorkflowTemplateRef; t != nil { // only a repair has the operation as a parameter
-		f.Operation = cmp.Or(f.Operation, operation.Name(t.Name))
+	if templateRef := wf.Spec.WorkflowTemplateRef; templateRef != nil { // a drift repair names its operation in a parameter; otherwise it is the template's name
+		run.Operation = cmp.Or(run.Operation, operation.Name(templateRef.Name))
 	}
-	return f, nil
+	return run, nil
 }
 
-func found(by Runner, run Run, value func(parameter string) string) Found {
-	dryRun, _ := strconv.ParseBool(value(operation.ParamDryRun)) // a run with an invalid value fails
+func found(runner Runner, run Run, parameterValue func(parameter string) string) Found {
+	dryRun, _ := strconv.ParseBool(parameterValue(operation.ParamDryRun)) // the error is ignored, because a run with an invalid value fails by itself
 	return Found{
 		Run:       run,
-		Runner:    by,
-		Operation: operation.Name(value(operation.ParamOperation)),
-		Network:   value(operation.ParamNetwork),
+		Runner:    runner,
+		Operation: operation.Name(parameterValue(operation.ParamOperation)),
+		Network:   parameterValue(operation.ParamNetwork),
 		DryRun:    dryRun,
 	}
 }

@@ -21,35 +21,36 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Jobs is the Runner that needs no Argo. It creates each Job from a suspended CronJob.
+// Jobs is the Runner for clusters without Argo. Each operation has a suspended CronJob, which serves as the template of its Jobs.
 type Jobs struct {
 	Kube      kubernetes.Interface
 	Namespace string
 }
 
 // Submit implements Runner.
-func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
+func (j Jobs) Submit(ctx context.Context, request Request) (Run, error) {
 	cronJobs := j.Kube.BatchV1().CronJobs(j.Namespace)
-	c, err := cronJobs.Get(ctx, r.Template, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) && operation.Of(r.Template).ChangesKey {
-		// The first release runs these operations, but has no CronJobs for them.
-		parameters := map[string]string{operation.ParamOperation: r.Template}
-		maps.Copy(parameters, r.Parameters)
-		r.Parameters = parameters
-		c, err = cronJobs.Get(ctx, operation.Roll, metav1.GetOptions{})
+	cronJob, err := cronJobs.Get(ctx, request.Template, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) && operation.Of(request.Template).ChangesKey {
+		// Rollcall's first release can run the operations that change a key, but has no CronJobs for them. Use the CronJob of the operation
+		// roll, and override its operation.
+		parameters := map[string]string{operation.ParamOperation: request.Template}
+		maps.Copy(parameters, request.Parameters)
+		request.Parameters = parameters
+		cronJob, err = cronJobs.Get(ctx, operation.Roll, metav1.GetOptions{})
 	}
 	if apierrors.IsNotFound(err) {
-		return Run{}, fault.New(fault.Config, "CronJob %s/%s, the template for the Job, does not exist", j.Namespace, r.Template).
+		return Run{}, fault.New(fault.Config, "CronJob %s/%s, the template for the Job, does not exist", j.Namespace, request.Template).
 			Hint("install Rollcall in this namespace (docs/guides/install.md), or select another namespace with -n")
 	}
 	if err != nil {
-		return Run{}, kube.Explain(err, "get", "cronjobs.batch", j.Namespace, r.Template)
+		return Run{}, kube.Explain(err, "get", "cronjobs.batch", j.Namespace, request.Template)
 	}
-	// The first release ignores noRollback, and its CronJob does not set the variable.
-	if slices.Contains(r.Required, operation.ParamNoRollback) && !hasVariable(c, operation.ParamNoRollback) {
-		return Run{}, unsupported("CronJob", j.Namespace, c.Name, operation.ParamNoRollback)
+	// Rollcall's first release would silently ignore noRollback. Its CronJob is recognized by the absence of that variable.
+	if slices.Contains(request.Required, operation.ParamNoRollback) && !hasVariable(cronJob, operation.ParamNoRollback) {
+		return Run{}, unsupported("CronJob", j.Namespace, cronJob.Name, operation.ParamNoRollback)
 	}
-	job := r.job(c)
+	job := request.job(cronJob)
 	created, err := j.Kube.BatchV1().Jobs(j.Namespace).Create(ctx, job, metav1.CreateOptions{})
 	if err != nil {
 		return Run{}, kube.Explain(err, "create", "jobs.batch", j.Namespace, job.Name)
@@ -57,27 +58,27 @@ func (j Jobs) Submit(ctx context.Context, r Request) (Run, error) {
 	return Run{Kind: jobKind, Namespace: j.Namespace, Name: job.Name, UID: string(created.UID)}, nil
 }
 
-// sets reports whether a CronJob sets the variable of a parameter.
+// hasVariable reports whether a CronJob sets the environment variable of a parameter.
 func hasVariable(c *batchv1.CronJob, parameter string) bool {
 	return slices.ContainsFunc(c.Spec.JobTemplate.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
 		return slices.ContainsFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == operation.Variable(parameter) })
 	})
 }
 
-// job returns the Job that kubectl create job --from would create, with the request's parameters added.
-func (r Request) job(c *batchv1.CronJob) *batchv1.Job {
-	t := c.Spec.JobTemplate.DeepCopy()
+// newJob returns the Job that "kubectl create job --from" would create, with the request's parameters added.
+func (r Request) job(cronJob *batchv1.CronJob) *batchv1.Job {
+	template := cronJob.Spec.JobTemplate.DeepCopy()
 	job := &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: Short(r.Name, maxName), Labels: t.Labels, Annotations: map[string]string{"cronjob.kubernetes.io/instantiate": "manual"},
+			Name: Short(r.Name, maxName), Labels: template.Labels, Annotations: map[string]string{"cronjob.kubernetes.io/instantiate": "manual"},
 			// The owner reference makes the CronJob's history limits apply to this Job.
 			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "CronJob", Name: c.Name, UID: c.UID, Controller: ptr.To(true),
+				APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "CronJob", Name: cronJob.Name, UID: cronJob.UID, Controller: ptr.To(true),
 			}},
 		},
-		Spec: t.Spec,
+		Spec: template.Spec,
 	}
-	maps.Copy(job.Annotations, t.Annotations)
+	maps.Copy(job.Annotations, template.Annotations)
 	values := map[string]string{}
 	if r.Network != "" {
 		values["network"] = r.Network
@@ -102,62 +103,62 @@ func setVariables(c *corev1.Container, parameters map[string]string) {
 }
 
 // Follow implements Runner.
-func (j Jobs) Follow(ctx context.Context, run Run, watch Watch) (o Outcome, err error) {
-	var last error
+func (j Jobs) Follow(ctx context.Context, run Run, options Watch) (outcome Outcome, err error) {
+	var lastErr error
 	err = retry.Do(ctx, retry.NewConstant(followPause), func(ctx context.Context) error {
-		got, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
+		job, err := j.Kube.BatchV1().Jobs(j.Namespace).Get(ctx, run.Name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return run.deleted()
 		}
-		last = err
+		lastErr = err
 		if err != nil {
 			return retry.RetryableError(err)
 		}
-		for _, c := range got.Status.Conditions {
-			if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
-				o = Outcome{Succeeded: c.Type == batchv1.JobComplete, Failure: described(c.Message), UID: string(got.UID)}
+		for _, condition := range job.Status.Conditions {
+			if condition.Status == corev1.ConditionTrue && (condition.Type == batchv1.JobComplete || condition.Type == batchv1.JobFailed) {
+				outcome = Outcome{Succeeded: condition.Type == batchv1.JobComplete, Failure: described(condition.Message), UID: string(job.UID)}
 				return nil
 			}
 		}
 		if j.podSucceeded(ctx, run) {
-			o = Outcome{Succeeded: true, UID: string(got.UID)}
+			outcome = Outcome{Succeeded: true, UID: string(job.UID)}
 			return nil
 		}
-		if why := j.refused(ctx, got); why != "" {
-			return j.rejected(ctx, run, watch, why)
+		if reason := j.refused(ctx, job); reason != "" {
+			return j.rejected(ctx, run, options, reason)
 		}
 		return retry.RetryableError(fmt.Errorf("%s has not ended", run))
 	})
 	switch {
-	case err != nil && ctx.Err() != nil && last != nil:
-		return o, run.abandoned(ctx, last)
-	case err == nil && !o.Succeeded:
+	case err != nil && ctx.Err() != nil && lastErr != nil:
+		return outcome, run.abandoned(ctx, lastErr)
+	case err == nil && !outcome.Succeeded:
 		if failure, known := j.lastFailure(ctx, run); known {
-			o.Failure = failure
+			outcome.Failure = failure
 		}
 	}
-	return o, err
+	return outcome, err
 }
 
-// rejected returns the error for a Job whose pod is not admitted.
-func (j Jobs) rejected(ctx context.Context, run Run, watch Watch, why string) error {
+// podRejectedError returns the error for a Job whose pod the API server has rejected. It deletes the Job if the options ask for that.
+func (j Jobs) rejected(ctx context.Context, run Run, options Watch, reason string) error {
 	consequence := remedy.New("it may still start unless you run %s", remedy.Kubectl("delete %s", run.Ref()).In(j.Namespace))
-	if watch.Withdraw {
+	if options.Withdraw {
 		j.Delete(ctx, run)
 		consequence = remedy.Text("it was deleted and nothing was changed")
 	}
-	return fault.New(fault.Config, "%s cannot create its pod; %s", run, consequence).Because("%s", why).
+	return fault.New(fault.Config, "%s cannot create its pod; %s", run, consequence).Because("%s", reason).
 		Hint("if the namespace has a CPU or memory quota, add a LimitRange with defaults; see docs/guides/cluster-requirements.md#quotas-and-limit-ranges")
 }
 
 // podSucceeded reports whether all containers of one of a Job's pods have exited with 0. The Job's
 // status shows that only some seconds later, when the kubelet has torn the pod down.
 func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
-	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
-	return err == nil && slices.ContainsFunc(l.Items, func(p corev1.Pod) bool {
+	pods, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
+	return err == nil && slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool {
 		succeeded := 0
 		for _, s := range p.Status.ContainerStatuses {
-			if t := s.State.Terminated; t != nil && t.ExitCode == 0 {
+			if state := s.State.Terminated; state != nil && state.ExitCode == 0 {
 				succeeded++
 			}
 		}
@@ -165,22 +166,22 @@ func (j Jobs) podSucceeded(ctx context.Context, run Run) bool {
 	})
 }
 
-// refused returns why a Job could not create its first pod, such as a quota or an admission policy. Without
-// permission to list events it returns "", and the caller keeps waiting.
+// podRejectionReason returns why a Job could not create its first pod, such as a quota or an admission policy, or "" if there is no such
+// failure. It also returns "" without permission to list events, so the caller then keeps waiting.
 func (j Jobs) refused(ctx context.Context, job *batchv1.Job) string {
 	if job.Status.Active+job.Status.Failed+job.Status.Succeeded > 0 {
 		return ""
 	}
-	l, err := j.Kube.EventsV1().Events(j.Namespace).List(ctx, metav1.ListOptions{
+	events, err := j.Kube.EventsV1().Events(j.Namespace).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.Set{"regarding.uid": string(job.UID), "reason": "FailedCreate"}.String(), Limit: 1,
 	})
-	if err != nil || len(l.Items) == 0 {
+	if err != nil || len(events.Items) == 0 {
 		return ""
 	}
-	return l.Items[0].Note
+	return events.Items[0].Note
 }
 
-// Delete removes a Job and its pods, also when ctx has ended.
+// Delete removes a Job and its pods, even if ctx has ended.
 func (j Jobs) Delete(ctx context.Context, run Run) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), kube.RequestTimeout)
 	defer cancel()
@@ -190,15 +191,15 @@ func (j Jobs) Delete(ctx context.Context, run Run) {
 }
 
 // lastFailure returns why a Job's last pod failed.
-func (j Jobs) lastFailure(ctx context.Context, run Run) (f Failure, known bool) {
-	l, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
-	if err != nil || len(l.Items) == 0 {
+func (j Jobs) lastFailure(ctx context.Context, run Run) (failure Failure, known bool) {
+	pods, err := j.Kube.CoreV1().Pods(j.Namespace).List(ctx, metav1.ListOptions{LabelSelector: run.Pods()})
+	if err != nil || len(pods.Items) == 0 {
 		return Failure{}, false
 	}
-	last := slices.MaxFunc(l.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
-	for _, s := range last.Status.ContainerStatuses {
-		if t := s.State.Terminated; t != nil && t.ExitCode != 0 {
-			return containerFailure(t.Reason, int(t.ExitCode), t.Message), true
+	lastPod := slices.MaxFunc(pods.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	for _, s := range lastPod.Status.ContainerStatuses {
+		if state := s.State.Terminated; state != nil && state.ExitCode != 0 {
+			return containerFailure(state.Reason, int(state.ExitCode), state.Message), true
 		}
 	}
 	return Failure{}, false

@@ -15,22 +15,23 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/termination"
 )
 
-// Outcome is how a run ended, according to Argo or to its Job. See Recorded.
+// Outcome is how a run (the Argo Workflow or Job of an operation) ended, according to Argo or to the Job. That can be wrong; see
+// CorrectedByStatus.
 type Outcome struct {
 	Succeeded bool
 	Failure
 	UID string // of the Workflow or Job, which is also the run's UID
 }
 
-// Failure is why the last attempt of a run failed. It contains no JSON.
+// Failure is why the last attempt of a run failed. Its texts are ready to print: a JSON termination message is already decoded.
 type Failure struct {
-	// Code is the exit code of the step that failed. It is zero when no step reported one, as after
-	// an eviction.
+	// Code is the exit code of the step (the part of the operation) that failed. It is zero if no step has reported a code, as after an
+	// eviction.
 	Code   fault.Code
 	Report fault.Report
 }
 
-// described returns a Failure without an exit code, for a failure that no step has reported.
+// failureWithoutCode returns a Failure without an exit code, for a failure that no step has reported.
 func described(text string) Failure { return Failure{Report: fault.Report{Summary: oneLine(text)}} }
 
 // Err returns the error of a run that failed, and nil for a run that succeeded.
@@ -47,7 +48,7 @@ func (o Outcome) Err(run Run) error {
 	return o.Explain(run.String() + " failed")
 }
 
-// Explain returns the failure as an error that begins with a headline, and has the step's exit code.
+// AsError returns the failure as an error that begins with a headline, and has the step's exit code.
 func (f Failure) Explain(headline string) error {
 	r := fault.Report{Summary: headline, Cause: cmp.Or(f.Report.Summary, "the cause is unknown"), Next: f.Report.Next, Commands: f.Report.Commands}
 	if f.Report.Cause != "" {
@@ -56,66 +57,65 @@ func (f Failure) Explain(headline string) error {
 	return r.Err(cmp.Or(f.Code, fault.Unexpected))
 }
 
-// TryImage is the template with which an upgrade's Workflow pulls the new image to a Kubernetes node. It runs
-// no Rollcall step.
+// TryImageTemplate is the Argo template with which an upgrade's Workflow tests the new image on a Kubernetes node. Its pod runs no Rollcall
+// code, so it reports no structured failure.
 const TryImage = "try-image"
 
-// Busy reports whether the run ended because another run holds the lock, or has held it since this run was
-// planned.
+// IsLockBusy reports whether the run ended because another run holds the network's lock, or has held it since this run was planned.
 func (o Outcome) Busy() bool { return o.Code == fault.LockBusy }
 
-// outcomeOf reads the outcome of a workflow that has ended. The workflow's own message is
-// usually only that a child failed, or that Argo did not retry it.
+// outcomeOf returns the outcome of a Workflow that has ended. It takes the cause of a failure from the failed pod, because the Workflow's own
+// message usually says only that a child failed, or that Argo did not retry it.
 func outcomeOf(w *wfv1.Workflow) Outcome {
-	o := Outcome{Succeeded: w.Status.Successful(), UID: string(w.UID)}
-	if o.Succeeded {
-		return o
+	outcome := Outcome{Succeeded: w.Status.Successful(), UID: string(w.UID)}
+	if outcome.Succeeded {
+		return outcome
 	}
 	pod, found := failedAttempt(w)
 	switch {
 	case !found || w.Spec.Shutdown.Enabled():
 		if !strings.HasPrefix(w.Status.Message, "retryStrategy") {
-			o.Failure = parseFailure(w.Status.Message)
+			outcome.Failure = parseFailure(w.Status.Message)
 		}
 	case pod.TemplateName == TryImage:
-		o.Failure = Failure{fault.Config, fault.Report{
+		outcome.Failure = Failure{fault.Config, fault.Report{
 			Summary: fmt.Sprintf("image %s does not run on node %s", input(pod, "image"), cmp.Or(pod.HostNodeName, input(pod, "machine"))),
 			Cause:   oneLine(pod.Message),
 		}}
 	default:
-		o.Failure = podFailure(w, pod)
+		outcome.Failure = podFailure(w, pod)
 	}
-	return o
+	return outcome
 }
 
 // failedAttempt returns the pod that failed the workflow. Attempts that were retried do not
 // count, and the exit handler counts only if nothing else failed.
 func failedAttempt(w *wfv1.Workflow) (pod wfv1.NodeStatus, found bool) {
 	retried := map[string]bool{}
-	for _, n := range w.Status.Nodes {
-		if n.Type != wfv1.NodeTypeRetry {
+	for _, node := range w.Status.Nodes {
+		if node.Type != wfv1.NodeTypeRetry {
 			continue
 		}
-		attempts := slices.DeleteFunc(slices.Clone(n.Children), func(id string) bool { return w.Status.Nodes[id].Type != wfv1.NodeTypePod })
+		attempts := slices.DeleteFunc(slices.Clone(node.Children), func(id string) bool { return w.Status.Nodes[id].Type != wfv1.NodeTypePod })
 		for _, id := range attempts[:max(0, len(attempts)-1)] {
 			retried[id] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.Status.Nodes)) {
-		n := w.Status.Nodes[id]
-		if n.Type != wfv1.NodeTypePod || !n.FailedOrError() || retried[id] {
+		node := w.Status.Nodes[id]
+		if node.Type != wfv1.NodeTypePod || !node.FailedOrError() || retried[id] {
 			continue
 		}
-		if !strings.HasPrefix(n.Name, w.Name+".onExit") {
-			return n, true
+		if !strings.HasPrefix(node.Name, w.Name+".onExit") {
+			return node, true
 		}
-		pod, found = n, true
+		pod, found = node, true
 	}
 	return pod, found
 }
 
-// podFailure returns the failure that a step of the pod reported. The pod's message is that of
-// its first container with an exit code, which may be one that Argo killed during its cleanup.
+// podFailure returns the failure that a step in the pod has reported. Argo gives the pod the message of its first container with an exit code,
+// and that may be a container that Argo has killed during its cleanup. In that case the other containers are searched.
 func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) Failure {
 	failure := parseFailure(pod.Message)
 	if failure.Code != fault.OK {
@@ -131,44 +131,44 @@ func podFailure(w *wfv1.Workflow, pod wfv1.NodeStatus) Failure {
 	return failure
 }
 
-// terminated matches Argo's description of a container that has ended: an optional name, the
-// kubelet's reason, the exit code and the termination message.
+// terminationPattern matches Argo's description of a container that has ended: an optional name, the kubelet's reason, the exit code and the
+// termination message.
 var terminated = regexp.MustCompile(`(?s)^([^{]*?) ?\(exit code (\d+)\)(?:: ?(.*))?$`)
 
 // parseFailure reads one of Argo's messages about a pod or a container.
 func parseFailure(message string) Failure {
-	m := terminated.FindStringSubmatch(message)
-	if m == nil {
+	match := terminated.FindStringSubmatch(message)
+	if match == nil {
 		return described(message)
 	}
-	exitCode, _ := strconv.Atoi(m[2]) // digits, by the pattern
-	return containerFailure(m[1], exitCode, m[3])
+	exitCode, _ := strconv.Atoi(match[2]) // cannot fail, because the pattern matches only digits
+	return containerFailure(match[1], exitCode, match[3])
 }
 
-// containerFailure describes a container that has ended with an error. The code is zero unless a
-// step chose it: without a termination message, even exit code 2 is the Go runtime's.
+// containerFailure describes a container that has ended with an error. The Failure's Code stays zero unless a step has chosen the exit code.
+// In particular, exit code 2 without a termination message comes from a crash of the Go runtime, and does not mean fault.Config.
 func containerFailure(reason string, exitCode int, message string) Failure {
 	reported, isReport := termination.Decode(message)
 	if isReport && reported.ExitCode != fault.OK {
-		f := Failure{reported.ExitCode, reported.Report()}
-		if reported.Step != "" && reported.Step != "run" { // the message of "run" already names the failed step
-			f.Report.Summary = reported.Step + ": " + f.Report.Summary
+		failure := Failure{reported.ExitCode, reported.Report()}
+		if reported.Step != "" && reported.Step != "run" { // the command "run" executes all steps, and its message already names the failed step
+			failure.Report.Summary = reported.Step + ": " + failure.Report.Summary
 		}
-		return f
+		return failure
 	}
-	f := described(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
+	failure := described(fmt.Sprintf("%s (exit code %d)", reason, exitCode))
 	if message != "" && !strings.HasPrefix(message, "{") {
-		f.Report.Summary += ": " + oneLine(message)
+		failure.Report.Summary += ": " + oneLine(message)
 	}
 	if message == "" && exitCode == int(fault.Config) || isReport {
-		return f
+		return failure
 	}
 	for _, known := range fault.Codes {
 		if int(known.Code) == exitCode {
-			f.Code = known.Code
+			failure.Code = known.Code
 		}
 	}
-	return f
+	return failure
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -1,7 +1,8 @@
-// Package runs submits operations to a cluster, as Argo Workflows or as Jobs, and follows them.
+// Package runs submits operations, such as a scale-up, to a cluster and follows them until they end. One execution of an operation is called a
+// run, and is either an Argo Workflow or a Job.
 //
-// Following survives a closed watch and an outage of the API server. Submitting does not
-// guarantee that a run starts or succeeds: Follow returns its Outcome.
+// Following a run survives a closed watch and an outage of the API server. A successful submission does not guarantee that the run starts or
+// succeeds: Follow returns its Outcome.
 package runs
 
 import (
@@ -30,10 +31,9 @@ type Request struct {
 	Template   string
 	Network    string
 	Parameters map[string]string // in addition to network
-	// Required are the parameters that the run must not ignore. An installation that is known to
-	// lack one is refused.
+	// RequiredParameters are the parameters that the run must not ignore. Submit fails if the installed template is known to lack one of them.
 	Required []string
-	// Instance is the instance ID of the Argo controller; nil to detect it.
+	// InstanceID is the instance ID of the Argo controller; nil to detect it.
 	Instance *string
 }
 
@@ -46,9 +46,9 @@ const (
 // Run identifies a Workflow or a Job.
 type Run struct {
 	Kind, Namespace, Name string
-	// UID identifies the run in the lock and in the ValidatorNetwork's status.
+	// UID is the UID of the Workflow or Job. The network's lock and the ValidatorNetwork's status identify the run by this UID.
 	UID string
-	// Existing is true if another client has already submitted the same request.
+	// AlreadyExisted is true if another client has already submitted the same request.
 	Existing bool
 }
 
@@ -58,7 +58,7 @@ func (r Run) String() string { return r.Kind + " " + r.Name }
 // Ref returns the run in kubectl's notation, such as "job/roll-x7k2p", which Find accepts.
 func (r Run) Ref() string { return r.Kind + "/" + r.Name }
 
-// Pods returns the label selector of the run's pods.
+// PodSelector returns the label selector of the run's pods.
 func (r Run) Pods() string {
 	if r.Kind == jobKind {
 		return batchv1.JobNameLabel + "=" + r.Name
@@ -66,7 +66,7 @@ func (r Run) Pods() string {
 	return "workflows.argoproj.io/workflow=" + r.Name
 }
 
-// Inspect returns the command that shows the run.
+// InspectCommand returns the command with which a user can inspect the run.
 func (r Run) Inspect() remedy.Advice {
 	if r.Kind == jobKind {
 		return remedy.Kubectl("logs -f job/%s", r.Name).In(r.Namespace).Advice()
@@ -78,35 +78,35 @@ func (r Run) deleted() error {
 	return fault.New(fault.Transient, "%s %s/%s was deleted before it ended", r.Kind, r.Namespace, r.Name).Hint("%s", remedy.OperationAgain)
 }
 
-// abandoned is the error of a Follow whose context ended while the API server was failing.
-func (r Run) abandoned(ctx context.Context, last error) error {
-	return fault.New(fault.TimedOut, "cannot follow %s: %w; last error: %w", r, context.Cause(ctx), last)
+// followTimeoutError is the error of a Follow whose context ended while the API server was failing.
+func (r Run) abandoned(ctx context.Context, lastErr error) error {
+	return fault.New(fault.TimedOut, "cannot follow %s: %w; last error: %w", r, context.Cause(ctx), lastErr)
 }
 
-// Watch configures Follow. All fields are optional.
+// FollowOptions configures Follow. All fields are optional.
 type Watch struct {
-	// Waiting is called once for each reason why the run or one of its pods has not started.
+	// OnWaiting is called once for each reason why the run or one of its pods has not started.
 	Waiting func(reason string)
-	// Phase is called with a Workflow's phase and progress, at first and whenever the phase changes.
+	// OnPhaseChange is called with a Workflow's phase and progress, once at the start and then whenever the phase changes.
 	Phase func(phase, progress string)
 	// StartTimeout bounds the wait for a controller to pick up a Workflow. After it, Follow returns
 	// a NoControllerError.
 	StartTimeout time.Duration
-	// Withdraw deletes a Workflow after StartTimeout, and a Job whose pod is rejected, so that the
-	// run cannot start much later.
+	// DeleteIfNotStarted deletes a Workflow after StartTimeout, and a Job whose pod is rejected, so that the run cannot start unexpectedly
+	// much later.
 	Withdraw bool
 }
 
-func (w Watch) waiting(reason string) {
-	if w.Waiting != nil {
-		w.Waiting(reason)
+func (o Watch) waiting(reason string) {
+	if o.Waiting != nil {
+		o.Waiting(reason)
 	}
 }
 
-// followPause is the interval between polls of a Job, and between watches of a Workflow.
+// followInterval is the interval between polls of a Job, and between watches of a Workflow.
 const followPause = time.Second
 
-// unsupported is the error for a parameter that an outdated template would ignore.
+// unsupportedParameterError is the error for a parameter that an outdated template would ignore.
 func unsupported(kind, namespace, template, parameter string) error {
 	return fault.New(fault.Config, "%s %s/%s does not support parameter %s", kind, namespace, template, parameter).
 		Hint("apply the manifests of this Rollcall version to the namespace")

@@ -16,6 +16,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// This file defines the command add-candidate. A candidate is a new validator that has keys and funds but no stake yet, so that a later
+// scale-up can add it. Package candidate plans and applies the changes. This file asks for confirmation and prints the result.
+
 // candidateFlags are the flags of add-candidate.
 type candidateFlags struct {
 	request                 candidate.Request
@@ -26,7 +29,7 @@ type candidateFlags struct {
 }
 
 func (o *options) addCandidate() *cobra.Command {
-	f := candidateFlags{runner: runnerFlags{wait: true}}
+	flags := candidateFlags{runner: runnerFlags{wait: true}}
 	cmd := &cobra.Command{
 		Use:   "add-candidate NAME... --from ACCOUNT",
 		Short: "Generate and fund the keys of a new validator, so that a scale-up can add it",
@@ -47,55 +50,57 @@ If an apply has reverted its edits, repeat it too: it restores them, also for a 
 			if err := names.UnmarshalText([]byte(strings.Join(args, ","))); err != nil {
 				return fault.New(fault.Config, "names: %w", err)
 			}
-			f.request.Names = names
+			flags.request.Names = names
 			if len(names) == 0 {
 				return fault.New(fault.Config, "no validator is named")
 			}
-			return o.runAddCandidate(cmd, f)
+			return o.runAddCandidate(cmd, flags)
 		},
 	}
-	set := cmd.Flags()
-	set.StringVar(&f.request.From, "from", "",
+	flagSet := cmd.Flags()
+	flagSet.StringVar(&flags.request.From, "from", "",
 		"account that pays: a validator's name for its operator, or secret/NAME[/ENTRY] with a mnemonic or a key; if omitted, you send the funds")
-	set.StringVar(&f.request.Amount, "amount", "", "comma-separated coins for each operator; defaults to spec.stake.amount and a reserve for fees")
-	set.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	set.BoolVar(&f.dryRun, "dry-run", false, "print the plan and stop, without taking the lock or changing anything")
-	set.BoolVar(&f.allowPause, "allow-pause", false, "accept that the roll pauses the chain, as it does with up to three validators")
-	set.DurationVar(&f.lockWait, "lock-wait", 10*time.Minute,
+	flagSet.StringVar(&flags.request.Amount, "amount", "", "comma-separated coins for each operator; defaults to spec.stake.amount and a reserve for fees")
+	flagSet.BoolVar(&flags.yes, "yes", false, "do not ask for confirmation")
+	flagSet.BoolVar(&flags.dryRun, "dry-run", false, "print the plan and stop, without taking the lock or changing anything")
+	flagSet.BoolVar(&flags.allowPause, "allow-pause", false, "accept that the roll pauses the chain, as it does with up to three validators")
+	flagSet.DurationVar(&flags.lockWait, "lock-wait", 10*time.Minute,
 		"how long to wait while another run holds the lock; 0s fails immediately with exit code 3")
-	f.runner.addTo(cmd)
-	f.output = addOutputFlag(cmd)
+	flags.runner.addTo(cmd)
+	flags.output = addOutputFlag(cmd)
 	return cmd
 }
 
-func (o *options) runAddCandidate(cmd *cobra.Command, f candidateFlags) error {
-	ctx, out, subject := cmd.Context(), cmd.OutOrStdout(), fault.Names(f.request.Names)
-	cmd.SetOut(f.output.progress(cmd))
-	s, n, err := o.find(cmd, "keys for "+subject)
+func (o *options) runAddCandidate(cmd *cobra.Command, flags candidateFlags) error {
+	ctx, out, candidateNames := cmd.Context(), cmd.OutOrStdout(), fault.Names(flags.request.Names)
+	cmd.SetOut(flags.output.progress(cmd))
+	session, validatorNetwork, err := o.find(cmd, "keys for "+candidateNames)
 	if err != nil {
 		return err
 	}
-	s.Common.Operation, s.Way = step.Operation(cmd.Name()), census.NewPodProxy(s.Clients, n)
-	if err := s.Use(n); err != nil {
+	session.Common.Operation, session.Way = step.Operation(cmd.Name()), census.NewPodProxy(session.Clients, validatorNetwork)
+	if err := session.Use(validatorNetwork); err != nil {
 		return err
 	}
-	p, err := candidate.Make(ctx, s, f.request)
+	plan, err := candidate.Make(ctx, session, flags.request)
 	if err != nil {
 		return err
 	}
-	hasWork := len(p.Changes) > 0 || p.Roll
-	writeCandidatePlan(cmd.OutOrStdout(), subject, p)
-	if hasWork && !f.dryRun {
-		if p, err = o.applyCandidatePlan(cmd, f, p); err != nil {
+	hasWork := len(plan.Changes) > 0 || plan.Roll
+	writeCandidatePlan(cmd.OutOrStdout(), candidateNames, plan)
+	if hasWork && !flags.dryRun {
+		if plan, err = o.applyCandidatePlan(cmd, flags, plan); err != nil {
 			return err
 		}
 	}
-	return f.output.print(out, newCandidateResult(callerOf(cmd), p, f.dryRun))
+	return flags.output.print(out, newCandidateResult(callerOf(cmd), plan, flags.dryRun))
 }
 
-func (o *options) applyCandidatePlan(cmd *cobra.Command, f candidateFlags, p *candidate.Plan) (*candidate.Plan, error) {
-	if !f.yes {
-		newCandidateResult(callerOf(cmd), p, true).writeRemaining(cmd.OutOrStdout())
+// applyCandidatePlan asks for confirmation unless --yes is set, and applies the plan. If the plan requires a roll (a rolling restart of the
+// validators), it also runs the roll. It returns the plan that was applied.
+func (o *options) applyCandidatePlan(cmd *cobra.Command, flags candidateFlags, plan *candidate.Plan) (*candidate.Plan, error) {
+	if !flags.yes {
+		newCandidateResult(callerOf(cmd), plan, true).writeRemaining(cmd.OutOrStdout())
 		confirmed, err := confirm(cmd, "Make these changes?")
 		if err != nil {
 			return nil, err
@@ -104,65 +109,65 @@ func (o *options) applyCandidatePlan(cmd *cobra.Command, f candidateFlags, p *ca
 			return nil, fault.New(fault.Refused, "%s was not confirmed; nothing was changed", cmd.Name())
 		}
 	}
-	p, err := p.Apply(cmd.Context(), f.lockWait)
-	if err != nil || !p.Roll {
-		return p, err
+	plan, err := plan.Apply(cmd.Context(), flags.lockWait)
+	if err != nil || !plan.Roll {
+		return plan, err
 	}
-	return p, o.rollForCandidates(cmd, f, p.Token)
+	return plan, o.rollForCandidates(cmd, flags, plan.Token)
 }
 
-func writeCandidatePlan(out io.Writer, subject string, p *candidate.Plan) {
-	fmt.Fprintln(out, "Plan: prepare", subject)
-	for _, change := range p.Changes {
+func writeCandidatePlan(out io.Writer, candidateNames string, plan *candidate.Plan) {
+	fmt.Fprintln(out, "Plan: prepare", candidateNames)
+	for _, change := range plan.Changes {
 		fmt.Fprintln(out, " ", change)
 	}
 	switch {
-	case p.Roll:
+	case plan.Roll:
 		fmt.Fprintln(out, "  restart the running validators in turn, because a new pod gets their revision")
-	case len(p.Changes) == 0:
+	case len(plan.Changes) == 0:
 		fmt.Fprintln(out, "  nothing to change: an earlier command has generated the keys")
 	}
-	if p.Fee != "" {
-		fmt.Fprintln(out, "Fee: about", p.Fee)
+	if plan.Fee != "" {
+		fmt.Fprintln(out, "Fee: about", plan.Fee)
 	}
 }
 
 // candidateResult is the output of add-candidate.
 type candidateResult struct {
 	Changes []string `json:"changes"`
-	Roll    bool     `json:"roll"`
+	Roll    bool     `json:"roll"` // whether the running validators need a rolling restart
 	// Candidates is empty in a dry run, whose keys are discarded.
 	Candidates []genesis.Node `json:"candidates"`
-	Remaining  []string       `json:"remaining"`
+	Remaining  []string       `json:"remaining"` // the tasks that the user must do manually
 	Note       string         `json:"note,omitempty"`
 	Next       string         `json:"next,omitempty"`
 
 	needsScaleUp bool
 }
 
-func newCandidateResult(to remedy.Caller, p *candidate.Plan, dryRun bool) candidateResult {
-	r := candidateResult{
-		Changes:      orEmpty(p.Changes),
-		Roll:         p.Roll,
+func newCandidateResult(caller remedy.Caller, plan *candidate.Plan, dryRun bool) candidateResult {
+	result := candidateResult{
+		Changes:      orEmpty(plan.Changes),
+		Roll:         plan.Roll,
 		Candidates:   []genesis.Node{},
 		Remaining:    []string{},
-		needsScaleUp: p.NeedsScaleUp(),
+		needsScaleUp: plan.NeedsScaleUp(),
 	}
-	for _, task := range p.Remaining {
-		r.Remaining = append(r.Remaining, to.Render(task))
+	for _, task := range plan.Remaining {
+		result.Remaining = append(result.Remaining, caller.Render(task))
 	}
 	if dryRun {
-		r.Note = "Dry run: nothing was changed."
-		return r
+		result.Note = "Dry run: nothing was changed."
+		return result
 	}
-	for _, v := range p.Validators {
-		r.Candidates = append(r.Candidates, v.Node)
+	for _, v := range plan.Validators {
+		result.Candidates = append(result.Candidates, v.Node)
 	}
-	r.Note = p.ManifestNote
-	if r.needsScaleUp {
-		r.Next = to.Line(remedy.Scale(p.Count))
+	result.Note = plan.ManifestNote
+	if result.needsScaleUp {
+		result.Next = caller.Line(remedy.Scale(plan.Count))
 	}
-	return r
+	return result
 }
 
 func (r candidateResult) writeRemaining(w io.Writer) {

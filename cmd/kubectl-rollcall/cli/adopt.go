@@ -22,6 +22,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// This file defines the command adopt, which creates a ValidatorNetwork for validators that already run in a namespace. Package adopt inspects
+// the chain nodes and makes a proposal. This file parses the flags, prints the proposal, and applies it after confirmation.
+
 // adoptFlags are the flags of adopt, as the user has typed them.
 type adoptFlags struct {
 	adopt.Options
@@ -61,17 +64,17 @@ it has only watched.`,
 			if err := f.parse(); err != nil {
 				return err
 			}
-			c, err := o.adoptionClients(cmd, f.Clusters)
+			clients, err := o.adoptionClients(cmd, f.Clusters)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "Querying the chain nodes of namespace %s...\n", c.Namespace)
-			f.inspectCRDs(cmd.Context(), c)
-			p, err := adopt.Propose(cmd.Context(), c, f.Options)
+			fmt.Fprintf(cmd.ErrOrStderr(), "Querying the chain nodes of namespace %s...\n", clients.Namespace)
+			f.inspectCRDs(cmd.Context(), clients)
+			proposal, err := adopt.Propose(cmd.Context(), clients, f.Options)
 			if err != nil {
 				return err
 			}
-			return f.printAndApply(cmd, p)
+			return f.printAndApply(cmd, proposal)
 		},
 	}
 	flags := cmd.Flags()
@@ -105,35 +108,35 @@ func (o *options) adoptionClients(cmd *cobra.Command, clusters []string) (*kube.
 				Hint("name each member's context once, as in --clusters east,west,north")
 		}
 	}
-	s, err := o.connect(cmd, "")
+	session, err := o.connect(cmd, "")
 	if err != nil {
 		return nil, err
 	}
 	if len(clusters) == 0 {
-		return s.Clients, nil
+		return session.Clients, nil
 	}
-	contexts, err := o.memberContexts(s)
+	contexts, err := o.memberContexts(session)
 	if err != nil {
 		return nil, err
 	}
 	return contexts.Verified(cmd.Context(), clusters)
 }
 
-// inspectCRDs records in the options whether the clusters' CRDs are missing or outdated. It ignores errors, because
-// the API server's strict validation still rejects a field that it cannot store.
-func (f *adoptFlags) inspectCRDs(ctx context.Context, c *kube.Clients) {
+// inspectCRDs records in the options whether the clusters' CRDs are missing or outdated. It ignores errors, because this check is only an
+// early warning: when the objects are applied, the API server still rejects any field that an outdated CRD lacks.
+func (f *adoptFlags) inspectCRDs(ctx context.Context, clients *kube.Clients) {
 	clusters := f.Clusters
 	if len(clusters) == 0 {
 		clusters = []string{""}
 	}
 	for _, cluster := range clusters {
-		missing, _ := crds.Missing(c.In(cluster))
-		if f.dryRun && slices.Contains(missing, v1alpha1.NetworkResource.Resource) {
+		missingCRDs, _ := crds.Missing(clients.In(cluster))
+		if f.dryRun && slices.Contains(missingCRDs, v1alpha1.NetworkResource.Resource) {
 			f.WithoutCRDs = append(f.WithoutCRDs, cluster)
 			continue
 		}
-		unknown, _ := crds.UnknownFields(ctx, c.In(cluster))
-		if slices.Contains(unknown, "ValidatorNetwork.spec.workload.followers") {
+		unknownFields, _ := crds.UnknownFields(ctx, clients.In(cluster))
+		if slices.Contains(unknownFields, "ValidatorNetwork.spec.workload.followers") {
 			f.OlderCRDs = true
 		}
 	}
@@ -187,7 +190,7 @@ const maxOperatorKeyFile = 64 << 10
 func readOperatorKey(path string) (keys.Secret, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, errors.Unwrap(err) // without the path
+		return nil, errors.Unwrap(err) // return the cause without the path, which may be a key that the user has typed by mistake
 	}
 	defer func() { _ = file.Close() }()
 	content, err := io.ReadAll(io.LimitReader(file, maxOperatorKeyFile+1))
@@ -201,16 +204,16 @@ func readOperatorKey(path string) (keys.Secret, error) {
 }
 
 // printAndApply prints a proposal, and applies it if the user agrees.
-func (f *adoptFlags) printAndApply(cmd *cobra.Command, p *adopt.Proposal) error {
+func (f *adoptFlags) printAndApply(cmd *cobra.Command, proposal *adopt.Proposal) error {
 	out := cmd.OutOrStdout()
 	if f.output.structured() {
 		out = cmd.ErrOrStderr()
 	}
-	changes := p.Changes()
-	if f.PauseRollouts && p.Pauses() != "" {
-		changes = append(changes, p.Pauses())
+	changes := proposal.Changes()
+	if f.PauseRollouts && proposal.Pauses() != "" {
+		changes = append(changes, proposal.Pauses())
 	}
-	if err := writeAdoption(out, callerOf(cmd), p, changes); err != nil {
+	if err := writeAdoption(out, callerOf(cmd), proposal, changes); err != nil {
 		return err
 	}
 	switch {
@@ -221,23 +224,23 @@ func (f *adoptFlags) printAndApply(cmd *cobra.Command, p *adopt.Proposal) error 
 	case f.dryRun:
 		fmt.Fprintln(out, "Dry run: nothing was applied.")
 	default:
-		if err := f.apply(cmd, p); err != nil {
+		if err := f.apply(cmd, proposal); err != nil {
 			return err
 		}
-		fmt.Fprintln(out, "Applied. Next:", callerOf(cmd).Line(remedy.Verify().Of(p.Network.Namespace, p.Network.Name)))
+		fmt.Fprintln(out, "Applied. Next:", callerOf(cmd).Line(remedy.Verify().Of(proposal.Network.Namespace, proposal.Network.Name)))
 	}
 	if !f.output.structured() {
 		return nil
 	}
-	items, err := p.Manifests()
+	items, err := proposal.Manifests()
 	if err != nil {
 		return err
 	}
 	return f.output.encode(cmd.OutOrStdout(), manifestList{APIVersion: "v1", Kind: "List", Items: items})
 }
 
-func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) (err error) {
-	if err := p.Check(cmd.Context()); err != nil {
+func (f *adoptFlags) apply(cmd *cobra.Command, proposal *adopt.Proposal) (err error) {
+	if err := proposal.Check(cmd.Context()); err != nil {
 		return err
 	}
 	if !f.yes {
@@ -249,18 +252,18 @@ func (f *adoptFlags) apply(cmd *cobra.Command, p *adopt.Proposal) (err error) {
 			return fault.New(fault.Refused, "the adoption was not confirmed, so nothing was applied")
 		}
 	}
-	pause := f.PauseRollouts
-	// A script that answers the first question does not expect a second one.
+	pauseRollouts := f.PauseRollouts
+	// Offer to pause the rollouts only on a terminal. A script that answers the first question does not expect a second question.
 	canAsk := !f.yes && interactive(cmd)
-	if !pause && canAsk && p.Pauses() != "" {
-		if pause, err = confirm(cmd, "Also "+p.Pauses()+"?"); err != nil {
+	if !pauseRollouts && canAsk && proposal.Pauses() != "" {
+		if pauseRollouts, err = confirm(cmd, "Also "+proposal.Pauses()+"?"); err != nil {
 			return err
 		}
 	}
-	if err := p.Apply(cmd.Context()); err != nil || !pause {
+	if err := proposal.Apply(cmd.Context()); err != nil || !pauseRollouts {
 		return err
 	}
-	return p.Pause(cmd.Context())
+	return proposal.Pause(cmd.Context())
 }
 
 // manifestList is the output of adopt in JSON and YAML. kubectl apply and kustomize accept it.

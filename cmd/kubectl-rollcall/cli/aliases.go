@@ -10,12 +10,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// alias makes a flag accept the name that it has in a related command.
-func alias(set *pflag.FlagSet, name, other string) {
-	set.Lookup(name).Usage += " (or --" + other + ")"
+// addFlagAlias lets the user write --aliasName for the flag --name. Related commands use different names for the same setting.
+func alias(set *pflag.FlagSet, name, aliasName string) {
+	set.Lookup(name).Usage += " (or --" + aliasName + ")"
 	normalize := set.GetNormalizeFunc()
 	set.SetNormalizeFunc(func(set *pflag.FlagSet, given string) pflag.NormalizedName {
-		if given == other {
+		if given == aliasName {
 			given = name
 		}
 		return normalize(set, given)
@@ -38,8 +38,8 @@ func addAliases(cmd *cobra.Command, op operation.Operation) {
 	}
 }
 
-// normalizeImageArg moves an image from the flag to the argument, or the reverse, to match the operation's
-// declaration. It returns the resulting arguments.
+// normalizeImageArg lets the user give an image either as --image or as a positional argument. It moves the image to whichever of the two the
+// operation declares, and returns the resulting positional arguments.
 func normalizeImageArg(cmd *cobra.Command, op operation.Operation, args []string) ([]string, error) {
 	flag := cmd.Flags().Lookup(operation.ParamImage)
 	switch positional := op.Command.Argument == operation.ParamImage; {
@@ -49,7 +49,8 @@ func normalizeImageArg(cmd *cobra.Command, op operation.Operation, args []string
 	case flag.Changed && positional:
 		return []string{flag.Value.String()}, nil
 	case len(args) > 0 && !positional:
-		// Other operations take a validator's name here, which is a valid image name too.
+		// The user may have typed a validator's name, as other commands expect here. Such a name would be a valid image name too, so require a
+		// registry or a tag.
 		if !strings.ContainsAny(args[0], ":/") {
 			return nil, fault.New(fault.Config, "%s takes no validator, and %q has neither a registry nor a tag", op.Name, args[0]).
 				Hint("omit the argument, or specify an image with --image")

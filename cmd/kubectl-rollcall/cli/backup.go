@@ -14,16 +14,16 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/restorestate"
 )
 
-// parsePlace parses the location of a backup from a flag or an argument.
-func parsePlace(text string) (place backup.Place, err error) {
-	if err = place.UnmarshalText([]byte(text)); err != nil {
+// parseBackupLocation parses the location of a backup: "-" for standard input or output, a file name, or configmap/NAME.
+func parsePlace(text string) (location backup.Place, err error) {
+	if err = location.UnmarshalText([]byte(text)); err != nil {
 		err = fault.New(fault.Config, "%q %w", text, err)
 	}
-	return place, err
+	return location, err
 }
 
 func (o *options) backup() *cobra.Command {
-	var to string
+	var destination string
 	var recipients []string
 	cmd := &cobra.Command{
 		Use:   "backup",
@@ -33,22 +33,22 @@ func (o *options) backup() *cobra.Command {
   kubectl rollcall backup --to demo.yaml --recipient age1...   # with the keys, encrypted`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			place, err := parsePlace(to)
+			location, err := parsePlace(destination)
 			if err != nil {
 				return err
 			}
-			s, _, err := o.find(cmd, "")
+			session, _, err := o.find(cmd, "")
 			if err != nil {
 				return err
 			}
-			res, err := backupstate.Step.With(backupstate.Config{To: place, Recipients: strings.Join(recipients, ",")}).In(cmd.Context(), s)
+			stepResult, err := backupstate.Step.With(backupstate.Config{To: location, Recipients: strings.Join(recipients, ",")}).In(cmd.Context(), session)
 			if err == nil {
-				fmt.Fprintln(cmd.ErrOrStderr(), res.Message)
+				fmt.Fprintln(cmd.ErrOrStderr(), stepResult.Message)
 			}
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&to, "to", "-", "destination: - for standard output, a file, or configmap/NAME")
+	cmd.Flags().StringVar(&destination, "to", "-", "destination: - for standard output, a file, or configmap/NAME")
 	cmd.Flags().StringArrayVar(&recipients, "recipient", nil,
 		"age public key; includes the validators' keys, encrypted for this recipient (repeatable)")
 	return cmd
@@ -56,8 +56,8 @@ func (o *options) backup() *cobra.Command {
 
 func (o *options) restore() *cobra.Command {
 	var yes, dryRun bool
-	var identity string
-	var wait time.Duration
+	var identityFile string
+	var lockWait time.Duration
 	var output *output
 	cmd := &cobra.Command{
 		Use:   "restore FROM",
@@ -67,22 +67,22 @@ func (o *options) restore() *cobra.Command {
   kubectl rollcall restore demo.yaml --identity key.txt   # also restore missing keys`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			place, err := parsePlace(args[0])
+			location, err := parsePlace(args[0])
 			if err != nil {
 				return err
 			}
-			if place == "-" && !yes && !dryRun {
+			if location == "-" && !yes && !dryRun {
 				return fault.New(fault.Config, "cannot ask for confirmation when the backup is read from standard input").
 					Hint("add --yes or --dry-run")
 			}
-			s, err := o.connect(cmd, "")
+			session, err := o.connect(cmd, "")
 			if err != nil {
 				return err
 			}
-			s.Common.DryRun = dryRun
-			c := restorestate.Config{Common: s.Common, From: place, IdentityFile: identity, LockWait: wait}
+			session.Common.DryRun = dryRun
+			config := restorestate.Config{Common: session.Common, From: location, IdentityFile: identityFile, LockWait: lockWait}
 			var differences strings.Builder
-			res, err := restorestate.Restore(cmd.Context(), s, c, io.MultiWriter(&differences, output.progress(cmd)), func() (bool, error) {
+			stepResult, err := restorestate.Restore(cmd.Context(), session, config, io.MultiWriter(&differences, output.progress(cmd)), func() (bool, error) {
 				if yes {
 					return true, nil
 				}
@@ -91,20 +91,20 @@ func (o *options) restore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), restoreResult{Differences: differences.String(), Message: res.Message})
+			return output.print(cmd.OutOrStdout(), restoreResult{Differences: differences.String(), Message: stepResult.Message})
 		},
 	}
 	output = addOutputFlag(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the differences and change nothing")
-	cmd.Flags().StringVar(&identity, "identity", "", "age identity file; restores missing keys from the backup")
-	cmd.Flags().DurationVar(&wait, "lock-wait", 0, "how long to wait while another run holds the lock")
+	cmd.Flags().StringVar(&identityFile, "identity", "", "age identity file; restores missing keys from the backup")
+	cmd.Flags().DurationVar(&lockWait, "lock-wait", 0, "how long to wait while another run holds the lock")
 	return cmd
 }
 
 // restoreResult is the output of restore.
 type restoreResult struct {
-	// Differences is the text that the command shows before it asks.
+	// Differences describes how the backup differs from the cluster. The command shows this text before it asks for confirmation.
 	Differences string `json:"differences"`
 	Message     string `json:"message"`
 }

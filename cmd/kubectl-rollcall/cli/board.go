@@ -19,7 +19,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// boardPort is the default port. It is fixed, so that an open browser tab reconnects when the command is restarted.
+// defaultBoardPort is the default port of the board, Rollcall's web dashboard. The port is fixed, so that an open browser tab reconnects when
+// the command is restarted.
 const boardPort = 7655
 
 func (o *options) board() *cobra.Command {
@@ -34,7 +35,7 @@ The dashboard has no authentication: every user of this host can open it. It sho
 names of validators and users, and the reasons given for operations.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, n, err := o.read(cmd)
+			session, validatorNetwork, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
@@ -43,11 +44,11 @@ names of validators and users, and the reasons given for operations.`,
 				return err
 			}
 			address := "http://" + listener.Addr().String()
-			fmt.Fprintf(cmd.OutOrStdout(), "The board of %s/%s is at %s until Ctrl-C\n", n.Namespace, n.Name, address)
+			fmt.Fprintf(cmd.OutOrStdout(), "The board of %s/%s is at %s until Ctrl-C\n", validatorNetwork.Namespace, validatorNetwork.Name, address)
 			if open {
 				openBrowser(address)
 			}
-			return boardOf(cmd, s, n).Serve(cmd.Context(), listener)
+			return boardOf(cmd, session, validatorNetwork).Serve(cmd.Context(), listener)
 		},
 	}
 	cmd.Flags().IntVar(&port, "port", port, "port on 127.0.0.1; without this flag, a free port is used if the default is in use")
@@ -55,20 +56,20 @@ names of validators and users, and the reasons given for operations.`,
 	return cmd
 }
 
-// boardOf returns a board that reads a network from outside the cluster, with the user's credentials.
+// newBoard returns a dashboard that reads a network from outside the cluster, with the user's credentials.
 func boardOf(cmd *cobra.Command, s *step.Session, n *v1alpha1.ValidatorNetwork) *board.Board {
-	quiet := *s
-	quiet.LogTo(slog.New(slog.DiscardHandler)) // the page shows the errors that matter
-	return board.New(board.Outside(&quiet), n, board.Options{Caller: callerOf(cmd)})
+	quietSession := *s
+	quietSession.LogTo(slog.New(slog.DiscardHandler)) // the page shows the errors that matter
+	return board.New(board.Outside(&quietSession), n, board.Options{Caller: callerOf(cmd)})
 }
 
 // listenForBoard listens on a loopback port. If that fails and the user has not set --port, it uses any free port.
-func listenForBoard(ctx context.Context, port int, explicit bool, log io.Writer) (net.Listener, error) {
+func listenForBoard(ctx context.Context, port int, portIsExplicit bool, log io.Writer) (net.Listener, error) {
 	listen := func(port int) (net.Listener, error) {
 		return new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	}
 	listener, err := listen(port)
-	if err != nil && !explicit { // the error for a port in use differs between systems
+	if err != nil && !portIsExplicit { // treat any error as "port in use", because that error differs between operating systems
 		fmt.Fprintf(log, "port %d is in use, possibly by another board; using a free port\n", port)
 		listener, err = listen(0)
 	}
@@ -92,8 +93,8 @@ func openBrowser(address string) {
 			return
 		}
 	}
-	c := exec.Command(command[0], append(command[1:], address)...) //nolint:noctx // the browser must outlive this command
-	if c.Start() == nil {
-		go func() { _ = c.Wait() }()
+	browser := exec.Command(command[0], append(command[1:], address)...) //nolint:noctx // the browser must outlive this command
+	if browser.Start() == nil {
+		go func() { _ = browser.Wait() }()
 	}
 }

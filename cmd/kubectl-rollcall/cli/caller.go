@@ -9,8 +9,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// callerOf returns the flags by which the user has selected the network. Advice repeats them, because the
-// same command without them could act on another network. It never repeats a credential.
+// callerFromFlags returns the flags with which the user has selected the cluster and the network, such as --context and --namespace. When
+// Rollcall suggests a command to the user, it adds these flags, because the command could otherwise act on another network. The result never
+// includes a credential.
 func callerOf(cmd *cobra.Command) remedy.Caller {
 	flags := cmd.Root().PersistentFlags()
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
@@ -38,15 +39,15 @@ func callerOf(cmd *cobra.Command) remedy.Caller {
 	return caller
 }
 
-// applierOf is callerOf without the namespace and the network. A command that prints a manifest uses it, because the
-// manifest specifies both.
+// callerWithoutNetwork is like callerFromFlags, but omits the namespace and the network. Commands that print a manifest use it, because the
+// manifest itself specifies both.
 func applierOf(cmd *cobra.Command) remedy.Caller {
 	caller := callerOf(cmd)
 	caller.Namespace, caller.Network = "", ""
 	return caller
 }
 
-// withoutUser removes the credentials from a server's address, which may lack its scheme.
+// withoutCredentials removes "user:password@" from a server's address. The address may lack its scheme.
 func withoutUser(server string) string {
 	at := strings.LastIndex(server, "@")
 	if scheme, _, found := strings.Cut(server[:at+1], "://"); found {

@@ -1,7 +1,7 @@
 // Package cli implements kubectl rollcall.
 //
-// Commands accept kubectl's connection flags and exit with the codes of the steps. Commands that
-// inspect a network do not change it. Commands that change it run the same code as the steps.
+// Commands accept kubectl's connection flags. Commands that inspect a network do not change it. Commands that change a network use steps, the
+// units of work that Rollcall's Workflows and Jobs run in the cluster, and exit with the same exit codes as those steps.
 package cli
 
 import (
@@ -22,9 +22,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
-// options has the global flags.
+// globalOptions holds the flags that all commands accept.
 type options struct {
-	flags   *genericclioptions.ConfigFlags
+	network string // the name of the ValidatorNetwork, from --network
 	network string
 }
 
@@ -69,8 +69,8 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 	root.AddCommand(commands...)
 }
 
-// addGlobalFlags adds --network and kubectl's connection flags. Like kubectl, the help does not
-// repeat all of these for each command.
+// addGlobalFlags adds --network and kubectl's connection flags. As in kubectl, most of the connection flags are hidden from the help of the
+// individual commands.
 func (o *options) addGlobalFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	o.flags.AddFlags(flags)
@@ -82,46 +82,47 @@ func (o *options) addGlobalFlags(root *cobra.Command) {
 	completeFlag(root, "network", completeValue(o.networks))
 }
 
-// find connects to the cluster, and reads the ValidatorNetwork. reason is recorded if the command takes the lock.
+// loadNetworkWithReason connects to the cluster, and reads the ValidatorNetwork. If the command later acquires the network's lock, reason is
+// recorded in the lock.
 func (o *options) find(cmd *cobra.Command, reason string) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
-	s, err := o.connect(cmd, reason)
+	session, err := o.connect(cmd, reason)
 	if err == nil {
-		err = s.Find(cmd.Context())
+		err = session.Find(cmd.Context())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	n, err := s.Discover(cmd.Context())
-	return s, n, err
+	n, err := session.Discover(cmd.Context())
+	return session, n, err
 }
 
-// connect returns a session for the cluster and the namespace that the flags select.
+// connect returns a session, which holds the Kubernetes clients, for the cluster and the namespace that the flags select.
 func (o *options) connect(cmd *cobra.Command, reason string) (*step.Session, error) {
 	loader := o.flags.ToRawKubeConfigLoader()
 	config, err := loader.ClientConfig()
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot load the kubeconfig").Wrap(err).Hint("set KUBECONFIG, or add --kubeconfig FILE")
 	}
-	ns, _, err := loader.Namespace()
+	namespace, _, err := loader.Namespace()
 	if err != nil {
 		return nil, fault.New(fault.Config, "cannot determine the namespace").Wrap(err).Hint("add -n NAMESPACE")
 	}
 	if err := kube.Login(config, kube.LoginTimeout); err != nil {
 		return nil, err
 	}
-	c := &step.Common{
-		Network: o.network, Namespace: ns, Reason: reason, RunUID: string(uuid.NewUUID()),
-		// The steps read the same variables. Only a network with spec.clusters needs them.
+	common := &step.Common{
+		Network: o.network, Namespace: namespace, Reason: reason, RunUID: string(uuid.NewUUID()),
+		// Steps that run in the cluster read the same variables. Only a network that spans several clusters needs them.
 		Cluster: os.Getenv(step.Prefix + "_CLUSTER"), ClustersKubeconfig: os.Getenv(step.Prefix + "_CLUSTERS_KUBECONFIG"),
 	}
-	s, err := step.Connect(cmd.Name(), *c, config, ns, slog.New(&noticeHandler{out: cmd.ErrOrStderr(), caller: callerOf(cmd)}))
-	if err == nil && c.ClustersKubeconfig == "" {
+	s, err := step.Connect(cmd.Name(), *common, config, namespace, slog.New(&noticeHandler{out: cmd.ErrOrStderr(), caller: callerOf(cmd)}))
+	if err == nil && common.ClustersKubeconfig == "" {
 		s.Reach = o.contexts(s).Reach
 	}
 	return s, err
 }
 
-// read is find for a command that has no reason to record. It does not take the lock.
+// loadNetwork connects to the cluster and reads the ValidatorNetwork, for a command that does not acquire the lock itself.
 func (o *options) read(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
 	return o.find(cmd, "")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// clustersCommand returns the command "clusters". It sets up the member clusters, which are the Kubernetes clusters that one network spans.
 func (o *options) clusters() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clusters", Short: "Set up the member clusters of a network", Args: cobra.NoArgs,
@@ -24,7 +25,7 @@ func (o *options) clusters() *cobra.Command {
 }
 
 func (o *options) addCluster() *cobra.Command {
-	var a members.Addition
+	var addition members.Addition
 	cmd := &cobra.Command{
 		Use:   "add CONTEXT",
 		Short: "Add a member cluster, or renew its credentials",
@@ -39,43 +40,43 @@ is no longer valid. To revoke a token, delete the ServiceAccount first.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeArgs(o.contextNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := o.connect(cmd, "")
+			session, err := o.connect(cmd, "")
 			if err != nil {
 				return err
 			}
-			a.Name = args[0]
-			server, updated, err := o.contexts(s).Add(cmd.Context(), a)
+			addition.Name = args[0]
+			server, updatedClusters, err := o.contexts(session).Add(cmd.Context(), addition)
 			if err != nil {
 				return err
 			}
 			out := cmd.OutOrStdout()
-			fmt.Fprintf(out, "cluster %s is a member, at %s\nstored the credentials in: %s\n", a.Name, server, strings.Join(updated, ", "))
+			fmt.Fprintf(out, "cluster %s is a member, at %s\nstored the credentials in: %s\n", addition.Name, server, strings.Join(updatedClusters, ", "))
 			fmt.Fprintln(out, "that address is not tested from a pod")
-			if len(a.Skip) > 0 {
-				fmt.Fprintf(out, "skipped: %s; run the command again if a skipped member returns\n", strings.Join(a.Skip, ", "))
+			if len(addition.Skip) > 0 {
+				fmt.Fprintf(out, "skipped: %s; run the command again if a skipped member returns\n", strings.Join(addition.Skip, ", "))
 			}
 			return nil
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&a.Server, "server", "",
+	flags.StringVar(&addition.Server, "server", "",
 		"`URL` at which the pods of all members reach the API server; by default the stored one, or the context's")
-	flags.StringVar(&a.TLSServerName, "tls-server-name", "", "name in the API server's certificate, if it lacks the host of --server")
-	flags.StringSliceVar(&a.Skip, "skip", nil, "member that is down, and does not get the credentials (repeatable)")
+	flags.StringVar(&addition.TLSServerName, "tls-server-name", "", "name in the API server's certificate, if it lacks the host of --server")
+	flags.StringSliceVar(&addition.Skip, "skip", nil, "member that is down, and does not get the credentials (repeatable)")
 	completeFlag(cmd, "skip", completeValue(o.contextNames))
 	return cmd
 }
 
-// contexts returns the user's kubeconfig contexts, through which the plugin reaches other member clusters.
+// kubeconfigContexts returns the user's kubeconfig contexts, through which the plugin reaches the other member clusters.
 func (o *options) contexts(s *step.Session) members.Contexts {
-	raw, _ := o.flags.ToRawKubeConfigLoader().RawConfig() // the session has loaded it
+	raw, _ := o.flags.ToRawKubeConfigLoader().RawConfig() // cannot fail, because connecting the session has already loaded the kubeconfig
 	return members.Contexts{
 		Kubeconfig: raw, Own: s.Clients, Selected: cmp.Or(*o.flags.Context, raw.CurrentContext),
 		As: rest.ImpersonationConfig{UserName: *o.flags.Impersonate, UID: *o.flags.ImpersonateUID, Groups: *o.flags.ImpersonateGroup},
 	}
 }
 
-// memberContexts is like contexts, but uses the kubeconfig in ROLLCALL_CLUSTERS_KUBECONFIG if that variable is set.
+// memberContexts is like kubeconfigContexts, but uses the kubeconfig in ROLLCALL_CLUSTERS_KUBECONFIG if that variable is set.
 func (o *options) memberContexts(s *step.Session) (members.Contexts, error) {
 	c := o.contexts(s)
 	if file := s.Common.ClustersKubeconfig; file != "" {

@@ -36,11 +36,11 @@ func Args(argv []string) []string {
 // completionTimeout bounds how long the tab key waits for the cluster.
 const completionTimeout = 3 * time.Second
 
-// lister returns the candidates of a completion.
+// suggestionLister returns the values that shell completion can suggest.
 type lister func(cmd *cobra.Command) ([]string, error)
 
-// completeValue offers the candidates that begin with the typed prefix. It offers nothing after an
-// error, because a shell has no place to show one.
+// completeValue suggests the values that begin with the typed prefix. It suggests nothing after an error, because a shell has no place to show
+// the error.
 func completeValue(list lister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Root().Context(), completionTimeout)
@@ -55,8 +55,8 @@ func completeValue(list lister) cobra.CompletionFunc {
 	}
 }
 
-// completeArgs completes positional arguments: each candidate once, and no more of them than the
-// command accepts.
+// completeArgs completes positional arguments. It omits the values that the user has already typed, and suggests nothing once the command
+// accepts no further argument.
 func completeArgs(list lister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if cmd.ValidateArgs(append(slices.Clone(args), prefix)) != nil {
@@ -91,11 +91,11 @@ func (o *options) completeValidatorArgs(commands []*cobra.Command) {
 }
 
 func (o *options) networks(cmd *cobra.Command) ([]string, error) {
-	s, err := o.connect(cmd, "")
+	session, err := o.connect(cmd, "")
 	if err != nil {
 		return nil, err
 	}
-	list, err := s.Clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(s.Clients.Namespace).
+	list, err := session.Clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(session.Clients.Namespace).
 		List(cmd.Context(), metav1.ListOptions{})
 	if err != nil {
 		return nil, err
@@ -108,19 +108,19 @@ func (o *options) networks(cmd *cobra.Command) ([]string, error) {
 }
 
 // nodeNames lists the desired validators, and optionally the followers (sentries, RPC nodes and seeds).
-func (o *options) nodeNames(followers bool) lister {
+func (o *options) nodeNames(includeFollowers bool) lister {
 	return func(cmd *cobra.Command) ([]string, error) {
-		s, n, err := o.readOwnCopy(cmd)
+		session, validatorNetwork, err := o.readOwnCopy(cmd)
 		if err != nil {
 			return nil, err
 		}
-		order, err := workload.New(s.Clients, n).Order(cmd.Context())
+		order, err := workload.New(session.Clients, validatorNetwork).Order(cmd.Context())
 		if err != nil {
-			order = roster.OrderOf(n) // differs only if the StatefulSet's ordinals start above 0
+			order = roster.OrderOf(validatorNetwork) // this order is wrong only if the StatefulSet's ordinals start above 0, which is acceptable here
 		}
-		desired := network.Target(n, network.Facts{Runs: n.Status.Validators})
+		desired := network.Target(validatorNetwork, network.Facts{Runs: validatorNetwork.Status.Validators})
 		ordinals, _ := order.First(int(desired)) // if the spec has too few names, complete those that it has
-		if followers {
+		if includeFollowers {
 			ordinals = slices.Concat(ordinals, order.Followers())
 		}
 		return order.Names(ordinals), nil
@@ -128,33 +128,33 @@ func (o *options) nodeNames(followers bool) lister {
 }
 
 func (o *options) retiredValidators(cmd *cobra.Command) ([]string, error) {
-	_, n, err := o.readOwnCopy(cmd)
+	_, validatorNetwork, err := o.readOwnCopy(cmd)
 	if err != nil {
 		return nil, err
 	}
-	return roster.Retired(n), nil
+	return roster.Retired(validatorNetwork), nil
 }
 
 func (o *options) memberNames(cmd *cobra.Command) ([]string, error) {
-	_, n, err := o.readOwnCopy(cmd)
-	if err != nil || n.Spec.Clusters == nil {
+	_, validatorNetwork, err := o.readOwnCopy(cmd)
+	if err != nil || validatorNetwork.Spec.Clusters == nil {
 		return nil, err
 	}
-	return n.Spec.Clusters.Names, nil
+	return validatorNetwork.Spec.Clusters.Names, nil
 }
 
-// readOwnCopy reads the ValidatorNetwork from the selected cluster only. The contexts of other member clusters may
-// be slow, or prompt for a login.
+// loadNetworkFromSelectedCluster reads the ValidatorNetwork from the selected cluster only, even if the network spans several clusters. The
+// kubeconfig contexts of the other clusters may be slow, or prompt for a login.
 func (o *options) readOwnCopy(cmd *cobra.Command) (*step.Session, *v1alpha1.ValidatorNetwork, error) {
-	s, err := o.connect(cmd, "")
+	session, err := o.connect(cmd, "")
 	if err == nil {
-		err = s.Find(cmd.Context())
+		err = session.Find(cmd.Context())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	n, err := s.Store.Get(cmd.Context())
-	return s, n, err
+	n, err := session.Store.Get(cmd.Context())
+	return session, n, err
 }
 
 func profileNames(*cobra.Command) ([]string, error) {

@@ -22,7 +22,7 @@ func addYesFlag(cmd *cobra.Command, op operation.Operation) {
 	}
 }
 
-// confirmNote returns the sentence of a command's help that explains when it asks for confirmation.
+// confirmationHelp returns the sentence of a command's help that explains when the command asks for confirmation.
 func confirmNote(c *operation.Confirmation) string {
 	subject, flags := "On a terminal, the command", "--yes"
 	if c.Always {
@@ -34,21 +34,21 @@ func confirmNote(c *operation.Confirmation) string {
 	return subject + " asks for confirmation, unless " + flags + " is set."
 }
 
-// confirm asks for confirmation if the operation's entry in operation.All requires it. If the operation has the
-// parameter "yes", confirm sets it in values.
+// confirmOperation asks for confirmation if the operation's entry in operation.All requires it, and returns an error if the user declines. If
+// the user confirms and the operation has the parameter "yes", confirmOperation sets that parameter in values.
 func (t *target) confirm(cmd *cobra.Command, op operation.Operation, values operation.Values) error {
-	c := op.Command.Confirm
-	if c == nil || isDryRun(values) || values[c.Unless] == "true" {
+	confirmation := op.Command.Confirm
+	if confirmation == nil || isDryRun(values) || values[confirmation.Unless] == "true" {
 		return nil
 	}
-	if !c.Always && !interactive(cmd) {
+	if !confirmation.Always && !interactive(cmd) {
 		return nil
 	}
 	if yes, err := cmd.Flags().GetBool(operation.ParamYes); yes || err != nil {
 		return err
 	}
 	subject := cmp.Or(strings.ReplaceAll(values[operation.ParamNames], ",", ", "), "network "+t.network.Namespace+"/"+t.network.Name)
-	confirmed, err := confirm(cmd, strings.ReplaceAll(c.Consequence, "TARGET", subject))
+	confirmed, err := confirm(cmd, strings.ReplaceAll(confirmation.Consequence, "TARGET", subject))
 	if err != nil {
 		return err
 	}
@@ -67,18 +67,18 @@ func confirm(cmd *cobra.Command, question string) (bool, error) {
 	out := cmd.ErrOrStderr()
 	fmt.Fprint(out, question, " Type yes to confirm: ")
 	var answer string
-	read := make(chan error, 1)
+	readErr := make(chan error, 1)
 	go func() { // a read from a terminal cannot be canceled
 		line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 		answer = strings.TrimSpace(line)
-		read <- err
+		readErr <- err
 	}()
 	var err error
 	select {
 	case <-cmd.Context().Done():
 		fmt.Fprintln(out)
 		return false, fmt.Errorf("nothing was changed: %w", context.Cause(cmd.Context()))
-	case err = <-read:
+	case err = <-readErr:
 	}
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):

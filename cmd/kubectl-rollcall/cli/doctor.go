@@ -41,11 +41,11 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			s, err := o.connect(cmd, "")
+			session, err := o.connect(cmd, "")
 			if err != nil {
 				return err
 			}
-			contexts, err := o.memberContexts(s)
+			contexts, err := o.memberContexts(session)
 			if err != nil {
 				return err
 			}
@@ -57,10 +57,10 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 				defer archive.Close()
 			}
 			var result doctorResult
-			for _, check := range doctor.Run(ctx, s, contexts, o.network, account) {
+			for _, check := range doctor.Run(ctx, session, contexts, o.network, account) {
 				result.Checks = append(result.Checks, check.For(callerOf(cmd)))
 			}
-			if ctx.Err() != nil { // the remaining checks have failed for that reason alone
+			if ctx.Err() != nil { // after an interruption, the remaining checks fail too, so their results mean nothing
 				return fault.New(fault.Transient, "the checks were interrupted")
 			}
 			if err := output.print(cmd.OutOrStdout(), result); err != nil {
@@ -68,7 +68,7 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 			}
 			if archive != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "collecting the report")
-				if err := archive.Write(ctx, s.Clients, otherMembers(s), result.Checks); err != nil {
+				if err := archive.Write(ctx, session.Clients, otherMembers(session), result.Checks); err != nil {
 					return err
 				}
 				fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; review it before you share it\n", reportPath)
@@ -82,10 +82,10 @@ URLs and text that resembles a key are redacted. Names and addresses remain.`,
 	return cmd
 }
 
-// otherMembers returns the names of the network's member clusters, except the session's own cluster.
+// otherMemberClusters returns the names of the clusters that the network spans, except the cluster to which the session is connected.
 func otherMembers(s *step.Session) []string {
-	all, _ := s.Clients.Members() // it fails if there are none
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+	clusters, _ := s.Clients.Members() // the error only means that there are no other clusters
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(clusters)), func(name string) bool {
 		unrelated := s.Network != nil && (s.Network.Spec.Clusters == nil || !slices.Contains(s.Network.Spec.Clusters.Names, name))
 		return unrelated || name == s.Clients.Cluster
 	})
@@ -96,13 +96,13 @@ type doctorResult struct {
 	Checks []doctor.Check `json:"checks"`
 }
 
-// err returns an error if a check failed.
+// failureError returns an error that names the failed checks, or nil if no check failed.
 func (r doctorResult) err() error {
 	var all, failed []string
-	for _, c := range r.Checks {
-		all = appendNew(all, c.Name)
-		if c.Result == doctor.Failed {
-			failed = appendNew(failed, c.Name)
+	for _, check := range r.Checks {
+		all = appendNew(all, check.Name)
+		if check.Result == doctor.Failed {
+			failed = appendNew(failed, check.Name)
 		}
 	}
 	if len(failed) == 0 {

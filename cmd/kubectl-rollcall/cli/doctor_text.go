@@ -9,7 +9,7 @@ import (
 	"github.com/rollcall-dev/rollcall/cmd/kubectl-rollcall/cli/doctor"
 )
 
-// severities are the words for the results of checks, the most serious first.
+// severityStyles lists the word and the colour with which doctor prints each result of a check, the most serious first.
 var severities = []struct {
 	word, colour string
 	results      []doctor.Result
@@ -21,7 +21,8 @@ var severities = []struct {
 	{"ok", green, []doctor.Result{doctor.OK}},
 }
 
-// writeText pads the columns itself, because a tabwriter would count the colour codes.
+// writeText prints the checks as a table, ordered by severity. It pads the columns itself, because a tabwriter would count the colour codes as
+// text.
 func (r doctorResult) writeText(w io.Writer) error {
 	width := len("CHECK")
 	for _, c := range r.Checks {
@@ -31,14 +32,14 @@ func (r doctorResult) writeText(w io.Writer) error {
 	padded := func(result string) string { return fmt.Sprintf("%-7s", result) }
 	row := func(check, result, text string) { fmt.Fprintf(&table, "%-*s  %s  %s\n", width, check, result, text) }
 	row("CHECK", padded("RESULT"), "MESSAGE")
-	for _, s := range severities {
-		names, findings := r.findingsWith(s.results)
+	for _, severity := range severities {
+		names, findings := r.findingsWith(severity.results)
 		for _, name := range names {
-			for _, g := range groupFindings(findings[name]) {
-				for _, message := range g.messages {
-					row(name, paint(w, s.colour, padded(s.word)), message)
+			for _, group := range groupFindings(findings[name]) {
+				for _, message := range group.messages {
+					row(name, paint(w, severity.colour, padded(severity.word)), message)
 				}
-				for _, fix := range g.fixes {
+				for _, fix := range group.fixes {
 					row("", padded(""), "  fix: "+fix)
 				}
 			}
@@ -48,7 +49,7 @@ func (r doctorResult) writeText(w io.Writer) error {
 	return err
 }
 
-// findingsWith returns the names of the checks that have one of the results, and their findings by name.
+// findingsWith selects the checks that have one of the given results. It returns their names, and their messages and advice by name.
 func (r doctorResult) findingsWith(results []doctor.Result) (names []string, findings map[string][]finding) {
 	findings = map[string][]finding{}
 	for _, c := range r.Checks {

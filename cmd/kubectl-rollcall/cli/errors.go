@@ -16,14 +16,15 @@ import (
 // PrintError writes a command's error as the lines "error:", "cause:" and "next:". Commands
 // return their errors and never print them.
 func PrintError(w io.Writer, err error) {
-	to := remedy.Caller{Via: remedy.ViaPlugin}
+	caller := remedy.Caller{Via: remedy.ViaPlugin}
 	if e, ok := errors.AsType[*callerError](err); ok {
-		to = e.caller
+		caller = e.caller
 	}
-	fmt.Fprint(w, fault.Describe(err).Text(to))
+	fmt.Fprint(w, fault.Describe(err).Text(caller))
 }
 
-// callerError is a command's error, with the connection flags that the commands in its advice must repeat.
+// callerError is a command's error together with the user's connection flags, such as --context. PrintError adds those flags to the commands
+// that the error's advice suggests.
 type callerError struct {
 	error
 	caller remedy.Caller
@@ -31,12 +32,12 @@ type callerError struct {
 
 func (e *callerError) Unwrap() error { return e.error }
 
-// attachCallerToErrors wraps the errors of cmd and its subcommands in a callerError. With JSON or YAML output, a
-// printErr operation also prints its error in that format.
+// attachCallerToErrors wraps the errors of cmd and its subcommands in a callerError. With JSON or YAML output, a failed operation also prints
+// its error in that format.
 func attachCallerToErrors(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			out := cmd.OutOrStdout() // an operation redirects it
+			out := cmd.OutOrStdout() // save the writer now, because an operation redirects the command's output
 			err := run(cmd, args)
 			if err == nil {
 				return nil
@@ -52,7 +53,7 @@ func attachCallerToErrors(cmd *cobra.Command) {
 	}
 }
 
-// usageError points to the help of a command whose command line is invalid.
+// usageError returns the error for an invalid command line, with the advice to read the command's help.
 func usageError(cmd *cobra.Command, code fault.Code, err error) error {
 	if cause := errors.Unwrap(err); cause != nil && errors.As(err, new(*pflag.InvalidValueError)) {
 		err = fault.Wrap(cause, "%s", strings.TrimSuffix(err.Error(), ": "+cause.Error()))
@@ -60,7 +61,7 @@ func usageError(cmd *cobra.Command, code fault.Code, err error) error {
 	return fault.New(code, "%w", err).Hint("%s --help", cmd.CommandPath())
 }
 
-// explainArgErrors turns the errors of positional arguments into usage errors, in cmd and below it.
+// explainArgErrors makes cmd and its subcommands report invalid positional arguments as usage errors.
 func explainArgErrors(cmd *cobra.Command) {
 	if validate := cmd.Args; validate != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -75,8 +76,9 @@ func explainArgErrors(cmd *cobra.Command) {
 	}
 }
 
-// missingResult is the error of -o json or yaml when a run succeeded but its result is unknown.
-func missingResult(what string) error {
-	return fault.New(fault.Unexpected, "the run succeeded, but no %s was found in its log", what).
+// missingResultError returns the error for a successful run (a Workflow or Job) whose result is needed for -o json or -o yaml, but was not
+// found in the run's log.
+func missingResult(resultName string) error {
+	return fault.New(fault.Unexpected, "the run succeeded, but no %s was found in its log", resultName).
 		Hint("check that you have permission to get pods/log, and that the cluster runs this version of Rollcall with ROLLCALL_LOG_LEVEL info")
 }

@@ -6,7 +6,10 @@ import (
 	"strings"
 )
 
-// finding is a message with its fix, which may be empty.
+// This file shortens the output of doctor and adopt. Many validators often have the same problem, so similar messages are merged. For example,
+// "alice has no claim" and "bob has no claim" become "alice has no claim (likewise bob)".
+
+// finding is a message about a problem, with the advice that fixes the problem. The advice may be empty.
 type finding struct{ message, fix string }
 
 // findingGroup is printed as its messages, followed by its fixes.
@@ -15,13 +18,13 @@ type findingGroup struct{ messages, fixes []string }
 // groupFindings removes repetitions. Messages that differ in one name become one message, and
 // messages with the same fixes become one group.
 func groupFindings(findings []finding) (groups []findingGroup) {
-	for _, s := range mergeSimilar(findings) {
-		i := slices.IndexFunc(groups, func(g findingGroup) bool { return len(s.fixes) > 0 && slices.Equal(g.fixes, s.fixes) })
+	for _, merged := range mergeSimilar(findings) {
+		i := slices.IndexFunc(groups, func(g findingGroup) bool { return len(merged.fixes) > 0 && slices.Equal(g.fixes, merged.fixes) })
 		if i < 0 {
 			i = len(groups)
-			groups = append(groups, findingGroup{fixes: s.fixes})
+			groups = append(groups, findingGroup{fixes: merged.fixes})
 		}
-		groups[i].messages = append(groups[i].messages, s.text())
+		groups[i].messages = append(groups[i].messages, merged.text())
 	}
 	return groups
 }
@@ -34,39 +37,39 @@ type mergedMessage struct {
 	fixes   []string
 }
 
-func (s *mergedMessage) text() string {
-	if len(s.others) == 0 {
-		return s.message
+func (m *mergedMessage) text() string {
+	if len(m.others) == 0 {
+		return m.message
 	}
-	return s.message + " (likewise " + strings.Join(s.others, ", ") + ")"
+	return m.message + " (likewise " + strings.Join(m.others, ", ") + ")"
 }
 
-func mergeSimilar(findings []finding) (all []*mergedMessage) {
+func mergeSimilar(findings []finding) (merged []*mergedMessage) {
 	for _, f := range findings {
-		i := slices.IndexFunc(all, func(s *mergedMessage) bool { return s.absorb(f.message) })
+		i := slices.IndexFunc(merged, func(m *mergedMessage) bool { return m.absorb(f.message) })
 		if i < 0 {
-			i = len(all)
-			all = append(all, &mergedMessage{message: f.message})
+			i = len(merged)
+			merged = append(merged, &mergedMessage{message: f.message})
 		}
-		all[i].fixes = appendNew(all[i].fixes, f.fix)
+		merged[i].fixes = appendNew(merged[i].fixes, f.fix)
 	}
-	return all
+	return merged
 }
 
-// absorb merges a message into s if the two are equal or differ only in one name. It reports whether it did.
-func (s *mergedMessage) absorb(message string) bool {
+// tryMerge merges a message into m if the two are equal or differ only in one name. It reports whether it merged the message.
+func (m *mergedMessage) absorb(message string) bool {
 	words := func(text string) []string {
 		return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(` ,:;()"'`, r) })
 	}
-	own, other := words(s.message), words(message)
-	if message == s.message || len(own) != len(other) {
-		return message == s.message
+	firstWords, newWords := words(m.message), words(message)
+	if message == m.message || len(firstWords) != len(newWords) {
+		return message == m.message
 	}
-	for i, name := range own {
+	for i, name := range firstWords {
 		isNumber := name[0] >= '0' && name[0] <= '9'
-		mayVary := !isNumber && (s.name == "" || s.name == name)
-		if name != other[i] && mayVary && replaceName(s.message, name, other[i]) == message {
-			s.name, s.others = name, appendNew(s.others, other[i])
+		mayVary := !isNumber && (m.name == "" || m.name == name)
+		if name != newWords[i] && mayVary && replaceName(m.message, name, newWords[i]) == message {
+			m.name, m.others = name, appendNew(m.others, newWords[i])
 			return true
 		}
 	}
@@ -74,15 +77,15 @@ func (s *mergedMessage) absorb(message string) bool {
 }
 
 // replaceName replaces a name, also in derived names such as NAME-data, but not inside a word.
-func replaceName(text, name, other string) string {
+func replaceName(text, name, replacement string) string {
 	word, err := regexp.Compile(`\b` + regexp.QuoteMeta(name) + `\b`)
-	if err != nil { // a quoted log may not be UTF-8
+	if err != nil { // name may come from a quoted log, and may not be valid UTF-8
 		return text
 	}
-	return word.ReplaceAllLiteralString(text, other)
+	return word.ReplaceAllLiteralString(text, replacement)
 }
 
-// appendNew appends a text, unless it is empty or already in the list.
+// appendUnique appends text to list, unless text is empty or already in the list.
 func appendNew(list []string, text string) []string {
 	if text == "" || slices.Contains(list, text) {
 		return list

@@ -26,27 +26,27 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step/steplog"
 )
 
-// drainTimeout bounds the wait for the rest of the logs after a run has ended. A log stream hangs
-// if its Kubernetes node is lost.
+// drainTimeout limits the wait for the rest of the logs after a run (the Workflow or Job of an operation) has ended. The limit is needed
+// because a log stream hangs if its Kubernetes node is lost.
 const drainTimeout = 5 * time.Second
 
-// startPoll is how often a pod or container that is about to start is checked.
+// startPollInterval is how often a pod or container that is about to start is checked.
 const startPoll = 200 * time.Millisecond
 
-// logFollower prints the logs of a run's pods in the background. A run is the Workflow or Job of an operation.
+// logStreamer prints the logs of a run's pods in the background.
 type logFollower struct {
 	*steplog.Printer
 	cancel context.CancelFunc
-	end    func()        // closes ended
+	end    func()        // closes runEnded; may be called more than once
 	ended  chan struct{} // closed when the run has ended
 	done   chan struct{} // closed when all logs are printed
 }
 
-// follow starts to print the logs of the selected pods. The caller must call stop.
-func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector string, out, errOut io.Writer) *logFollower {
+// followLogs starts to print the logs of the pods that match a label selector. The caller must call stop.
+func follow(ctx context.Context, s *step.Session, caller remedy.Caller, selector string, out, errOut io.Writer) *logFollower {
 	ctx, cancel := context.WithCancel(ctx)
 	f := &logFollower{
-		Printer: steplog.NewPrinter(newProgress(out, errOut), to),
+		Printer: steplog.NewPrinter(newProgress(out, errOut), caller),
 		cancel:  cancel, ended: make(chan struct{}), done: make(chan struct{}),
 	}
 	f.end = sync.OnceFunc(func() { close(f.ended) })
@@ -57,8 +57,8 @@ func follow(ctx context.Context, s *step.Session, to remedy.Caller, selector str
 	return f
 }
 
-// awaitRelease waits until the log of a successful run is printed up to its last step, which releases the lock. That
-// is about a second sooner than the end of the log stream.
+// awaitLockRelease waits until the log of a successful run is printed up to its last step, which releases the network's lock. That line
+// arrives about a second before the log stream ends.
 func (f *logFollower) awaitRelease() {
 	f.end()
 	timeout := time.After(drainTimeout)
@@ -73,8 +73,7 @@ func (f *logFollower) awaitRelease() {
 	}
 }
 
-// stop ends the output, and returns the results that were found in the logs. With drain it first
-// prints the rest of the logs.
+// stop ends the output, and returns the results that were found in the logs. If drain is true, stop first prints the rest of the logs.
 func (f *logFollower) stop(drain bool) steplog.Results {
 	defer f.cancel()
 	f.end()
@@ -88,13 +87,13 @@ func (f *logFollower) stop(drain bool) steplog.Results {
 	return f.Results()
 }
 
-// waiting prints why a pod of the run does not start.
+// printWaitReason prints why a pod of the run does not start.
 func (f *logFollower) waiting(reason string) { f.Notice("waiting: " + reason) }
 
 // followPods prints the logs of the selected pods, oldest pod first, until the run has ended.
 func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector string, ended <-chan struct{}) {
 	config := rest.CopyConfig(s.Config)
-	config.Timeout = 0 // it would cut off a followed log
+	config.Timeout = 0 // a request timeout would cut off a log stream
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return
@@ -103,7 +102,7 @@ func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector 
 	printed, lastProblem := map[string]bool{}, ""
 	for runEnded := false; ctx.Err() == nil; {
 		select {
-		case <-ended: // a pod may have run since the previous poll
+		case <-ended: // list the pods once more, because a pod may have run since the previous poll
 			runEnded = true
 		default:
 		}
@@ -126,7 +125,7 @@ func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector 
 				f.followPod(ctx, pods, &pod)
 			}
 		}
-		// A short run can succeed before the kubelet reports that its pod is running.
+		// Return only when the newest pod's log is printed. A short run can succeed before the kubelet reports that its pod is running.
 		if runEnded && (len(list.Items) == 0 || printed[list.Items[len(list.Items)-1].Name]) {
 			return
 		}
@@ -142,30 +141,30 @@ func (f *logFollower) followPods(ctx context.Context, s *step.Session, selector 
 	}
 }
 
-// argoNodeName is the annotation with the path of a pod's node in its workflow.
+// argoNodeName is the annotation in which Argo stores a pod's position in the Workflow. It contains ".onExit" for an exit handler.
 const argoNodeName = "workflows.argoproj.io/node-name"
 
-// followPod prints the logs of a pod's containers in their order, which is that of the steps.
+// followPod prints the logs of a pod's containers one after another. Each container runs one step of the operation, in that order.
 func (f *logFollower) followPod(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod) {
 	if !strings.Contains(pod.Annotations[argoNodeName], ".onExit") {
 		f.BeginAttempt()
 	}
-	for _, c := range pod.Spec.Containers {
-		isArgoSidecar := c.Name == "wait" || c.Name == "supervisor"
-		onlyCopiesLogs := slices.Contains(c.Command, spool.Command)
+	for _, container := range pod.Spec.Containers {
+		isArgoSidecar := container.Name == "wait" || container.Name == "supervisor"
+		onlyCopiesLogs := slices.Contains(container.Command, spool.Command)
 		if isArgoSidecar || onlyCopiesLogs {
 			continue
 		}
-		log, err := openLog(ctx, pods, pod, c.Name)
+		log, err := openLog(ctx, pods, pod, container.Name)
 		if err != nil {
 			continue
 		}
-		if c.Name == runs.TryImage {
+		if container.Name == runs.TryImage {
 			_ = log.Close()
-			printTrial(f.Progress, c.Image, pod.Spec)
+			printTrial(f.Progress, container.Image, pod.Spec)
 			return
 		}
-		failed := f.Print(log, c.Name)
+		failed := f.Print(log, container.Name)
 		_ = log.Close()
 		if failed {
 			return // the remaining steps only log that they are skipped
@@ -173,32 +172,32 @@ func (f *logFollower) followPod(ctx context.Context, pods typedcorev1.PodInterfa
 	}
 }
 
-// printTrial prints the Kubernetes node on which a trial pod has tested a new image. It warns if the scheduler did
-// not choose the preferred node, which then has not pulled the image in advance.
-func printTrial(p *steplog.Progress, image string, pod corev1.PodSpec) {
-	p.Println(steplog.Line(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
+// printImageTest prints the Kubernetes node on which a test pod has started the image of an upgrade. The test pod prefers a Kubernetes node
+// that hosts validators, so that this node pulls the image in advance. printImageTest warns if the scheduler has chosen another node.
+func printTrial(progress *steplog.Progress, image string, pod corev1.PodSpec) {
+	progress.Println(steplog.Line(runs.TryImage, image+" runs on Kubernetes node "+pod.NodeName))
 	if pod.Affinity == nil || pod.Affinity.NodeAffinity == nil {
 		return
 	}
 	for _, term := range pod.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
-		for _, name := range term.Preference.MatchFields {
-			if !slices.Contains(name.Values, pod.NodeName) {
-				p.Warn(runs.TryImage, fmt.Sprintf(
-					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(name.Values, ", "), image))
+		for _, preferredNodes := range term.Preference.MatchFields {
+			if !slices.Contains(preferredNodes.Values, pod.NodeName) {
+				progress.Warn(runs.TryImage, fmt.Sprintf(
+					"node %s did not accept the trial pod: its validators will pull %s only at the upgrade height", strings.Join(preferredNodes.Values, ", "), image))
 			}
 		}
 	}
 }
 
-// openLog opens a container's log as soon as the container has started. The kubelet responds with
-// 400 until then, and permanently for a pod that it has evicted or rejected.
+// openLog opens a container's log as soon as the container has started. Until then, the kubelet responds with 400 Bad Request, and openLog
+// retries. For an evicted or rejected pod that response is permanent, so openLog gives up once the pod has finished.
 func openLog(ctx context.Context, pods typedcorev1.PodInterface, pod *corev1.Pod, container string) (r io.ReadCloser, err error) {
 	err = retry.Do(ctx, retry.NewConstant(startPoll), func(ctx context.Context) error {
 		r, err = pods.GetLogs(pod.Name, &corev1.PodLogOptions{Container: container, Follow: true}).Stream(ctx)
 		if !apierrors.IsBadRequest(err) || workload.Finished(pod) {
 			return err
 		}
-		// Even a pod that has finished by now gets another request: its container may have run meanwhile.
+		// Refresh the pod, and retry even if it has finished by now: its container may have run since the failed request.
 		if current, getErr := pods.Get(ctx, pod.Name, metav1.GetOptions{}); getErr == nil {
 			pod = current
 		}

@@ -10,6 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
+// followCommand returns the command "follow", which prints the progress of a run. A run is the Argo Workflow or the Job that carries out an
+// operation.
 func (o *options) followCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "follow RUN",
@@ -22,38 +24,40 @@ command changes nothing, and also works for a run that has ended and is not dele
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := o.findRun(cmd, args[0])
+			found, err := o.findRun(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			o.network = cmp.Or(f.Network, o.network)
-			s, n, err := o.read(cmd)
+			o.network = cmp.Or(found.Network, o.network)
+			session, validatorNetwork, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			s.Common.Operation = f.Operation
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", f.Run, f.Operation)
-			t := &target{session: s, network: n, run: f.Run}
-			return t.followRun(cmd, f.Runner, runs.Watch{StartTimeout: startTimeout}, f.DryRun)
+			session.Common.Operation = found.Operation
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", found.Run, found.Operation)
+			t := &target{session: session, network: validatorNetwork, run: found.Run}
+			return t.followRun(cmd, found.Runner, runs.Watch{StartTimeout: startTimeout}, found.DryRun)
 		},
 	}
 }
 
+// findRun looks up a run by a reference of the form job/NAME, workflow/NAME or NAME.
 func (o *options) findRun(cmd *cobra.Command, ref string) (runs.Found, error) {
-	s, err := o.connect(cmd, "")
+	session, err := o.connect(cmd, "")
 	if err != nil {
 		return runs.Found{}, err
 	}
-	workflows, err := runs.Connect(s.Config, s.Clients.Namespace)
+	workflows, err := runs.Connect(session.Config, session.Clients.Namespace)
 	if err != nil {
 		return runs.Found{}, err
 	}
-	return runs.Find(cmd.Context(), workflows, runs.Jobs{Kube: s.Clients.Kube, Namespace: s.Clients.Namespace}, ref)
+	return runs.Find(cmd.Context(), workflows, runs.Jobs{Kube: session.Clients.Kube, Namespace: session.Clients.Namespace}, ref)
 }
 
-// followLine returns the command that follows a run. It always names the namespace, because it may be used much later.
+// followCommandLine returns the command line that follows a run. It always includes the namespace, because the user may run it much later,
+// with another default namespace.
 func followLine(cmd *cobra.Command, run runs.Run) string {
-	to := callerOf(cmd)
-	to.Namespace, to.Network = run.Namespace, "" // the run names its network
-	return to.Line(remedy.Follow(run.Ref()))
+	caller := callerOf(cmd)
+	caller.Namespace, caller.Network = run.Namespace, "" // --network is not needed, because the run records its network
+	return caller.Line(remedy.Follow(run.Ref()))
 }

@@ -20,6 +20,8 @@ type forgetFlags struct {
 	output      *output
 }
 
+// forgetChainCommand returns the command "forget-chain". After a chain was reset or relaunched, the command removes what Rollcall has recorded
+// about the previous chain.
 func (o *options) forgetChain() *cobra.Command {
 	var f forgetFlags
 	cmd := &cobra.Command{
@@ -36,11 +38,11 @@ It starts and stops no pod, and changes no key, volume or signing state.`,
   kubectl rollcall forget-chain --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, _, err := o.read(cmd)
+			session, _, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			result, err := f.run(cmd, s)
+			result, err := f.run(cmd, session)
 			if err != nil {
 				return err
 			}
@@ -54,8 +56,9 @@ It starts and stops no pod, and changes no key, volume or signing state.`,
 	return cmd
 }
 
+// run prints the planned changes. Unless this is a dry run, it then asks for confirmation and applies them.
 func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, error) {
-	p, err := forget.Prepare(cmd.Context(), s)
+	forgetPlan, err := forget.Prepare(cmd.Context(), s)
 	if errors.Is(err, forget.ErrNothingRecorded) {
 		return forgetResult{Changes: []string{}, Message: "Nothing to forget: " + err.Error() + "."}, nil
 	}
@@ -63,15 +66,15 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 		return forgetResult{}, err
 	}
 	out := f.output.progress(cmd)
-	fmt.Fprintf(out, "Network %s/%s has left its recorded chain: %s.\nChanges:\n", s.Network.Namespace, s.Network.Name, p.Evidence)
-	for _, change := range p.Changes {
+	fmt.Fprintf(out, "Network %s/%s has left its recorded chain: %s.\nChanges:\n", s.Network.Namespace, s.Network.Name, forgetPlan.Evidence)
+	for _, change := range forgetPlan.Changes {
 		fmt.Fprintln(out, " ", change)
 	}
-	for _, warning := range p.Warnings {
+	for _, warning := range forgetPlan.Warnings {
 		fmt.Fprintln(out, "Warning:", warning)
 	}
 	if f.dryRun {
-		return forgetResult{p.Changes, p.Warnings, "Dry run: nothing was changed."}, nil
+		return forgetResult{forgetPlan.Changes, forgetPlan.Warnings, "Dry run: nothing was changed."}, nil
 	}
 	if !f.yes {
 		agreed, err := confirm(cmd, "Forget the previous chain?")
@@ -82,8 +85,8 @@ func (f *forgetFlags) run(cmd *cobra.Command, s *step.Session) (forgetResult, er
 			return forgetResult{}, fault.New(fault.Refused, "%s was not confirmed; nothing was changed", forget.Operation)
 		}
 	}
-	result := forgetResult{p.Changes, p.Warnings, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(p.Next)}
-	return result, p.Apply(cmd.Context(), s, f.lockWait)
+	result := forgetResult{forgetPlan.Changes, forgetPlan.Warnings, "The previous chain is forgotten. Next: " + callerOf(cmd).Render(forgetPlan.Next)}
+	return result, forgetPlan.Apply(cmd.Context(), s, f.lockWait)
 }
 
 // forgetResult is the output of forget-chain.

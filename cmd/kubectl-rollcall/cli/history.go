@@ -23,14 +23,14 @@ func (o *options) history() *cobra.Command {
 	}
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		_, n, err := o.read(cmd)
+		_, validatorNetwork, err := o.read(cmd)
 		if err != nil {
 			return err
 		}
-		result := historyOf(n)
+		result := historyOf(validatorNetwork)
 		if !output.structured() {
 			for i, op := range result.Operations {
-				result.Operations[i].Message = callerOf(cmd).Render(network.Advice(n, op.Message))
+				result.Operations[i].Message = callerOf(cmd).Render(network.Advice(validatorNetwork, op.Message))
 			}
 		}
 		return output.print(cmd.OutOrStdout(), result)
@@ -42,7 +42,7 @@ func (o *options) history() *cobra.Command {
 type historyResult struct {
 	Operations []v1alpha1.Operation `json:"operations"` // newest first
 
-	newest string // the phase of the first operation, as lastPhase shows it
+	newest string // the phase to display for the newest operation; see lastPhase
 }
 
 func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
@@ -53,7 +53,8 @@ func historyOf(n *v1alpha1.ValidatorNetwork) historyResult {
 	return historyResult{Operations: orEmpty(operations), newest: lastPhase(n)}
 }
 
-// lastPhase returns the phase of the last operation for display, or an empty string if there is no operation.
+// lastPhase returns the phase of the last operation for display, which is "Retrying" while a failed operation is being retried. It returns an
+// empty string if there is no operation.
 func lastPhase(n *v1alpha1.ValidatorNetwork) string {
 	switch {
 	case n.Status.LastOperation == nil:
@@ -69,22 +70,22 @@ func (r historyResult) writeText(w io.Writer) error {
 		_, err := fmt.Fprintln(w, "no operation is recorded")
 		return err
 	}
-	t := newTable(w)
-	fmt.Fprintln(t, "TOKEN\tOPERATION\tTO\tPHASE\tSTEP\tUSER\tRUN\tSTARTED\tTOOK\tMESSAGE")
+	table := newTable(w)
+	fmt.Fprintln(table, "TOKEN\tOPERATION\tTO\tPHASE\tSTEP\tUSER\tRUN\tSTARTED\tTOOK\tMESSAGE")
 	for i, op := range r.Operations {
 		phase := string(op.Phase)
 		if i == 0 && r.newest != "" {
 			phase = r.newest
 		}
-		started, took := "-", "-"
+		started, elapsed := "-", "-"
 		if op.StartedAt != nil {
 			started = op.StartedAt.UTC().Format(time.RFC3339)
 			if op.FinishedAt != nil {
-				took = duration.HumanDuration(op.FinishedAt.Sub(op.StartedAt.Time))
+				elapsed = duration.HumanDuration(op.FinishedAt.Sub(op.StartedAt.Time))
 			}
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, phase, op.Step, op.User,
-			strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), started, took, op.Message)
+		fmt.Fprintf(table, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Token, op.Type, op.Validators, phase, op.Step, op.User,
+			strings.TrimSpace(op.Run.Kind+" "+op.Run.Name), started, elapsed, op.Message)
 	}
-	return t.Flush()
+	return table.Flush()
 }

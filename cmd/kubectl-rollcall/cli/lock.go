@@ -20,6 +20,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/forceunlock"
 )
 
+// lockCommand returns the command "lock". Each network has one lock, which lets only one run (the Workflow or Job of an operation) change the
+// network at a time.
 func (o *options) lock() *cobra.Command {
 	var wait time.Duration
 	var output *output
@@ -30,15 +32,15 @@ func (o *options) lock() *cobra.Command {
   kubectl rollcall lock --wait 10m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, n, err := o.read(cmd)
+			session, validatorNetwork, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			l, err := s.Lock(n)
+			networkLock, err := session.Lock(validatorNetwork)
 			if err != nil {
 				return err
 			}
-			info, err := awaitLock(cmd.Context(), l, wait, cmd.ErrOrStderr())
+			info, err := awaitLock(cmd.Context(), networkLock, wait, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -51,47 +53,47 @@ func (o *options) lock() *cobra.Command {
 	return cmd
 }
 
-// awaitLock polls the lock until no live run holds it. Without a limit it reads the lock once.
-func awaitLock(ctx context.Context, l *lock.Lock, limit time.Duration, errOut io.Writer) (lock.Info, error) {
-	var last lock.Standing
-	p := newProgress(errOut, errOut)
-	defer p.Close()
+// awaitLock polls the lock until no running Workflow or Job holds it, for at most limit. If limit is 0, it reads the lock once.
+func awaitLock(ctx context.Context, networkLock *lock.Lock, limit time.Duration, errOut io.Writer) (lock.Info, error) {
+	var state lock.Standing
+	progress := newProgress(errOut, errOut)
+	defer progress.Close()
 	poll := func(ctx context.Context) (err error) {
-		last, err = l.Look(ctx)
-		if err != nil || limit == 0 || !last.Busy() {
+		state, err = networkLock.Look(ctx)
+		if err != nil || limit == 0 || !state.Busy() {
 			return err
 		}
-		p.Wait("lock", steplog.WaitState{Text: last.Line()}, "waiting: "+last.Line())
-		return retry.RetryableError(lockHeld(fmt.Sprint("the lock is still held after ", limit), last))
+		progress.Wait("lock", steplog.WaitState{Text: state.Line()}, "waiting: "+state.Line())
+		return retry.RetryableError(lockHeld(fmt.Sprint("the lock is still held after ", limit), state))
 	}
 	err := retry.Do(ctx, retry.WithMaxDuration(limit, retry.NewConstant(time.Second)), poll)
-	return last.Info, err
+	return state.Info, err
 }
 
-// lockHeld returns the error for a lock that another run holds. It has only a summary; "kubectl rollcall lock"
+// lockHeldError returns the error for a lock that another run holds. The error describes the holder in one line; "kubectl rollcall lock"
 // prints the details.
-func lockHeld(summary string, s lock.Standing) error {
-	cause := s.Line()
-	if reason := s.Info.Holder.Reason; reason != "" {
+func lockHeld(summary string, state lock.Standing) error {
+	cause := state.Line()
+	if reason := state.Info.Holder.Reason; reason != "" {
 		cause += fmt.Sprintf(", reason %q", reason)
 	}
 	return fault.New(fault.LockBusy, "%s", summary).Because("%s", cause).Hint("to wait: %s\nonly if that run is stuck: %s",
-		remedy.AwaitLock().Of(s.Info.Namespace, s.Info.Name), remedy.ForceUnlock(s.Info.ID).Of(s.Info.Namespace, s.Info.Name))
+		remedy.AwaitLock().Of(state.Info.Namespace, state.Info.Name), remedy.ForceUnlock(state.Info.ID).Of(state.Info.Namespace, state.Info.Name))
 }
 
-// currentHolder returns lockHeld for the network's lock, or nil if the lock is free or unreadable.
+// errorIfLockHeld returns a lockHeldError if a run holds the network's lock. It returns nil if the lock is free or cannot be read.
 func currentHolder(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, summary string) error {
-	l, err := s.LockView(n)
+	networkLock, err := s.LockView(n)
 	if err != nil {
 		return nil //nolint:nilerr // the caller has the run's own error
 	}
-	if standing, err := l.Look(ctx); err == nil && standing.Busy() {
-		return lockHeld(summary, standing)
+	if state, err := networkLock.Look(ctx); err == nil && state.Busy() {
+		return lockHeld(summary, state)
 	}
 	return nil
 }
 
-// lockResult is the output of lock. Its JSON is that of the field "lock" of status.
+// lockResult is the output of the command lock. Its JSON form equals the field "lock" in the output of the command status.
 type lockResult struct {
 	lock.Info
 	caller remedy.Caller
@@ -102,17 +104,17 @@ func (r lockResult) writeText(w io.Writer) error {
 	if len(r.Previous) == 0 {
 		return nil
 	}
-	t := newTable(w)
-	fmt.Fprintln(t, "TOKEN\tUSER\tOPERATION\tRUN\tENDING\tENDED\tBY")
-	for _, p := range r.Previous {
+	table := newTable(w)
+	fmt.Fprintln(table, "TOKEN\tUSER\tOPERATION\tRUN\tENDING\tENDED\tBY")
+	for _, holder := range r.Previous {
 		ended := "-"
-		if p.EndedAt != nil {
-			ended = duration.HumanDuration(time.Since(p.EndedAt.Time)) + " ago"
+		if holder.EndedAt != nil {
+			ended = duration.HumanDuration(time.Since(holder.EndedAt.Time)) + " ago"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", p.Token, p.User, p.Operation,
-			strings.TrimSpace(p.Run.Kind+" "+p.Run.Name), p.Ending, ended, p.By)
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", holder.Token, holder.User, holder.Operation,
+			strings.TrimSpace(holder.Run.Kind+" "+holder.Run.Name), holder.Ending, ended, holder.By)
 	}
-	return t.Flush()
+	return table.Flush()
 }
 
 func (o *options) forceUnlock() *cobra.Command {
@@ -125,15 +127,15 @@ lock is still alive, its next change is refused.`,
 		Example: `  kubectl rollcall force-unlock demo-7 --reason "node lost, pod stuck in Terminating"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, _, err := o.find(cmd, reason)
+			session, _, err := o.find(cmd, reason)
 			if err != nil {
 				return err
 			}
-			res, err := forceunlock.Step.With(forceunlock.Config{LockID: args[0]}).In(cmd.Context(), s)
+			stepResult, err := forceunlock.Step.With(forceunlock.Config{LockID: args[0]}).In(cmd.Context(), session)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), res.Message)
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), stepResult.Message)
 			return err
 		},
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
-// create returns the command "new", which prints manifests.
+// newCommand returns the command "new", which prints manifests.
 func (o *options) create() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "new",
@@ -47,7 +47,7 @@ func (o *options) create() *cobra.Command {
 	return cmd
 }
 
-// imageRepository is the name of this build's image, without a tag. make dist sets it to IMAGE (-ldflags -X).
+// imageRepository is the name of this build's image, without a tag. "make dist" overrides it with -ldflags -X.
 var imageRepository = "ghcr.io/rollcall-dev/rollcall"
 
 // The values of --part.
@@ -56,33 +56,33 @@ const (
 	partRollcall = "rollcall"
 )
 
-// manifest has the flags that "new devnet" and "new node" share.
+// manifestFlags holds the flags that "new devnet" and "new node" share.
 type manifest struct {
 	devnet.Options
 	chain, profileFile, part string
 	withoutArgo              bool
 }
 
-func (m *manifest) addFlags(cmd *cobra.Command, validators, accounts int) {
-	f := cmd.Flags()
-	f.StringVar(&m.chain, "chain", "", "name of a built-in profile; see kubectl rollcall profile list")
+func (m *manifest) addFlags(cmd *cobra.Command, defaultValidators, defaultAccounts int) {
+	flags := cmd.Flags()
+	flags.StringVar(&m.chain, "chain", "", "name of a built-in profile; see kubectl rollcall profile list")
 	completeFlag(cmd, "chain", completeValue(profileNames))
-	f.StringVar(&m.profileFile, "profile", "", "profile file to use instead of --chain")
-	f.StringVar(&m.Image, "image", "", "image that contains the chain's binary (required)")
-	f.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to the chain's name")
-	f.IntVar(&m.Validators, "validators", validators, "initial number of validators")
-	f.IntVar(&m.Accounts, "accounts", accounts, "maximum number of validators; each gets keys and, on a new chain, funds")
-	f.StringVar(&m.part, "part", "", "print only one part of the manifest: network or rollcall")
+	flags.StringVar(&m.profileFile, "profile", "", "profile file to use instead of --chain")
+	flags.StringVar(&m.Image, "image", "", "image that contains the chain's binary (required)")
+	flags.StringVar(&m.Name, "name", "", "name of the network and its namespace; defaults to the chain's name")
+	flags.IntVar(&m.Validators, "validators", defaultValidators, "initial number of validators")
+	flags.IntVar(&m.Accounts, "accounts", defaultAccounts, "maximum number of validators; each gets keys and, on a new chain, funds")
+	flags.StringVar(&m.part, "part", "", "print only one part of the manifest: network or rollcall")
 	completeFlag(cmd, "part", cobra.FixedCompletions([]string{partNetwork, partRollcall}, cobra.ShellCompDirectiveNoFileComp))
-	f.BoolVar(&m.withoutArgo, "without-argo", false, "omit the Argo WorkflowTemplates; operations run as Jobs")
-	f.BoolVar(&m.WithoutReconcile, "without-reconcile", false, "omit the watcher and the reconcile CronJob; nothing then detects or repairs drift")
-	f.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; defaults to the published image of this version")
-	f.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; defaults to Rollcall's image with the suffix -node")
-	f.StringSliceVar(&m.PullSecrets, "image-pull-secret", nil,
+	flags.BoolVar(&m.withoutArgo, "without-argo", false, "omit the Argo WorkflowTemplates; operations run as Jobs")
+	flags.BoolVar(&m.WithoutReconcile, "without-reconcile", false, "omit the watcher and the reconcile CronJob; nothing then detects or repairs drift")
+	flags.StringVar(&m.RollcallImage, "rollcall-image", "", "Rollcall's image; defaults to the published image of this version")
+	flags.StringVar(&m.NodeImage, "node-image", "", "image of rollcall-node; defaults to Rollcall's image with the suffix -node")
+	flags.StringSliceVar(&m.PullSecrets, "image-pull-secret", nil,
 		"`NAME` of a Secret in the network's namespace with which all pods pull their images; can be repeated")
 }
 
-// complete applies the defaults, and validates the flags.
+// applyDefaults fills in the values that the user has omitted, and validates the flags.
 func (m *manifest) complete() (err error) {
 	if m.Profile, err = loadProfile(m.chain, m.profileFile); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (m *manifest) write(cmd *cobra.Command, o *options) error {
 }
 
 func (o *options) newDevnet() *cobra.Command {
-	var m manifest
+	var flags manifest
 	cmd := &cobra.Command{
 		Use:   "devnet --chain CHAIN --image IMAGE",
 		Short: "Print the manifest of a new devnet that runs a chain's published image",
@@ -121,24 +121,25 @@ nothing. "kubectl rollcall profile list" lists the supported chains.`,
   kubectl apply -f devnet.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := m.complete(); err != nil {
+			if err := flags.complete(); err != nil {
 				return err
 			}
-			if err := m.write(cmd, o); err != nil {
+			if err := flags.write(cmd, o); err != nil {
 				return err
 			}
-			to := applierOf(cmd)
+			caller := applierOf(cmd)
 			fmt.Fprintf(cmd.ErrOrStderr(), "The manifest creates chain %s with %s. Next:\n  %s\n  %s\n",
-				m.ChainID, plan.Count(m.Validators, "validator"),
-				to.Line(remedy.Kubectl("apply -f FILE")), to.Line(remedy.WatchStatus().In(m.Name)))
+				flags.ChainID, plan.Count(flags.Validators, "validator"),
+				caller.Line(remedy.Kubectl("apply -f FILE")), caller.Line(remedy.WatchStatus().In(flags.Name)))
 			return nil
 		},
 	}
-	m.addFlags(cmd, 4, 16)
-	cmd.Flags().StringVar(&m.ChainID, "chain-id", "", "ID of the new chain; defaults to CHAIN-devnet-1")
-	cmd.Flags().BoolVar(&m.Each, "each", false, "create one StatefulSet for each validator instead of one for all")
-	cmd.Flags().DurationVar(&m.BlockTime, "block-time", time.Second, "time between blocks")
-	cmd.Flags().StringArrayVar(&m.Fund, "fund", nil,
+	const defaultValidators, defaultAccounts = 4, 16
+	flags.addFlags(cmd, defaultValidators, defaultAccounts)
+	cmd.Flags().StringVar(&flags.ChainID, "chain-id", "", "ID of the new chain; defaults to CHAIN-devnet-1")
+	cmd.Flags().BoolVar(&flags.Each, "each", false, "create one StatefulSet for each validator instead of one for all")
+	cmd.Flags().DurationVar(&flags.BlockTime, "block-time", time.Second, "time between blocks")
+	cmd.Flags().StringArrayVar(&flags.Fund, "fund", nil,
 		"fund an account in the genesis, as `ADDRESS=COINS` such as cosmos1...=1000000stake; can be repeated")
 	return cmd
 }
@@ -162,7 +163,8 @@ func loadProfile(chain, file string) (profile.Profile, error) {
 	return profile.Find(chain)
 }
 
-// defaultImages sets Rollcall's own images, unless the flags have set them.
+// setDefaultImages sets the images of Rollcall and of rollcall-node (the wrapper that starts the chain's binary), unless the flags have set
+// them.
 func defaultImages(opts *devnet.Options) error {
 	if opts.RollcallImage == "" {
 		if !version.HasImage(version.Version) {
@@ -185,8 +187,9 @@ func defaultImages(opts *devnet.Options) error {
 	return nil
 }
 
-func writeParts(out io.Writer, opts *devnet.Options, part string, argo bool) error {
-	var all []string
+// writeManifestParts prints the objects of the network, the objects of Rollcall, or both if part is empty.
+func writeParts(out io.Writer, opts *devnet.Options, part string, withArgo bool) error {
+	var documents []string
 	if part != partNetwork && part != partRollcall && part != "" {
 		return fault.New(fault.Config, "invalid --part %q: must be %s or %s", part, partNetwork, partRollcall)
 	}
@@ -195,26 +198,26 @@ func writeParts(out io.Writer, opts *devnet.Options, part string, argo bool) err
 		if err != nil {
 			return err
 		}
-		all = append(all, string(text))
+		documents = append(documents, string(text))
 	}
 	if part != partNetwork {
-		text, err := opts.Rollcall(argo)
+		text, err := opts.Rollcall(withArgo)
 		if err != nil {
 			return err
 		}
-		all = append(all, string(text))
+		documents = append(documents, string(text))
 	}
-	_, err := io.WriteString(out, strings.Join(all, "---\n"))
+	_, err := io.WriteString(out, strings.Join(documents, "---\n"))
 	return err
 }
 
-// clusterCheckTimeout limits all requests to the cluster. It is short, because the manifest does not depend on them.
+// clusterCheckTimeout is the total time for the requests of checkCluster. It is short, because the manifest does not depend on them.
 const clusterCheckTimeout = 2 * time.Second
 
 // checkCluster checks whether the cluster, if it is reachable, is ready for the manifest. It fails if the namespace
 // has another network, and returns notes on missing prerequisites.
-func (o *options) checkCluster(ctx context.Context, to remedy.Caller, m *manifest) (notes []string, err error) {
-	opts, argo := &m.Options, !m.withoutArgo
+func (o *options) checkCluster(ctx context.Context, caller remedy.Caller, m *manifest) (notes []string, err error) {
+	opts, withArgo := &m.Options, !m.withoutArgo
 	config, err := o.flags.ToRawKubeConfigLoader().ClientConfig()
 	if err != nil {
 		return nil, nil // the check is optional, and there is no usable kubeconfig
@@ -228,14 +231,14 @@ func (o *options) checkCluster(ctx context.Context, to remedy.Caller, m *manifes
 	existing, err := clients.Dynamic.Resource(v1alpha1.NetworkResource).Namespace(opts.Name).List(ctx, metav1.ListOptions{Limit: 10})
 	switch {
 	case apierrors.IsNotFound(err):
-		notes = append(notes, "Rollcall's CRDs are not installed. Run: "+to.Line(remedy.UpdateCRDs()))
+		notes = append(notes, "Rollcall's CRDs are not installed. Run: "+caller.Line(remedy.UpdateCRDs()))
 	case err != nil:
 		return nil, nil // the cluster is unreachable, or the user lacks permission
 	default:
 		for _, n := range existing.Items {
-			id, _, _ := unstructured.NestedString(n.Object, "spec", "chain", "chainID")
-			if n.GetName() != opts.Name || id != opts.ChainID {
-				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", opts.Name, n.GetName(), id).
+			chainID, _, _ := unstructured.NestedString(n.Object, "spec", "chain", "chainID")
+			if n.GetName() != opts.Name || chainID != opts.ChainID {
+				return nil, fault.New(fault.Config, "namespace %s already has network %s of chain %s", opts.Name, n.GetName(), chainID).
 					Hint("choose another --name")
 			}
 			notes = append(notes,
@@ -245,16 +248,16 @@ func (o *options) checkCluster(ctx context.Context, to remedy.Caller, m *manifes
 				return nil, err
 			}
 			if !note.Empty() {
-				notes = append(notes, to.Render(note))
+				notes = append(notes, caller.Render(note))
 			}
 		}
 	}
 	groups, err := clients.Kube.Discovery().ServerGroups()
-	if err != nil || !argo {
+	if err != nil || !withArgo {
 		return notes, nil // the check for Argo is optional
 	}
-	for _, g := range groups.Groups {
-		if g.Name == "argoproj.io" {
+	for _, group := range groups.Groups {
+		if group.Name == "argoproj.io" {
 			return notes, nil
 		}
 	}

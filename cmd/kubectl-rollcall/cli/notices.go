@@ -25,31 +25,31 @@ func (*noticeHandler) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelInfo
 }
 
-// WithAttrs implements slog.Handler. It drops the step and the network, which the user has just typed.
+// WithAttrs implements slog.Handler. It ignores the attributes, which name the command and the network that the user has just typed.
 func (n *noticeHandler) WithAttrs([]slog.Attr) slog.Handler { return n }
 
 // WithGroup implements slog.Handler.
 func (n *noticeHandler) WithGroup(string) slog.Handler { return n }
 
-// Handle implements slog.Handler.
-func (n *noticeHandler) Handle(_ context.Context, r slog.Record) error {
-	line, cause := r.Message, ""
+// Handle implements slog.Handler. It prints one line of the form "warning: MESSAGE (KEY VALUE, ...): ERROR".
+func (n *noticeHandler) Handle(_ context.Context, record slog.Record) error {
+	line, cause := record.Message, ""
 	var details []string
-	for a := range r.Attrs {
-		switch err, isError := a.Value.Any().(error); {
-		case a.Key == "", a.Key == "remedies":
-		case a.Key == "error" && isError:
+	for attr := range record.Attrs {
+		switch err, isError := attr.Value.Any().(error); {
+		case attr.Key == "", attr.Key == "remedies":
+		case attr.Key == "error" && isError:
 			cause = ": " + n.caller.Render(step.Tolerated(err))
-		case a.Key == "error":
-			cause = ": " + a.Value.String()
+		case attr.Key == "error":
+			cause = ": " + attr.Value.String()
 		default:
-			details = append(details, a.Key+" "+a.Value.String())
+			details = append(details, attr.Key+" "+attr.Value.String())
 		}
 	}
 	if len(details) > 0 {
 		line += " (" + strings.Join(details, ", ") + ")"
 	}
-	if r.Level >= slog.LevelWarn {
+	if record.Level >= slog.LevelWarn {
 		line = "warning: " + line
 	}
 	n.mu.Lock()

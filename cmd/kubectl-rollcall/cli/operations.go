@@ -10,7 +10,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// followHelp ends the help of every command that submits a run.
+// followHelp is the last paragraph in the help of every command that submits a run (the Workflow or Job of an operation).
 const followHelp = `The command submits an Argo Workflow, or a Job if the cluster has no Argo, and follows it.
 After Ctrl-C or with --wait=false the run continues; kubectl rollcall follow returns to it.`
 
@@ -18,8 +18,8 @@ After Ctrl-C or with --wait=false the run continues; kubectl rollcall follow ret
 // scale-down do.
 func (o *options) operationCommands() (commands []*cobra.Command) {
 	for _, op := range operation.All {
-		if sharing := operation.ByCommand(op.Command.Name); sharing[0].Name == op.Name {
-			commands = append(commands, o.operationCommand(sharing))
+		if sameCommand := operation.ByCommand(op.Command.Name); sameCommand[0].Name == op.Name {
+			commands = append(commands, o.operationCommand(sameCommand))
 		}
 	}
 	return commands
@@ -54,7 +54,7 @@ func (o *options) operationCommand(operations []operation.Operation) *cobra.Comm
 	return cmd
 }
 
-// operate checks the values, and then submits the operation or prints its plan.
+// runOperation validates the parameter values and asks for confirmation. It then submits the operation, or prints its plan for a dry run.
 func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runnerFlags, values operation.Values) error {
 	if t.parameter != "" {
 		values[t.parameter] = t.value
@@ -62,15 +62,15 @@ func (t *target) operate(cmd *cobra.Command, op operation.Operation, flags runne
 	if err := step.Assign(&t.planned, values); err != nil {
 		return err
 	}
-	private, err := t.checkSources(cmd, values)
+	snapshotURL, err := t.checkSources(cmd, values)
 	if err != nil {
 		return err
 	}
 	if err := t.confirm(cmd, op, values); err != nil {
 		return err
 	}
-	if private != nil {
-		return t.submitPrivate(cmd, flags, values, private)
+	if snapshotURL != nil {
+		return t.submitPrivate(cmd, flags, values, snapshotURL)
 	}
 	if !isDryRun(values) || op.Command.PlanInCluster {
 		return t.submit(cmd, flags, values)
@@ -98,12 +98,12 @@ func longHelp(operations []operation.Operation) string {
 
 func positionalArgs(op operation.Operation) cobra.PositionalArgs {
 	argument, _ := op.Parameter(op.Command.Argument)
-	switch several := strings.Contains(op.Command.Args, "..."); {
+	switch acceptsSeveral := strings.Contains(op.Command.Args, "..."); {
 	case op.Command.Argument == "":
 		return cobra.NoArgs
-	case several && argument.Required:
+	case acceptsSeveral && argument.Required:
 		return cobra.MinimumNArgs(1)
-	case several:
+	case acceptsSeveral:
 		return cobra.ArbitraryArgs
 	case argument.Required:
 		return cobra.ExactArgs(1)

@@ -14,7 +14,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/runs"
 )
 
-// result is what a command prints. Its JSON form is part of Rollcall's interface.
+// result is what a command prints. Scripts rely on its JSON form, which must therefore stay compatible.
 type result interface {
 	writeText(w io.Writer) error
 }
@@ -26,12 +26,12 @@ const (
 	formatWide = "wide"
 )
 
-// output is the flag --output.
+// outputFlag is the value of the flag --output. It prints results in the selected format.
 type output struct {
 	format  string
 	allowed []string
-	// run is the Workflow or Job that the command has submitted. It is nil for a command that never submits one, and
-	// points to the zero value before the submission.
+	// submittedRun is the Workflow or Job that the command has submitted; it is printed with an error. It points to the zero value before the
+	// submission, and is nil for a command that never submits anything.
 	run *runs.Run
 }
 
@@ -43,7 +43,7 @@ func addOutputFlag(cmd *cobra.Command, extra ...string) *output {
 	return o
 }
 
-// addRunOutputFlag is addOutputFlag for a command that plans or submits a run.
+// addRunOutputFlag is like addOutputFlag, for a command that plans an operation or submits it as a Workflow or Job.
 func addRunOutputFlag(cmd *cobra.Command) *output {
 	o := addOutputFlag(cmd)
 	o.run = &runs.Run{}
@@ -65,10 +65,10 @@ func (o *output) Set(format string) error {
 	return nil
 }
 
-// structured reports whether standard output is reserved for one JSON or YAML document.
+// isStructured reports whether the format is JSON or YAML. Standard output is then reserved for that one document.
 func (o *output) structured() bool { return o.format == formatJSON || o.format == formatYAML }
 
-// progress returns where a command writes text other than its result.
+// progressWriter returns where a command writes text other than its result.
 func (o *output) progress(cmd *cobra.Command) io.Writer {
 	if o.structured() {
 		return cmd.ErrOrStderr()
@@ -102,7 +102,7 @@ func (o *output) encode(w io.Writer, value any) error {
 // newTable returns a writer that aligns tab-separated columns. The caller flushes it.
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 2, 4, 2, ' ', 0) }
 
-// column returns an optional table cell with its leading tab, or an empty string if the column is not shown.
+// optionalColumn returns a table cell with its leading tab, or an empty string if the column is not shown.
 func column(shown bool, text string) string {
 	if !shown {
 		return ""

@@ -44,55 +44,58 @@ for that, a dry run in the cluster computes the same plan, which takes a few sec
 		if err != nil {
 			return err
 		}
-		return output.report(cmd, t, true, func() error { return t.plan(cmd, flags, operation.Values{}) })
+		const dryRun = true
+		return output.report(cmd, t, dryRun, func() error { return t.plan(cmd, flags, operation.Values{}) })
 	}
 	return cmd
 }
 
-// planResult is the output of plan. Its JSON is that of the plan step's output.
+// planResult is the output of the command plan. Its JSON form is the same as when the plan is computed in the cluster.
 type planResult struct{ plan.Plan }
 
 func (r planResult) writeText(w io.Writer) error { return r.Write(w) }
 
-// plan prints the operation's plan. If this process cannot compute the plan, it submits a dry run to the cluster.
+// printPlan prints the operation's plan. If this process cannot compute the plan, it submits a dry run to the cluster.
 func (t *target) plan(cmd *cobra.Command, flags runnerFlags, values operation.Values) error {
-	if why := t.whyNotLocal(cmd.Context()); why != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "planning with a dry run in the cluster: %s\n", why)
+	if reason := t.whyNotLocal(cmd.Context()); reason != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "planning with a dry run in the cluster: %s\n", reason)
 		values[operation.ParamDryRun] = "true"
 		return t.submit(cmd, flags, values)
 	}
 	return t.planLocally(cmd.Context(), callerOf(cmd), cmd.OutOrStdout())
 }
 
-// planLocally runs the steps of a dry run in this process.
-func (t *target) planLocally(ctx context.Context, to remedy.Caller, out io.Writer) error {
-	s := t.session
-	s.Common.DryRun, s.Common.AllowPause = true, t.planned.AllowPause
-	s.Way = census.NewPodProxy(s.Clients, t.network)
-	s.Out, s.Caller = out, to
-	s.LogTo(slog.New(slog.DiscardHandler)) // the steps' results are enough
-	for _, next := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
-		res, err := next.In(ctx, s)
+// planLocally computes and prints the plan in this process, with the same two steps that a dry run in the cluster would run: the first loads
+// the validators' keys, and the second makes the plan.
+func (t *target) planLocally(ctx context.Context, caller remedy.Caller, out io.Writer) error {
+	session := t.session
+	session.Common.DryRun, session.Common.AllowPause = true, t.planned.AllowPause
+	session.Way = census.NewPodProxy(session.Clients, t.network)
+	session.Out, session.Caller = out, caller
+	session.LogTo(slog.New(slog.DiscardHandler)) // discard the log, because each step's result is printed below
+	for _, nextStep := range []step.Step{loadkeys.Step.With(loadkeys.Config{}), planstep.Step.With(t.planned)} {
+		stepResult, err := nextStep.In(ctx, session)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, steplog.Line(next.Name(), to.Render(remedy.Attach(res.Message, res.Commands))))
-		t.results.Plan = res.Outputs["plan"]
+		fmt.Fprintln(out, steplog.Line(nextStep.Name(), caller.Render(remedy.Attach(stepResult.Message, stepResult.Commands))))
+		t.results.Plan = stepResult.Outputs["plan"]
 	}
 	return nil
 }
 
-// whyNotLocal returns why this process cannot compute the plan, or "" if it can.
+// reasonCannotPlanLocally returns why this process cannot compute the plan, or "" if it can.
 func (t *target) whyNotLocal(ctx context.Context) string {
 	if kind := t.network.Spec.Chain.Adapter; !adapters.OnCometBFT(kind) {
 		return "the " + kind + " adapter can query nodes only from inside the cluster"
 	}
-	if missing := missingPermission(ctx, t.session.Clients, false); missing != "" {
+	const ignoreUnreachable, mustBeReachable = true, false
+	if missing := missingPermission(ctx, t.session.Clients, mustBeReachable); missing != "" {
 		return missing
 	}
 	for _, cluster := range rbac.Clusters(t.network) {
-		if c := t.session.Clients.In(cluster); c != t.session.Clients {
-			if missing := missingPermission(ctx, c, true); missing != "" {
+		if clients := t.session.Clients.In(cluster); clients != t.session.Clients {
+			if missing := missingPermission(ctx, clients, ignoreUnreachable); missing != "" {
 				return missing + kube.InCluster(cluster)
 			}
 		}
@@ -100,27 +103,26 @@ func (t *target) whyNotLocal(ctx context.Context) string {
 	return ""
 }
 
-// missingPermission describes a permission that the user lacks for planning, or returns an empty string. With
-// mayBeDown, an unreachable cluster is not reported here, because the plan decides whether the operation needs that
-// cluster.
-func missingPermission(ctx context.Context, c *kube.Clients, mayBeDown bool) string {
-	ns := c.Namespace
-	for _, r := range []authorizationv1.ResourceAttributes{
+// missingPermission describes a permission that the user lacks for planning, or returns an empty string. If ignoreUnreachable is true, it also
+// returns an empty string for an unreachable cluster. The plan itself then decides whether the operation needs that cluster.
+func missingPermission(ctx context.Context, clients *kube.Clients, ignoreUnreachable bool) string {
+	ns := clients.Namespace
+	for _, access := range []authorizationv1.ResourceAttributes{
 		{Verb: "create", Resource: "pods", Subresource: "proxy"}, {Verb: "list", Resource: "pods"}, {Verb: "get", Resource: "secrets"},
 	} {
-		r.Namespace = ns
-		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &r}}
-		got, err := c.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+		access.Namespace = ns
+		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &access}}
+		response, err := clients.Kube.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
 		unreachable := err != nil && !fault.Is(err, fault.Config) && !apierrors.IsUnauthorized(err)
-		if mayBeDown && unreachable {
+		if ignoreUnreachable && unreachable {
 			return ""
 		}
-		if err != nil || !got.Status.Allowed {
-			what := r.Resource
-			if r.Subresource != "" {
-				what += "/" + r.Subresource
+		if err != nil || !response.Status.Allowed {
+			resource := access.Resource
+			if access.Subresource != "" {
+				resource += "/" + access.Subresource
 			}
-			return fmt.Sprintf("you do not have permission to %s %s in namespace %s", r.Verb, what, ns)
+			return fmt.Sprintf("you do not have permission to %s %s in namespace %s", access.Verb, resource, ns)
 		}
 	}
 	return ""

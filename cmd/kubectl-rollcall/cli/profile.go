@@ -12,7 +12,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
-// profile returns the command for chain profiles, which hold the settings of known chains.
+// profileCommand returns the command for chain profiles, which hold the settings of known chains.
 func (o *options) profile() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "profile",
@@ -70,12 +70,12 @@ type profileListResult struct {
 }
 
 func (r profileListResult) writeText(w io.Writer) error {
-	t := newTable(w)
-	fmt.Fprintln(t, "CHAIN\tBINARY\tDENOM\tDEVNET\tIMAGE")
+	table := newTable(w)
+	fmt.Fprintln(table, "CHAIN\tBINARY\tDENOM\tDEVNET\tIMAGE")
 	for _, p := range r.Profiles {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.Devnet, cmp.Or(p.Image, "-"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", p.Name, p.Binary, p.Options["denom"], p.Devnet, cmp.Or(p.Image, "-"))
 	}
-	if err := t.Flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
 	fmt.Fprint(w, `
@@ -85,7 +85,7 @@ chain's own scripts configure more than Rollcall does.
 Not supported:
 `)
 	for _, chain := range r.Unsupported {
-		fmt.Fprintf(t, "  %s\t%s\n", chain.Name, chain.Why)
+		fmt.Fprintf(table, "  %s\t%s\n", chain.Name, chain.Why)
 	}
-	return t.Flush()
+	return table.Flush()
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
+// rbacCommand returns the command "rbac". It generates the Role and the RoleBinding (together called a grant) that give Rollcall's
+// ServiceAccounts access to the objects of one network.
 func (o *options) rbac() *cobra.Command {
 	var apply bool
 	cmd := &cobra.Command{
@@ -32,16 +34,17 @@ needs the same objects, and --apply covers all of them.`,
   kubectl rollcall rbac > role.yaml   # for Git`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, n, err := o.read(cmd)
+			session, validatorNetwork, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			order, err := workload.NewPartial(s.Clients, n).Order(cmd.Context())
-			// A StatefulSet that does not exist yet is assumed to start at ordinal 0.
+			order, err := workload.NewPartial(session.Clients, validatorNetwork).Order(cmd.Context())
+			// Continue if the StatefulSet does not exist yet (a fault.Config error other than Forbidden). Its ordinals are then assumed to
+			// start at 0.
 			if err != nil && (!fault.Is(err, fault.Config) || apierrors.IsForbidden(err)) {
 				return err
 			}
-			grant, out := rbac.ForNetwork(n, order), cmd.OutOrStdout()
+			grant, out := rbac.ForNetwork(validatorNetwork, order), cmd.OutOrStdout()
 			if !apply {
 				text, err := grant.YAML()
 				if err == nil {
@@ -49,21 +52,23 @@ needs the same objects, and --apply covers all of them.`,
 				}
 				return err
 			}
-			return applyGrant(cmd.Context(), out, s.Clients, grant, rbac.Clusters(n))
+			return applyGrant(cmd.Context(), out, session.Clients, grant, rbac.Clusters(validatorNetwork))
 		},
 	}
 	cmd.Flags().BoolVar(&apply, "apply", false, "apply the objects instead of printing them")
 	return cmd
 }
 
-// applyGrant applies a network's Role in each cluster. It continues after a failure: if a member cluster is lost,
-// the other clusters need the Role to replace its validators.
-func applyGrant(ctx context.Context, out io.Writer, c *kube.Clients, grant rbac.Grant, clusters []string) error {
+// applyGrant applies a network's Role and RoleBinding in each of its clusters. It continues after a failure: if one cluster is lost, Rollcall
+// needs the Role in the other clusters to replace the lost validators. The name "" stands for the only cluster of a network that does not span
+// several clusters.
+func applyGrant(ctx context.Context, out io.Writer, clients *kube.Clients, grant rbac.Grant, clusters []string) error {
 	var errs []error
+	const dryRun = false
 	for _, cluster := range clusters {
-		switch err := grant.Apply(ctx, c.In(cluster), false); {
+		switch err := grant.Apply(ctx, clients.In(cluster), dryRun); {
 		case err == nil:
-			fmt.Fprintf(out, "applied Role and RoleBinding %s/%s%s\n", c.Namespace, grant.Role.Name, kube.InCluster(cluster))
+			fmt.Fprintf(out, "applied Role and RoleBinding %s/%s%s\n", clients.Namespace, grant.Role.Name, kube.InCluster(cluster))
 		case cluster == "":
 			return err
 		default:
@@ -75,9 +80,9 @@ func applyGrant(ctx context.Context, out io.Writer, c *kube.Clients, grant rbac.
 			len(clusters)-len(errs), len(clusters)).
 			Because("%w", errors.Join(errs...)).Hint("run the command again when the other members accept it; a lost member needs no Role")
 	}
-	for _, r := range grant.Role.Rules {
-		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(r.Verbs, ", "),
-			strings.Join(r.Resources, ", "), cmp.Or(strings.Join(r.ResourceNames, ", "), "any"))
+	for _, rule := range grant.Role.Rules {
+		fmt.Fprintf(out, "  %s %s: %s\n", strings.Join(rule.Verbs, ", "),
+			strings.Join(rule.Resources, ", "), cmp.Or(strings.Join(rule.ResourceNames, ", "), "any"))
 	}
 	return nil
 }

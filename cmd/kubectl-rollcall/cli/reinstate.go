@@ -18,8 +18,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// reinstateCommand returns the command "reinstate". A retired validator was removed by name, and spec.retired keeps it out of the network at
+// any validator count. The command takes the validator off that list, and stakes it again.
 func (o *options) reinstate() *cobra.Command {
-	var f *runFlags
+	var flags *runFlags
 	cmd := &cobra.Command{
 		Use:   "reinstate NAME...",
 		Short: "Make retired validators members again",
@@ -39,21 +41,21 @@ that they sign. The command can be repeated.
 			if len(names) == 0 {
 				return fault.New(fault.Config, "no validator is named").Hint("list the retired validators with %s", remedy.Status())
 			}
-			s, n, err := o.read(cmd)
+			session, validatorNetwork, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			s.Common.Operation = operation.ScaleUp
-			r := reinstatement{target: target{session: s, network: n, parameter: operation.ParamValidators}, names: names}
-			return f.report(cmd, &r.target, func() error {
-				if isDryRun(f.values()) {
-					return r.preview(cmd, f.output.structured())
+			session.Common.Operation = operation.ScaleUp
+			r := reinstatement{target: target{session: session, network: validatorNetwork, parameter: operation.ParamValidators}, names: names}
+			return flags.report(cmd, &r.target, func() error {
+				if isDryRun(flags.values()) {
+					return r.preview(cmd, flags.output.structured())
 				}
-				return r.run(cmd, f)
+				return r.run(cmd, flags)
 			})
 		},
 	}
-	f = addRunFlags(cmd, operation.Of(operation.ScaleUp))
+	flags = addRunFlags(cmd, operation.Of(operation.ScaleUp))
 	return cmd
 }
 
@@ -63,7 +65,8 @@ type reinstatement struct {
 	names []string
 }
 
-// computeEdit computes the edit of the spec, and makes its count the target of the scale-up.
+// computeEdit computes the new spec.retired and the new desired validator count, without storing them. It also makes that count the target of
+// the scale-up.
 func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNetwork) (network.Request, error) {
 	order, err := workload.New(r.session.Clients, n).Order(ctx)
 	if err != nil {
@@ -80,9 +83,10 @@ func (r *reinstatement) computeEdit(ctx context.Context, n *v1alpha1.ValidatorNe
 	return request, nil
 }
 
-// preview prints the plan that would follow from the edit, and returns an error if that plan is refused. A dry run
-// in the cluster would not see the unsaved edit, so the plan needs the user's own access to the nodes.
-func (r *reinstatement) preview(cmd *cobra.Command, needsPlan bool) error {
+// preview prints the plan that would follow from the edit of the spec, and returns an error if that plan is refused. The plan must be computed
+// in this process, because a dry run in the cluster would not see the unsaved edit. If the user lacks the permissions for that, preview fails
+// when planRequired is true, and otherwise only prints a notice.
+func (r *reinstatement) preview(cmd *cobra.Command, planRequired bool) error {
 	ctx := cmd.Context()
 	n, err := r.session.Store.Get(ctx)
 	if err != nil {
@@ -93,22 +97,23 @@ func (r *reinstatement) preview(cmd *cobra.Command, needsPlan bool) error {
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s; spec.retired becomes [%s]\n", r.what, strings.Join(request.Retired, ", "))
-	if missing := r.whyNotLocal(ctx); missing != "" {
-		if needsPlan {
-			return fault.New(fault.Config, "cannot compute the plan").Because("%s", missing).
+	if reason := r.whyNotLocal(ctx); reason != "" {
+		if planRequired {
+			return fault.New(fault.Config, "cannot compute the plan").Because("%s", reason).
 				Hint("omit --output to see only the change of the spec")
 		}
-		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", missing)
+		fmt.Fprintf(cmd.ErrOrStderr(), "the plan is not checked against the chain in advance: %s\n", reason)
 		return nil
 	}
-	dry := *r.session // planLocally turns its session into that of a dry run
-	dry.Preview = request.Apply
-	local := target{session: &dry, network: n}
+	dryRunSession := *r.session // a copy, because planLocally switches the session to dry-run mode
+	dryRunSession.Preview = request.Apply
+	local := target{session: &dryRunSession, network: n}
 	err = local.planLocally(ctx, callerOf(cmd), cmd.OutOrStdout())
 	r.results = local.results
 	return err
 }
 
+// run checks the plan, stores the edit of the spec, and submits the scale-up.
 func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	ctx := cmd.Context()
 	lockWait, err := cmd.Flags().GetDuration("lock-wait")
@@ -118,7 +123,8 @@ func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	if err := r.awaitFreeLock(ctx, lockWait); err != nil {
 		return err
 	}
-	if err := r.preview(cmd, false); err != nil {
+	const planRequired = false
+	if err := r.preview(cmd, planRequired); err != nil {
 		return err
 	}
 	err = r.session.Store.Request(ctx, func(n *v1alpha1.ValidatorNetwork) (network.Request, error) { return r.computeEdit(ctx, n) })
@@ -128,26 +134,26 @@ func (r *reinstatement) run(cmd *cobra.Command, f *runFlags) error {
 	return r.submit(cmd, f.runner, f.values())
 }
 
-// awaitFreeLock waits for the run in progress, whose plan could overwrite the edit.
+// awaitFreeLock waits until no other operation holds the network's lock. An operation in progress could overwrite the edit of the spec.
 func (r *reinstatement) awaitFreeLock(ctx context.Context, limit time.Duration) error {
-	l, err := r.session.LockView(r.network)
+	networkLock, err := r.session.LockView(r.network)
 	if err != nil {
 		return err
 	}
-	standing, err := l.Look(ctx)
-	if err == nil && standing.Busy() && limit > 0 {
+	lockState, err := networkLock.Look(ctx)
+	if err == nil && lockState.Busy() && limit > 0 {
 		err = r.session.Wait(ctx, "the run in progress", limit, time.Second, func(ctx context.Context) (step.Outcome, error) {
-			now, err := l.Look(ctx)
+			current, err := networkLock.Look(ctx)
 			if err != nil {
 				return step.Outcome{}, err
 			}
-			standing = now
-			return step.DoneIf(!standing.Busy(), standing.Line()), nil
+			lockState = current
+			return step.DoneIf(!lockState.Busy(), lockState.Line()), nil
 		})
 	}
-	if standing.Busy() && (err == nil || fault.Is(err, fault.TimedOut)) {
+	if lockState.Busy() && (err == nil || fault.Is(err, fault.TimedOut)) {
 		return fault.New(fault.LockBusy, "cannot reinstate %s while another run is in progress: %s",
-			strings.Join(r.names, ", "), standing.Line()).
+			strings.Join(r.names, ", "), lockState.Line()).
 			Hint("nothing was changed; run the command again later, or raise --lock-wait")
 	}
 	return err

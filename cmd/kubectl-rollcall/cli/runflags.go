@@ -17,10 +17,10 @@ import (
 type runnerFlags struct {
 	instance string
 	job      bool
-	wait     bool // a dry run is always followed
+	wait     bool // whether to follow the Workflow or Job until it ends; a dry run is always followed
 }
 
-const instanceFlag = "instanceid" // the name in Argo's CLI
+const instanceFlag = "instanceid" // the same flag name as in Argo's CLI
 
 func (r *runnerFlags) addTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.job, "without-argo", false, "run the operation as a Job, even if Argo is installed")
@@ -50,16 +50,16 @@ func addRunFlags(cmd *cobra.Command, op operation.Operation) *runFlags {
 	f.runner.addTo(cmd)
 	f.set.BoolVar(&f.runner.wait, "wait", true, "follow the run until it ends; with --wait=false, exit code 0 means only that the run was submitted")
 	f.set.Lookup("output").Usage += "; prints the plan of a dry run, and otherwise the run's kind and name"
-	for _, p := range op.Parameters() {
+	for _, param := range op.Parameters() {
 		switch {
-		case op.Flags(p) == nil:
-		case len(p.Choices) == 0:
-			addFlag(f.set, p)
+		case op.Flags(param) == nil: // the parameter has no flag
+		case len(param.Choices) == 0:
+			addFlag(f.set, param)
 		default:
 			var names []string
-			for _, c := range p.Choices {
-				f.set.Bool(c.Value, false, flagUsage(c.Description))
-				names = append(names, c.Value)
+			for _, choice := range param.Choices {
+				f.set.Bool(choice.Value, false, flagUsage(choice.Description))
+				names = append(names, choice.Value)
 			}
 			cmd.MarkFlagsMutuallyExclusive(names...)
 		}
@@ -100,17 +100,17 @@ func flagUsage(sentence string) string {
 // values returns the parameters that the flags set.
 func (f *runFlags) values() operation.Values {
 	values := operation.Values{}
-	for _, p := range f.operation.Parameters() {
+	for _, param := range f.operation.Parameters() {
 		switch {
-		case f.operation.Flags(p) == nil:
-		case len(p.Choices) > 0:
-			for _, c := range p.Choices {
-				if f.set.Lookup(c.Value).Value.String() == "true" {
-					values[p.Name] = c.Value
+		case f.operation.Flags(param) == nil: // the parameter has no flag
+		case len(param.Choices) > 0:
+			for _, choice := range param.Choices {
+				if f.set.Lookup(choice.Value).Value.String() == "true" {
+					values[param.Name] = choice.Value
 				}
 			}
-		case p.AlwaysSent || f.set.Changed(p.Flag()):
-			values[p.Name] = f.set.Lookup(p.Flag()).Value.String()
+		case param.AlwaysSent || f.set.Changed(param.Flag()):
+			values[param.Name] = f.set.Lookup(param.Flag()).Value.String()
 		}
 	}
 	return values
@@ -118,14 +118,14 @@ func (f *runFlags) values() operation.Values {
 
 func isDryRun(values operation.Values) bool { return values[operation.ParamDryRun] == "true" }
 
-// requested returns the parameters that the user has explicitly asked for.
+// explicitParameters returns the names of the parameters that the user has set to a value other than the default.
 func requested(cmd *cobra.Command, op operation.Operation, values operation.Values) (names []string) {
-	given := func(flag string) bool { return cmd.Flags().Changed(strings.TrimPrefix(flag, "--")) }
-	for _, p := range op.Parameters() {
-		value, sent := values[p.Name]
-		differs := sent && value != p.Default
-		if differs && (p.Name == operation.ParamDryRun || slices.ContainsFunc(op.Flags(p), given)) {
-			names = append(names, p.Name)
+	isFlagSet := func(flag string) bool { return cmd.Flags().Changed(strings.TrimPrefix(flag, "--")) }
+	for _, param := range op.Parameters() {
+		value, sent := values[param.Name]
+		differs := sent && value != param.Default
+		if differs && (param.Name == operation.ParamDryRun || slices.ContainsFunc(op.Flags(param), isFlagSet)) {
+			names = append(names, param.Name)
 		}
 	}
 	return names

@@ -10,31 +10,32 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// runResult is the JSON or YAML output of an operation that is not a dry run.
+// runResult is the JSON or YAML output of an operation that is not a dry run. It identifies the run, which is the Workflow or Job that carries
+// out the operation.
 type runResult struct {
 	Kind      string `json:"kind"` // job or workflow
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// UID is also in the run's entry of the history.
+	// UID also appears in the output of "kubectl rollcall history", so that a script can find the run there.
 	UID string `json:"uid"`
 }
 
-// report calls act, which plans or submits the target's operation, and prints the result that
-// --output selects.
-func (f *runFlags) report(cmd *cobra.Command, t *target, act func() error) error {
-	err := f.output.report(cmd, t, isDryRun(f.values()), act)
-	// Advice to repeat the command must keep the flags that the user has typed, such as --allow-pause. A run in the
-	// cluster adds them to its advice, but a plan that is made in this process does not have all of them.
-	typed := remedy.Run(f.operation.Name, f.values()).With(t.parameter, t.value)
-	return fault.MapHints(err, func(hint remedy.Advice) remedy.Advice { return hint.Continuing(typed) })
+// runAndPrintResult calls action, which plans or submits the target's operation, and prints the result in the format of --output.
+func (f *runFlags) report(cmd *cobra.Command, t *target, action func() error) error {
+	err := f.output.report(cmd, t, isDryRun(f.values()), action)
+	// If the error advises the user to repeat the command, the suggested command must keep the flags that the user has typed, such as
+	// --allow-pause. A run in the cluster adds those flags to its advice itself. A plan that is computed in this process does not know all of
+	// them, so they are added here.
+	typedCommand := remedy.Run(f.operation.Name, f.values()).With(t.parameter, t.value)
+	return fault.MapHints(err, func(advice remedy.Advice) remedy.Advice { return advice.Continuing(typedCommand) })
 }
 
-// report calls act. With JSON or YAML output, the text that act prints goes to standard error. After a success,
-// report then prints the plan of a dry run, or else the submitted Workflow or Job.
-func (o *output) report(cmd *cobra.Command, t *target, dryRun bool, act func() error) error {
+// runAndPrintResult calls action. With JSON or YAML output, the text that action prints goes to standard error. If action succeeds, the JSON
+// or YAML document is the plan for a dry run, and otherwise identifies the submitted Workflow or Job.
+func (o *output) report(cmd *cobra.Command, t *target, dryRun bool, action func() error) error {
 	out := cmd.OutOrStdout()
 	cmd.SetOut(o.progress(cmd))
-	err := act()
+	err := action()
 	o.run = &t.run
 	switch {
 	case err != nil || !o.structured():
@@ -51,8 +52,8 @@ func (o *output) report(cmd *cobra.Command, t *target, dryRun bool, act func() e
 	return o.print(out, result)
 }
 
-// failedResult is the JSON or YAML output of an operation or a plan that has failed. It shares no field
-// with the output of a success, so that a script cannot mistake it for one.
+// failedResult is the JSON or YAML output of an operation or a plan that has failed. It shares no field with the output of a success, so that
+// a script cannot mistake a failure for a success.
 type failedResult struct {
 	Error failure `json:"error"`
 }
@@ -67,18 +68,18 @@ type failure struct {
 	Run      runResult       `json:"run,omitzero"`
 }
 
-// printFailure prints the error of a command that plans or submits a run, if its output is structured.
+// printFailure prints the error of a command that plans or submits a run, if the output format is JSON or YAML.
 func printFailure(cmd *cobra.Command, w io.Writer, err error) error {
-	var o *output
+	var format *output
 	if flag := cmd.Flag("output"); flag != nil {
-		o, _ = flag.Value.(*output)
+		format, _ = flag.Value.(*output)
 	}
-	if o == nil || o.run == nil || !o.structured() {
+	if format == nil || format.run == nil || !format.structured() {
 		return nil
 	}
-	code, to := fault.CodeOf(err), callerOf(cmd)
-	f := failure{ExitCode: code, Reason: code.String(), Run: runResult{o.run.Kind, o.run.Namespace, o.run.Name, o.run.UID}}
-	f.Message, f.Cause, f.Next = fault.Describe(err).For(to)
-	f.Remedies = orEmpty(to.Remedies(f.Reason, fault.Message(err)))
-	return o.encode(w, failedResult{f})
+	code, caller := fault.CodeOf(err), callerOf(cmd)
+	details := failure{ExitCode: code, Reason: code.String(), Run: runResult{format.run.Kind, format.run.Namespace, format.run.Name, format.run.UID}}
+	details.Message, details.Cause, details.Next = fault.Describe(err).For(caller)
+	details.Remedies = orEmpty(caller.Remedies(details.Reason, fault.Message(err)))
+	return format.encode(w, failedResult{details})
 }

@@ -11,6 +11,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// This file checks the sources from which an operation downloads: a container image, or the URL of a snapshot for a resync (which replaces a
+// chain node's data). The parameters of a Workflow or Job are visible to every viewer of the namespace, so a URL that may contain credentials
+// is passed in a Secret instead.
+
 // checkSources validates the image and the snapshot URL of an operation, before any object stores them. It returns a
 // secretURL if the snapshot URL may contain credentials and can be passed in a Secret.
 func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*secretURL, error) {
@@ -21,29 +25,30 @@ func (t *target) checkSources(cmd *cobra.Command, values operation.Values) (*sec
 	if err != nil || !chain.MayHoldCredentials(request.Snapshot) {
 		return nil, err
 	}
-	if isDryRun(values) { // it downloads nothing
+	if isDryRun(values) { // a dry run downloads nothing, so it does not need the credentials
 		values[operation.ParamSnapshot] = chain.WithoutCredentials(request.Snapshot)
 		return nil, nil
 	}
-	private, err := t.secretURL(cmd.Context(), request.Snapshot)
-	if fault.Is(err, fault.Config) { // the nodes and the Roles of 0.3.0 allow only a literal URL
+	urlInSecret, err := t.secretURL(cmd.Context(), request.Snapshot)
+	if fault.Is(err, fault.Config) { // a Secret cannot be used, for example with the pods and Roles of Rollcall 0.3.0
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: every viewer of the namespace can read the URL in the run\n"+
 			"cause: %v\nnext:  if the URL has credentials, pass it in a Secret; see docs/reference/snapshots.md#private-archives\n", err)
 		return nil, nil
 	}
-	return private, err
+	return urlInSecret, err
 }
 
-// submitPrivate submits a run that has only a reference to its snapshot's URL. The URL stays in the
-// Secret unless the run is known to have succeeded, because reconcile may have to finish the resync.
-func (t *target) submitPrivate(cmd *cobra.Command, flags runnerFlags, values operation.Values, u *secretURL) error {
-	if err := u.store(cmd.Context()); err != nil {
+// submitWithSecretURL stores the snapshot URL in the Secret, and submits the operation with only a reference to that entry. The URL stays in
+// the Secret unless the operation is known to have succeeded, because Rollcall's drift repair may need the URL to finish an interrupted
+// resync.
+func (t *target) submitPrivate(cmd *cobra.Command, flags runnerFlags, values operation.Values, snapshotURL *secretURL) error {
+	if err := snapshotURL.store(cmd.Context()); err != nil {
 		return err
 	}
-	values[operation.ParamSnapshot] = "{" + u.entry + "}"
+	values[operation.ParamSnapshot] = "{" + snapshotURL.entry + "}"
 	err := t.submit(cmd, flags, values)
 	if err == nil && flags.wait {
-		u.remove(cmd.Context(), cmd.ErrOrStderr())
+		snapshotURL.remove(cmd.Context(), cmd.ErrOrStderr())
 	}
 	return err
 }

@@ -23,16 +23,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// secretURL is a snapshot URL that is stored in Secret nodepod.SnapshotSecret, because it may contain credentials.
+// secretURL is the URL of a snapshot from which a resync restores a chain node's data. The URL may contain credentials, so it is stored in the
+// Secret named nodepod.SnapshotSecret, and not in the parameters of the Workflow or Job.
 type secretURL struct {
 	clients        *kube.Clients
 	entry, address string
 }
 
-// secretURL chooses the Secret's data key for the URL, and writes nothing. A fault.Config error means that the user
-// cannot store the URL, or that the validator could not read it.
+// prepareSecretURL chooses the Secret's data key for the URL, and writes nothing. A fault.Config error means that the user cannot store the
+// URL, or that the validator's pod could not read it.
 func (t *target) secretURL(ctx context.Context, address string) (*secretURL, error) {
-	c, order := t.session.Clients, t.session.Order
+	clients, order := t.session.Clients, t.session.Order
 	ordinal, known := order.Ordinal(t.value)
 	if !known {
 		return nil, fault.New(fault.Config, "%s is not a validator's name", t.value)
@@ -40,59 +41,58 @@ func (t *target) secretURL(ctx context.Context, address string) (*secretURL, err
 	if err := t.acceptsReference(ctx, ordinal, address); err != nil {
 		return nil, err
 	}
-	c = c.In(order.Cluster(ordinal))
-	set, err := workload.StatefulSetOf(ctx, c, order, ordinal)
+	clients = clients.In(order.Cluster(ordinal))
+	statefulSet, err := workload.StatefulSetOf(ctx, clients, order, ordinal)
 	if err != nil {
 		return nil, err
 	}
-	running, err := nodepod.Container(ctx, c, order.Pod(ordinal))
+	running, err := nodepod.Container(ctx, clients, order.Pod(ordinal))
 	if err != nil && !fault.Is(err, fault.Config) { // the pod may be missing
 		return nil, err
 	}
-	// The name is random, because a hash would let a viewer test guesses of a password.
+	// The data key ends in a random suffix. A hash of the URL would let anyone who sees the key test guesses of the password.
 	prefix := fmt.Sprintf("%s%d_", nodepod.SnapshotPrefix, ordinal)
 	if i := slices.Index(order.Followers(), ordinal); i >= 0 {
 		prefix = fmt.Sprintf("%sFOLLOWER%d_", nodepod.SnapshotPrefix, i)
 	}
-	u := &secretURL{c, prefix + strings.ToUpper(rand.String(8)), address}
-	for _, node := range []corev1.Container{running, workload.TemplateNode(set)} {
-		if nodepod.Runs(node) && !nodepod.MayHave(node, u.entry) {
-			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", node.Name, t.value, nodepod.SnapshotSecret)
+	snapshotURL := &secretURL{clients, prefix + strings.ToUpper(rand.String(8)), address}
+	for _, container := range []corev1.Container{running, workload.TemplateNode(statefulSet)} {
+		if nodepod.Runs(container) && !nodepod.MayHave(container, snapshotURL.entry) {
+			return nil, fault.New(fault.Config, "container %s of %s does not load Secret %s", container.Name, t.value, nodepod.SnapshotSecret)
 		}
 	}
-	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, nodepod.SnapshotSecret, metav1.GetOptions{})
+	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, nodepod.SnapshotSecret, metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return nil, kube.Explain(err, "get", "secrets", c.Namespace, nodepod.SnapshotSecret)
+		return nil, kube.Explain(err, "get", "secrets", clients.Namespace, nodepod.SnapshotSecret)
 	}
-	for entry, value := range secret.Data { // a repeated command continues its resync
+	for entry, value := range secret.Data { // reuse the key of the same URL, so that a repeated command continues its resync
 		if strings.HasPrefix(entry, prefix) && string(value) == address {
-			u.entry = entry
+			snapshotURL.entry = entry
 		}
 	}
-	return u, u.store(ctx, metav1.DryRunAll)
+	return snapshotURL, snapshotURL.store(ctx, metav1.DryRunAll)
 }
 
-// acceptsReference returns a fault.Config error if the operation needs the literal URL, and not a reference to the
-// Secret.
+// checkURLCanBeInSecret returns a fault.Config error if the operation needs the literal URL, and cannot use a reference to the Secret.
 func (t *target) acceptsReference(ctx context.Context, ordinal int, address string) error {
-	pending := network.Transition(t.network, ordinal)
-	resyncing := pending != nil && pending.Resync != nil && pending.Stalled == ""
-	if resyncing && pending.Resync.Snapshot == address {
+	transition := network.Transition(t.network, ordinal)
+	resyncing := transition != nil && transition.Resync != nil && transition.Stalled == ""
+	if resyncing && transition.Resync.Snapshot == address {
 		return fault.New(fault.Config, "the command continues a resync that was started with this URL")
 	}
-	c := t.session.Clients
-	template, err := c.Kube.BatchV1().CronJobs(c.Namespace).Get(ctx, operation.Resync, metav1.GetOptions{})
+	clients := t.session.Clients
+	cronJob, err := clients.Kube.BatchV1().CronJobs(clients.Namespace).Get(ctx, operation.Resync, metav1.GetOptions{})
 	if err != nil {
-		return kube.Explain(err, "get", "cronjobs.batch", c.Namespace, operation.Resync)
+		return kube.Explain(err, "get", "cronjobs.batch", clients.Namespace, operation.Resync)
 	}
 	// Detect Rollcall 0.3.0 by the absence of this label, because an image's name may not contain its version.
-	if template.Spec.JobTemplate.Spec.Template.Labels["app.kubernetes.io/name"] != "rollcall" {
-		return fault.New(fault.Config, "the Rollcall in namespace %s is too old to take a URL from a Secret", c.Namespace)
+	if cronJob.Spec.JobTemplate.Spec.Template.Labels["app.kubernetes.io/name"] != "rollcall" {
+		return fault.New(fault.Config, "the Rollcall in namespace %s is too old to take a URL from a Secret", clients.Namespace)
 	}
 	return nil
 }
 
-// store adds the entry, and keeps the entries of other resyncs.
+// store adds the URL to the Secret, and creates the Secret if needed. It keeps the URLs of other resyncs.
 func (u *secretURL) store(ctx context.Context, dryRun ...string) error {
 	secret := &corev1.Secret{Data: map[string][]byte{u.entry: []byte(u.address)}}
 	secret.Name, secret.Labels = nodepod.SnapshotSecret, map[string]string{"app.kubernetes.io/part-of": "rollcall"}
@@ -104,7 +104,7 @@ func (u *secretURL) store(ctx context.Context, dryRun ...string) error {
 	return kube.Explain(err, "create", "secrets", u.clients.Namespace, secret.Name)
 }
 
-// remove deletes the entry after the resync has succeeded, so a failure is only a warning.
+// remove deletes the URL from the Secret. It is called after the resync has succeeded, so a failure is only a warning.
 func (u *secretURL) remove(ctx context.Context, warnings io.Writer) {
 	if err := u.patch(ctx, nil, nil); err != nil {
 		fmt.Fprintf(warnings, "warning: the URL remains in Secret %s: %v\n", nodepod.SnapshotSecret, err)

@@ -23,29 +23,31 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// statusView is the output of status.
+// statusView is the output of the command status. It combines the stored ValidatorNetwork with a census, which is the state of the pods and
+// the chain as observed now. The exported fields are the JSON and YAML output.
 type statusView struct {
 	Network *v1alpha1.ValidatorNetwork `json:"network"`
 	// Verdict summarizes the network's health. It is the first line of the text output.
 	Verdict *verdictSummary `json:"verdict,omitempty"`
 	// Lock is nil if the lock cannot be read.
 	Lock *lock.Info `json:"lock,omitempty"`
-	// Live is nil if the nodes could not be queried. NotLive then has the reason.
+	// Live is what the chain nodes report now. It is nil if they could not be queried, and NotLive then has the reason.
 	Live    *liveStatus `json:"live,omitempty"`
 	NotLive string      `json:"notLive,omitempty"`
-	// Diagnosis is set while the chain is halted, its nodes are down, or failed peers cut off a validator.
+	// Diagnosis is the likely cause of an outage. It is set while the chain is halted, the chain nodes are down, or a validator is
+	// disconnected because its peers have failed.
 	Diagnosis *haltCause `json:"diagnosis,omitempty"`
-	// Failures explain the first few pods whose nodes do not work.
+	// Failures explain the first few pods whose chain nodes do not work.
 	Failures []podFailure `json:"failures,omitempty"`
-	// StaleSettings are the ConfigMaps that have changed since nodes started with them.
+	// StaleSettings are the ConfigMaps that have changed since the chain nodes that use them were started.
 	StaleSettings []restartcheck.StaleSetting `json:"staleSettings,omitempty"`
-	// Remedies are the commands that the conditions and the diagnosis advise, with the caller's connection flags.
+	// Remedies are the commands that the conditions and the diagnosis suggest, with the user's connection flags.
 	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
-	// census is a live snapshot of all validators. If it could not be taken, it is nil and censusErr has the reason.
+	// census is nil if the pods and the chain could not be observed. censusErr then has the reason.
 	census    *census.Census
 	censusErr error
-	// withoutCensus is the fallback for a failed census: the dashboard's view, which is based on recent blocks.
+	// fallbackView is used if there is no census. It is the view of Rollcall's web dashboard, which is based on recent blocks.
 	withoutCensus board.View
 	// diagnosis is the source of Diagnosis.
 	diagnosis *census.Diagnosis
@@ -72,45 +74,45 @@ and the diagnosis advise.`,
   kubectl rollcall status -o json | jq -r '.live.validators[] | select(.signing | not) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, first, err := o.read(cmd)
+			session, preloaded, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
 			var fallback *board.Board // reused with --watch, because it caches blocks
-			explainer := &workload.Explainer{Clients: s.Clients}
+			explainer := &workload.Explainer{Clients: session.Clients}
 			show := func(ctx context.Context) (err error) {
-				n := first
-				first = nil
+				n := preloaded
+				preloaded = nil
 				if n == nil {
-					if n, err = s.Discover(ctx); err != nil {
+					if n, err = session.Discover(ctx); err != nil {
 						return err
 					}
 				}
-				p := statusView{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
-				if l, err := s.LockView(n); err == nil {
-					if info, err := l.Inspect(ctx); err == nil {
-						p.Lock = &info
+				view := statusView{Network: n, caller: callerOf(cmd), wide: output.format == formatWide}
+				if networkLock, err := session.LockView(n); err == nil {
+					if info, err := networkLock.Inspect(ctx); err == nil {
+						view.Lock = &info
 					}
 				}
-				p.census, p.censusErr = live.Census(ctx, s, n)
-				p.diagnosis = cmp.Or(live.Diagnose(ctx, s, n, p.census, p.censusErr), live.DiagnoseCutOff(ctx, s, n, p.census))
-				p.Failures = p.readFailures(ctx, explainer)
-				if p.census != nil {
-					p.StaleSettings = s.Checks(p.census.Units).StaleSettings(ctx)
+				view.census, view.censusErr = live.Census(ctx, session, n)
+				view.diagnosis = cmp.Or(live.Diagnose(ctx, session, n, view.census, view.censusErr), live.DiagnoseCutOff(ctx, session, n, view.census))
+				view.Failures = view.readFailures(ctx, explainer)
+				if view.census != nil {
+					view.StaleSettings = session.Checks(view.census.Units).StaleSettings(ctx)
 				}
-				if p.census == nil { // the board needs fewer permissions than a census, and only one node
+				if view.census == nil { // the dashboard needs fewer permissions than a census, and only one reachable chain node
 					if fallback == nil {
-						fallback = boardOf(cmd, s, n)
+						fallback = boardOf(cmd, session, n)
 					}
 					ctx, cancel := context.WithTimeout(ctx, fallbackTimeout)
 					defer cancel()
-					p.withoutCensus = fallback.PollOnce(ctx)
+					view.withoutCensus = fallback.PollOnce(ctx)
 				}
 				if output.structured() {
-					return output.print(cmd.OutOrStdout(), p.withLiveValues())
+					return output.print(cmd.OutOrStdout(), view.withLiveValues())
 				}
-				writeHeadline(cmd.OutOrStdout(), p.headline())
-				return output.print(cmd.OutOrStdout(), p)
+				writeHeadline(cmd.OutOrStdout(), view.headline())
+				return output.print(cmd.OutOrStdout(), view)
 			}
 			if !watch {
 				return show(cmd.Context())
@@ -123,18 +125,18 @@ and the diagnosis advise.`,
 	return cmd
 }
 
-// fallbackTimeout is how long the fallback waits for the nodes. After that, only the stored status is shown.
+// fallbackTimeout is how long status waits for the dashboard's view of the chain. After that, only the stored status is shown.
 const fallbackTimeout = 3 * time.Second
 
 // writeHeadline prints the same headline as the dashboard.
-func writeHeadline(w io.Writer, p board.View) {
-	colour := cmp.Or(map[board.Severity]string{board.Fine: green, board.Bad: red}[p.Severity], yellow)
-	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, p.Headline), p.Detail)
+func writeHeadline(w io.Writer, view board.View) {
+	colour := cmp.Or(map[board.Severity]string{board.Fine: green, board.Bad: red}[view.Severity], yellow)
+	fmt.Fprintf(w, "%s. %s\n", paint(w, colour, view.Headline), view.Detail)
 }
 
 const watchEvery = 2 * time.Second
 
-// repeat calls show every watchEvery until ctx ends. On a terminal, it clears the screen first.
+// refreshUntilCanceled calls show once per watchInterval until ctx ends. On a terminal, it clears the screen before each call.
 func repeat(ctx context.Context, w io.Writer, show func(context.Context) error) error {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
@@ -161,29 +163,30 @@ func repeat(ctx context.Context, w io.Writer, show func(context.Context) error) 
 
 // conditionText formats a condition. Its status is coloured with trueColour if it is True, and otherwise with
 // otherColour.
-func (p statusView) conditionText(w io.Writer, c *metav1.Condition, trueColour, otherColour string) string {
+func (view statusView) conditionText(w io.Writer, c *metav1.Condition, trueColour, otherColour string) string {
 	colour := otherColour
 	if c.Status == metav1.ConditionTrue {
 		colour = trueColour
 	}
-	return paint(w, colour, string(c.Status)) + ": " + p.storedMessage(c.Message)
+	return paint(w, colour, string(c.Status)) + ": " + view.storedMessage(c.Message)
 }
 
-// storedMessage renders a message from the ValidatorNetwork's status, with the caller's flags in its commands.
-func (p statusView) storedMessage(message string) string {
-	return p.caller.Render(network.Advice(p.Network, message))
+// renderStoredMessage formats a message from the ValidatorNetwork's status. It adds the user's connection flags to the commands that the
+// message suggests.
+func (view statusView) storedMessage(message string) string {
+	return view.caller.Render(network.Advice(view.Network, message))
 }
 
-func (p statusView) lock() string {
+func (view statusView) lock() string {
 	switch {
-	case p.Lock == nil:
+	case view.Lock == nil:
 		return "never acquired, or not readable"
-	case !p.Lock.Held:
-		return fmt.Sprintf("free (last token %d)", p.Lock.Token)
+	case !view.Lock.Held:
+		return fmt.Sprintf("free (last token %d)", view.Lock.Token)
 	}
-	h := p.Lock.Holder
-	return fmt.Sprintf("%s, held by %s for %s in step %s (%s)", p.Lock.ID, h.User,
-		h.Operation, h.Step, strings.TrimSpace(h.Run.Kind+" "+h.Run.Name))
+	holder := view.Lock.Holder
+	return fmt.Sprintf("%s, held by %s for %s in step %s (%s)", view.Lock.ID, holder.User,
+		holder.Operation, holder.Step, strings.TrimSpace(holder.Run.Kind+" "+holder.Run.Name))
 }
 
 func finishedAgo(op *v1alpha1.Operation) string {

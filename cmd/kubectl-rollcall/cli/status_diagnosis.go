@@ -2,17 +2,18 @@ package cli
 
 import "io"
 
-// diagnosisRows prints the likely cause of a halt, and the nodes grouped by their state.
-func (p statusView) diagnosisRows(w io.Writer, row func(label, text string)) {
-	d := p.diagnosis
-	if d == nil {
+// writeDiagnosisRows prints the likely cause of a chain halt, and the chain nodes grouped by their state. row prints one labeled line of the
+// output of the command status.
+func (view statusView) diagnosisRows(w io.Writer, row func(label, text string)) {
+	diagnosis := view.diagnosis
+	if diagnosis == nil {
 		return
 	}
-	row("Likely cause", paint(w, red, d.Message))
-	row("Next", p.caller.Render(d.Next()))
+	row("Likely cause", paint(w, red, diagnosis.Message))
+	row("Next", view.caller.Render(diagnosis.Next()))
 	label := "Nodes"
-	for _, g := range d.Groups {
-		row(label, d.Describe(g))
+	for _, group := range diagnosis.Groups {
+		row(label, diagnosis.Describe(group))
 		label = ""
 	}
 }

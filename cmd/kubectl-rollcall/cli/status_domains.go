@@ -12,68 +12,72 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// This file prints the part of "kubectl rollcall status" that is about failure domains. A failure domain is a Kubernetes node, a zone or a
+// cluster: the validators in it can fail together, and the chain halts if they hold a third or more of the voting power.
+
 // maxDomainsShown is the number of failure domains of each kind that status lists without -o wide.
 const maxDomainsShown = 8
 
 var outcomeColours = map[domains.Outcome]string{domains.Continues: green, domains.Halts: yellow, domains.Unknown: yellow}
 
-// spreads returns the distribution of voting power for each kind of failure domain: Kubernetes node, zone and
-// cluster. It returns nil without live data. A kind without any known domain appears only with -o wide, or if
-// spec.safety.survive names it.
-func (p statusView) spreads() []domains.Spread {
-	if p.census == nil {
+// powerDistributions returns, for each kind of failure domain, how the voting power is distributed. It returns nil if the pods and the chain
+// could not be observed. A kind for which no domain is known, such as zones in a cluster without zone labels, is included only with -o wide,
+// or if spec.safety.survive requires the chain to survive the loss of such a domain.
+func (view statusView) spreads() []domains.Spread {
+	if view.census == nil {
 		return nil
 	}
-	// If the current signers are unknown, or the chain has just halted, the signatures of the last commits are outdated.
-	if v := p.verdict(); !v.Observed || v.State == verdict.Halted && !p.census.Halted() {
+	// The distribution is based on the signatures of the last commits. Omit it if those signatures are outdated, which is the case if the
+	// current signers are unknown, or if the chain has only just halted.
+	if health := view.verdict(); !health.Observed || health.State == verdict.Halted && !view.census.Halted() {
 		return nil
 	}
-	return slices.DeleteFunc(p.census.Placement().Spreads(p.Network.Spec.Safety.Survive), func(s domains.Spread) bool {
-		return !s.Located() && !p.wide && s.Kind != p.Network.Spec.Safety.Survive
+	return slices.DeleteFunc(view.census.Placement().Spreads(view.Network.Spec.Safety.Survive), func(distribution domains.Spread) bool {
+		return !distribution.Located() && !view.wide && distribution.Kind != view.Network.Spec.Safety.Survive
 	})
 }
 
-// domainRows prints for each kind of failure domain whether the loss of one domain would halt the chain.
-func (p statusView) domainRows(w io.Writer, row func(label, text string)) {
-	for _, s := range p.spreads() {
-		text, colour := s.Verdict(), outcomeColours[s.IfLost]
-		if s.Kind == p.Network.Spec.Safety.Survive && s.IfLost != domains.Continues {
+// writeDomainRows prints for each kind of failure domain whether the loss of one domain would halt the chain.
+func (view statusView) domainRows(w io.Writer, row func(label, text string)) {
+	for _, distribution := range view.spreads() {
+		text, colour := distribution.Verdict(), outcomeColours[distribution.IfLost]
+		if distribution.Kind == view.Network.Spec.Safety.Survive && distribution.IfLost != domains.Continues {
 			text, colour = text+" (spec.safety.survive is not met)", red
 		}
-		row("Loss of a "+string(s.Kind), paint(w, colour, text))
+		row("Loss of a "+string(distribution.Kind), paint(w, colour, text))
 	}
 }
 
 // writeDomains lists the voting power by failure domain.
-func (p statusView) writeDomains(w io.Writer) error {
-	spreads := p.spreads()
-	if len(spreads) == 0 {
+func (view statusView) writeDomains(w io.Writer) error {
+	distributions := view.spreads()
+	if len(distributions) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
-	t := newTable(w)
-	fmt.Fprintln(t, "DOMAIN\tPOWER\tSHARE\tSIGNING\tIF LOST\tVALIDATORS")
-	for _, s := range spreads {
-		line := func(d domains.Domain) {
-			names := strings.Join(d.Validators, ", ")
-			if !p.wide {
-				names = fault.Names(d.Validators)
+	table := newTable(w)
+	fmt.Fprintln(table, "DOMAIN\tPOWER\tSHARE\tSIGNING\tIF LOST\tVALIDATORS")
+	for _, distribution := range distributions {
+		writeDomain := func(domain domains.Domain) {
+			names := strings.Join(domain.Validators, ", ")
+			if !view.wide {
+				names = fault.Names(domain.Validators)
 			}
-			fmt.Fprintf(t, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", s.Kind, cmp.Or(d.Name, "(unknown)"),
-				d.Power, 100*float64(d.Power)/float64(s.Total), d.Live, cmp.Or(d.IfLost, "-"), names)
+			fmt.Fprintf(table, "%s %s\t%d\t%.1f%%\t%d\t%s\t%s\n", distribution.Kind, cmp.Or(domain.Name, "(unknown)"),
+				domain.Power, 100*float64(domain.Power)/float64(distribution.Total), domain.Live, cmp.Or(domain.IfLost, "-"), names)
 		}
-		if !p.wide {
-			s = s.Largest(maxDomainsShown)
+		if !view.wide {
+			distribution = distribution.Largest(maxDomainsShown)
 		}
-		for _, d := range s.Domains {
-			line(d)
+		for _, domain := range distribution.Domains {
+			writeDomain(domain)
 		}
-		if s.Omitted > 0 {
-			fmt.Fprintf(t, "%s (%d more)\t\t\t\t\tlisted with -o wide\n", s.Kind, s.Omitted)
+		if distribution.Omitted > 0 {
+			fmt.Fprintf(table, "%s (%d more)\t\t\t\t\tlisted with -o wide\n", distribution.Kind, distribution.Omitted)
 		}
-		if s.Unlocated.Power > 0 {
-			line(s.Unlocated)
+		if distribution.Unlocated.Power > 0 {
+			writeDomain(distribution.Unlocated)
 		}
 	}
-	return t.Flush()
+	return table.Flush()
 }

@@ -17,63 +17,63 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// podFailure is why a node's pod was not created, or why its container has exited or cannot work.
+// podFailure explains why the pod of a chain node was not created, or why its container has exited or cannot work.
 type podFailure struct {
 	Pod     string               `json:"pod"`
 	Reason  workload.FailureKind `json:"reason"`
 	Message string               `json:"message"`
 }
 
-// readFailures explains the first few pods whose nodes do not work.
-func (p statusView) readFailures(ctx context.Context, explainer *workload.Explainer) (failures []podFailure) {
+// readFailures explains the first few pods whose chain nodes do not work, and the pods that could not be created.
+func (view statusView) readFailures(ctx context.Context, explainer *workload.Explainer) (failures []podFailure) {
 	ctx, cancel := context.WithTimeout(ctx, live.Timeout)
 	defer cancel()
-	var suspects []*corev1.Pod
-	var units *workload.Units
-	if p.census != nil {
-		suspects, units = live.Suspects(p.census), p.census.Units
+	var failingPods []*corev1.Pod
+	var workloads *workload.Units
+	if view.census != nil {
+		failingPods, workloads = live.Suspects(view.census), view.census.Units
 	} else {
 		var err error
-		if units, err = workload.NewPartial(explainer.Clients, p.Network).List(ctx); err != nil {
-			return nil // notLive has the error
+		if workloads, err = workload.NewPartial(explainer.Clients, view.Network).List(ctx); err != nil {
+			return nil // the output already reports this error, as the reason why there is no live data
 		}
-		for _, o := range slices.Sorted(maps.Keys(units.Each)) {
-			if pod := units.Each[o].Pod; pod != nil && !workload.Ready(pod) {
-				suspects = append(suspects, pod)
+		for _, ordinal := range slices.Sorted(maps.Keys(workloads.Each)) {
+			if pod := workloads.Each[ordinal].Pod; pod != nil && !workload.Ready(pod) {
+				failingPods = append(failingPods, pod)
 			}
 		}
 	}
-	found := explainer.Explain(ctx, suspects, time.Now())
-	for _, pod := range suspects {
-		if f, ok := found[pod.Name]; ok {
-			failures = append(failures, podFailure{f.Pod, f.Kind, f.Text})
+	explanations := explainer.Explain(ctx, failingPods, time.Now())
+	for _, pod := range failingPods {
+		if explanation, ok := explanations[pod.Name]; ok {
+			failures = append(failures, podFailure{explanation.Pod, explanation.Kind, explanation.Text})
 		}
 	}
-	refused := workload.Refusals(ctx, explainer.Clients, units, units.AskedNodes())
-	for _, o := range slices.Sorted(maps.Keys(refused)) {
-		failures = append(failures, podFailure{refused[o].Pod, refused[o].Kind, refused[o].Text})
+	creationFailures := workload.Refusals(ctx, explainer.Clients, workloads, workloads.AskedNodes())
+	for _, ordinal := range slices.Sorted(maps.Keys(creationFailures)) {
+		failures = append(failures, podFailure{creationFailures[ordinal].Pod, creationFailures[ordinal].Kind, creationFailures[ordinal].Text})
 	}
 	return failures
 }
 
-// jailClause returns the text on the jailing or the jail deadline of a node that has a transition (an unfinished
-// change, such as a restart). The text is empty if neither applies.
+// describeJailRisk is for a chain node with a transition, which is an unfinished change such as a restart. It returns the text that says
+// whether the validator is jailed, or at which height it will be jailed for missing blocks. The text is empty if neither applies.
 func jailClause(n *v1alpha1.ValidatorNetwork, ordinal int) remedy.Advice {
-	entry, deadline := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
+	entry, jailHeight := network.Entry(n, ordinal), network.Transition(n, ordinal).JailHeight
 	switch {
-	case entry == nil && deadline > n.Status.Height: // a node without a stake, such as a sentry, on which validators depend
+	case entry == nil && jailHeight > n.Status.Height: // the chain node is not a validator, but validators depend on it, as on a sentry
 		return remedy.New("; %s is jailed at height %d unless it signs",
-			strings.Join(network.Transition(n, ordinal).Dependents, " or "), deadline)
+			strings.Join(network.Transition(n, ordinal).Dependents, " or "), jailHeight)
 	case entry == nil:
 	case entry.State == v1alpha1.BondTombstoned:
 		return remedy.Text("; the validator is tombstoned")
 	case entry.State == v1alpha1.BondJailed:
 		return remedy.New("; the validator is jailed; when its node is synced, run: %s",
 			remedy.Unjail(roster.OrderOf(n).Name(int(entry.Ordinal))))
-	case deadline > n.Status.Height:
-		return remedy.New("; jailed at height %d unless it signs", deadline)
-	case deadline > 0 && !entry.Signing:
-		return remedy.New("; its jail deadline at height %d has passed", deadline)
+	case jailHeight > n.Status.Height:
+		return remedy.New("; jailed at height %d unless it signs", jailHeight)
+	case jailHeight > 0 && !entry.Signing:
+		return remedy.New("; its jail deadline at height %d has passed", jailHeight)
 	}
 	return remedy.None
 }

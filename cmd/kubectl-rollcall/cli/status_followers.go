@@ -10,77 +10,79 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// liveFollower is a sentry, an RPC node or a seed.
+// liveFollower is the current state of a follower, in the output of the command status. A follower is a chain node that is not a validator: a
+// sentry, an RPC node or a seed.
 type liveFollower struct {
 	Name      string         `json:"name"`
 	Cluster   string         `json:"cluster,omitempty"`
-	Following bool           `json:"following"`
+	Following bool           `json:"following"`        // whether the chain node keeps up with the chain
 	Height    int64          `json:"height,omitempty"` // absent if the node does not respond
 	Peers     *int           `json:"peers,omitempty"`
 	Health    census.Verdict `json:"health"`
 }
 
 // liveFollowers returns the current state of the followers, or nil if the nodes could not be queried.
-func (p statusView) liveFollowers() (all []liveFollower) {
-	c := p.census
-	if c == nil {
+func (view statusView) liveFollowers() (followers []liveFollower) {
+	observed := view.census
+	if observed == nil {
 		return nil
 	}
-	for _, v := range c.Followers() {
-		f := liveFollower{Name: c.Units.Order.Name(v.Ordinal), Cluster: c.Units.Order.Cluster(v.Ordinal), Health: c.Health(v)}
-		if f.Health.State != census.Down && p.diagnosis != nil && slices.Contains(p.diagnosis.FailedFollowers, f.Name) {
-			f.Health = census.Verdict{
+	for _, node := range observed.Followers() {
+		follower := liveFollower{Name: observed.Units.Order.Name(node.Ordinal), Cluster: observed.Units.Order.Cluster(node.Ordinal), Health: observed.Health(node)}
+		if follower.Health.State != census.Down && view.diagnosis != nil && slices.Contains(view.diagnosis.FailedFollowers, follower.Name) {
+			follower.Health = census.Verdict{
 				State:   census.Down,
 				Reason:  census.ReasonStuck,
 				Message: "the node has the last block, but cannot continue",
 			}
 		}
-		f.Following = f.Health.State != census.Down
-		if v.Node != nil {
-			f.Height, f.Peers = v.Node.Height, &v.Node.Peers
+		follower.Following = follower.Health.State != census.Down
+		if node.Node != nil {
+			follower.Height, follower.Peers = node.Node.Height, &node.Node.Peers
 		}
-		all = append(all, f)
+		followers = append(followers, follower)
 	}
-	return all
+	return followers
 }
 
-// followerRows prints the followers that need attention.
-func (p statusView) followerRows(w io.Writer, row func(label, text string)) {
-	for i, f := range p.liveFollowers() {
-		if f.Health.State != census.Healthy {
-			v := p.census.Followers()[i]
-			row("Follower", paint(w, yellow, f.Name+": "+f.Health.Message))
-			p.fixRow(v.Ordinal, p.census.Subject(p.Network, v).Finding(f.Health), row)
+// writeFollowerRows prints the followers that are not healthy, with advice for each.
+func (view statusView) followerRows(w io.Writer, row func(label, text string)) {
+	for i, follower := range view.liveFollowers() {
+		if follower.Health.State != census.Healthy {
+			node := view.census.Followers()[i]
+			row("Follower", paint(w, yellow, follower.Name+": "+follower.Health.Message))
+			view.fixRow(node.Ordinal, view.census.Subject(view.Network, node).Finding(follower.Health), row)
 		}
 	}
 }
 
-func (p statusView) writeFollowers(w io.Writer) error {
-	order := roster.OrderOf(p.Network)
+// writeFollowers prints the table of all followers. If the chain nodes could not be queried, it prints their last recorded state.
+func (view statusView) writeFollowers(w io.Writer) error {
+	order := roster.OrderOf(view.Network)
 	if len(order.Followers()) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
-	t, answer := newTable(w), map[bool]string{true: "yes", false: "no"}
-	row := func(name, cluster, rest string) { fmt.Fprintln(t, name+column(order.Spread(), cluster)+"\t"+rest) }
-	if p.census == nil {
+	table, yesNo := newTable(w), map[bool]string{true: "yes", false: "no"}
+	row := func(name, cluster, rest string) { fmt.Fprintln(table, name+column(order.Spread(), cluster)+"\t"+rest) }
+	if view.census == nil {
 		row("FOLLOWER", "CLUSTER", "FOLLOWED")
-		for _, o := range order.Followers() {
+		for _, ordinal := range order.Followers() {
 			followed := "-"
-			if f := network.Follower(p.Network, o); f != nil {
-				followed = answer[f.Following]
+			if follower := network.Follower(view.Network, ordinal); follower != nil {
+				followed = yesNo[follower.Following]
 			}
-			row(order.Name(o), order.Cluster(o), followed)
+			row(order.Name(ordinal), order.Cluster(ordinal), followed)
 		}
-		return t.Flush()
+		return table.Flush()
 	}
 	row("FOLLOWER", "CLUSTER", "FOLLOWS\tHEIGHT\tPEERS")
-	for _, f := range p.liveFollowers() {
+	for _, follower := range view.liveFollowers() {
 		peers := "-"
-		if f.Peers != nil {
-			peers = fmt.Sprint(*f.Peers)
+		if follower.Peers != nil {
+			peers = fmt.Sprint(*follower.Peers)
 		}
-		row(f.Name, f.Cluster, answer[f.Following]+"\t"+heightOrDash(f.Height)+"\t"+peers)
+		row(follower.Name, follower.Cluster, yesNo[follower.Following]+"\t"+heightOrDash(follower.Height)+"\t"+peers)
 	}
-	return t.Flush()
+	return table.Flush()
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// This file defines the JSON and YAML output of "kubectl rollcall status" for live data. Live data comes from a census, which is the state of
+// the pods and the chain as observed now, and not from the stored ValidatorNetwork.
+
 // verdictSummary is the evaluation of the network's health, in JSON and YAML output.
 type verdictSummary struct {
 	State           verdict.State `json:"state"`
@@ -21,7 +24,7 @@ type verdictSummary struct {
 	FaultsTolerated int           `json:"faultsTolerated"`
 }
 
-// liveStatus is what the nodes report now.
+// liveStatus is what the chain nodes report now.
 type liveStatus struct {
 	Height     int64           `json:"height"`
 	Halted     bool            `json:"halted"`
@@ -33,7 +36,7 @@ type liveStatus struct {
 type liveValidator struct {
 	Name     string             `json:"name"`
 	Cluster  string             `json:"cluster,omitempty"`
-	Unknown  bool               `json:"unknown,omitempty"` // its cluster cannot be read
+	Unknown  bool               `json:"unknown,omitempty"` // true if the validator's Kubernetes cluster cannot be read
 	Address  string             `json:"address"`
 	State    v1alpha1.BondState `json:"state"`
 	Power    int64              `json:"power"` // 0 outside the consensus set
@@ -43,19 +46,20 @@ type liveValidator struct {
 	Nodes    []liveNode         `json:"nodes,omitempty"` // set if several nodes share the validator's remote signer
 }
 
+// liveNode is one of several chain nodes that share a validator's remote signer.
 type liveNode struct {
 	Name    string `json:"name"`
 	Serving bool   `json:"serving"`
 	Problem string `json:"problem,omitempty"`
 }
 
-func liveNodes(c *census.Census, v census.Validator) (all []liveNode) {
+func liveNodes(c *census.Census, v census.Validator) (nodes []liveNode) {
 	for _, node := range c.NodesOf(v) {
 		if node.SharesSigner {
-			all = append(all, liveNode{c.Units.Order.Name(node.Ordinal), c.Serves(node), c.NodeProblem(node)})
+			nodes = append(nodes, liveNode{c.Units.Order.Name(node.Ordinal), c.Serves(node), c.NodeProblem(node)})
 		}
 	}
-	return all
+	return nodes
 }
 
 // haltCause is the diagnosis of a halt.
@@ -65,60 +69,61 @@ type haltCause struct {
 	Next    string       `json:"next"`
 }
 
-// withLiveValues copies the live data into the exported fields, for JSON and YAML output. Such output is often
-// shared, so it omits the credentials of a snapshot's URL.
-func (p statusView) withLiveValues() statusView {
-	p.Network = p.Network.DeepCopy()
-	for _, e := range p.Network.Status.Roster {
-		omitCredentials(e.Transition)
-		for i := range e.FurtherNodes {
-			omitCredentials(&e.FurtherNodes[i].Transition)
+// withLiveValues copies the live data into the exported fields, for JSON and YAML output. Users often share such output, so the credentials in
+// snapshot URLs are removed.
+func (view statusView) withLiveValues() statusView {
+	view.Network = view.Network.DeepCopy()
+	for _, entry := range view.Network.Status.Roster {
+		omitCredentials(entry.Transition)
+		for i := range entry.FurtherNodes {
+			omitCredentials(&entry.FurtherNodes[i].Transition)
 		}
 	}
-	for _, f := range p.Network.Status.Followers {
-		omitCredentials(f.Transition)
+	for _, follower := range view.Network.Status.Followers {
+		omitCredentials(follower.Transition)
 	}
-	for _, r := range network.Remedies(p.Network) {
-		p.Remedies = append(p.Remedies, p.caller.Remedies(r.Reason, remedy.Command(r.RemedyAction).Advice())...)
+	for _, suggested := range network.Remedies(view.Network) {
+		view.Remedies = append(view.Remedies, view.caller.Remedies(suggested.Reason, remedy.Command(suggested.RemedyAction).Advice())...)
 	}
-	if d := p.diagnosis; d != nil {
-		p.Diagnosis = &haltCause{d.Cause, d.Message, p.caller.Render(d.Next())}
-		p.Remedies = append(p.Remedies, p.caller.Remedies(string(d.Cause), d.Next())...)
+	if diagnosis := view.diagnosis; diagnosis != nil {
+		view.Diagnosis = &haltCause{diagnosis.Cause, diagnosis.Message, view.caller.Render(diagnosis.Next())}
+		view.Remedies = append(view.Remedies, view.caller.Remedies(string(diagnosis.Cause), diagnosis.Next())...)
 	}
-	headline := p.headline()
-	c, evaluation := p.census, headline.Verdict
-	p.Verdict = &verdictSummary{
+	headline := view.headline()
+	observed, evaluation := view.census, headline.Verdict
+	view.Verdict = &verdictSummary{
 		State: evaluation.State, Reason: evaluation.Reason, Message: headline.Headline + ". " + headline.Detail,
 		Expected: evaluation.Expected(), Signing: evaluation.Count(verdict.Signing), FaultsTolerated: evaluation.Faults,
 	}
-	if c == nil {
-		p.NotLive = p.whyNotLive()
-		return p
+	if observed == nil {
+		view.NotLive = view.whyNotLive()
+		return view
 	}
-	p.Live = &liveStatus{
-		Height:     c.Height,
+	view.Live = &liveStatus{
+		Height:     observed.Height,
 		Halted:     evaluation.State == verdict.Halted,
 		Health:     evaluation.Chain.Verdict,
 		Validators: []liveValidator{},
-		Followers:  p.liveFollowers(),
+		Followers:  view.liveFollowers(),
 	}
-	order := roster.OrderOf(p.liveNetwork())
-	for _, v := range c.Validators {
+	order := roster.OrderOf(view.liveNetwork())
+	for _, v := range observed.Validators {
 		evaluated := evaluation.Get(v.Ordinal)
-		p.Live.Validators = append(p.Live.Validators, liveValidator{
+		view.Live.Validators = append(view.Live.Validators, liveValidator{
 			Name: order.Name(v.Ordinal), Address: v.Identity.Address, State: v1alpha1.BondState(v.Record.Status),
 			Power: v.Power(), Signing: evaluated.Signs(), Standing: evaluated.Standing,
-			Health: evaluated.Finding.Verdict, Nodes: liveNodes(c, v),
-			Cluster: order.Cluster(v.Ordinal), Unknown: c.Unknown(v),
+			Health: evaluated.Finding.Verdict, Nodes: liveNodes(observed, v),
+			Cluster: order.Cluster(v.Ordinal), Unknown: observed.Unknown(v),
 		})
 	}
-	return p
+	return view
 }
 
+// omitCredentials removes the credentials from the snapshot URL of an unfinished resync.
 func omitCredentials(t *v1alpha1.Transition) {
 	if t != nil && t.Resync != nil && t.Resync.From == "" {
 		t.Resync.Snapshot = chain.WithoutCredentials(t.Resync.Snapshot)
 	}
 }
 
-func (p statusView) whyNotLive() string { return p.caller.Render(step.Advice(p.censusErr)) }
+func (view statusView) whyNotLive() string { return view.caller.Render(step.Advice(view.censusErr)) }

@@ -26,112 +26,115 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// liveNetwork returns the ValidatorNetwork with its status updated from the census, the live snapshot of all
-// validators. Without a census, it returns the stored object.
-func (p statusView) liveNetwork() *v1alpha1.ValidatorNetwork {
-	if p.census == nil {
-		return p.Network
+// This file prints the text output of "kubectl rollcall status". The write...Rows functions each add labeled lines to the summary at the top,
+// through the callback row. Tables of the validators, the followers (non-validator nodes) and the failure domains follow.
+
+// liveNetwork returns the ValidatorNetwork with its status updated from the census, which is the state of the pods and the chain as observed
+// now. Without a census, it returns the stored object.
+func (view statusView) liveNetwork() *v1alpha1.ValidatorNetwork {
+	if view.census == nil {
+		return view.Network
 	}
-	n := p.Network.DeepCopy()
-	network.Record(n, p.census)
+	n := view.Network.DeepCopy()
+	network.Record(n, view.census)
 	return n
 }
 
-// headline returns the dashboard's view of the network. All parts of the output use its verdict on the network's
-// health, so that they cannot contradict each other.
-func (p statusView) headline() board.View {
-	if p.census == nil {
-		return p.withoutCensus.Incomplete()
+// dashboardView returns the network as Rollcall's web dashboard would show it. All parts of the output take the evaluation of the network's
+// health (the verdict) from this view, so that they cannot contradict each other.
+func (view statusView) headline() board.View {
+	if view.census == nil {
+		return view.withoutCensus.Incomplete()
 	}
-	var standing *lock.Standing
-	if p.Lock != nil {
-		standing = &lock.Standing{Info: *p.Lock, Alive: p.Lock.Held}
+	var lockState *lock.Standing
+	if view.Lock != nil {
+		lockState = &lock.Standing{Info: *view.Lock, Alive: view.Lock.Held}
 	}
-	return board.RenderCensus(p.Network, p.census, standing)
+	return board.RenderCensus(view.Network, view.census, lockState)
 }
 
-func (p statusView) verdict() verdict.Verdict { return p.headline().Verdict }
+func (view statusView) verdict() verdict.Verdict { return view.headline().Verdict }
 
 // signersUnknown reports whether a census was taken, but does not show which validators are signing now.
-func (p statusView) signersUnknown() bool { return p.census != nil && !p.verdict().Observed }
+func (view statusView) signersUnknown() bool { return view.census != nil && !view.verdict().Observed }
 
 // writeText prints the status for a terminal. Every value that is not live is marked as recorded.
-func (p statusView) writeText(w io.Writer) error {
-	n := p.liveNetwork()
-	at := fmt.Sprintf("at height %d", n.Status.Height)
-	if p.census == nil {
-		at = p.recordAge()
+func (view statusView) writeText(w io.Writer) error {
+	n := view.liveNetwork()
+	heightText := fmt.Sprintf("at height %d", n.Status.Height)
+	if view.census == nil {
+		heightText = view.recordAge()
 	}
-	fmt.Fprintf(w, "Network %s/%s on chain %s, %s\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, at)
-	t := newTable(w)
-	row := func(label, text string) { fmt.Fprintf(t, "  %s\t%s\n", label, text) }
-	if p.censusErr != nil {
-		row("Not live", paint(w, yellow, p.whyNotLive()))
+	fmt.Fprintf(w, "Network %s/%s on chain %s, %s\n", n.Namespace, n.Name, n.Spec.Chain.ChainID, heightText)
+	table := newTable(w)
+	row := func(label, text string) { fmt.Fprintf(table, "  %s\t%s\n", label, text) }
+	if view.censusErr != nil {
+		row("Not live", paint(w, yellow, view.whyNotLive()))
 	}
-	p.validatorRows(w, n, row)
-	p.followerRows(w, row)
-	for _, f := range p.Failures {
-		row("Failure", paint(w, red, "pod "+f.Pod+", "+f.Message))
+	view.validatorRows(w, n, row)
+	view.followerRows(w, row)
+	for _, failed := range view.Failures {
+		row("Failure", paint(w, red, "pod "+failed.Pod+", "+failed.Message))
 	}
-	for _, stale := range p.StaleSettings {
-		row("Settings", paint(w, yellow, p.caller.Render(remedy.New("%s; run: %s", stale, remedy.Roll(stale.Nodes...)))))
+	for _, stale := range view.StaleSettings {
+		row("Settings", paint(w, yellow, view.caller.Render(remedy.New("%s; run: %s", stale, remedy.Roll(stale.Nodes...)))))
 	}
-	p.diagnosisRows(w, row)
-	p.domainRows(w, row)
-	p.conditionRows(w, n, row)
-	p.pendingRows(w, n, row)
-	row("Lock", p.lock())
+	view.diagnosisRows(w, row)
+	view.domainRows(w, row)
+	view.conditionRows(w, n, row)
+	view.pendingRows(w, n, row)
+	row("Lock", view.lock())
 	if op := n.Status.LastOperation; op != nil {
 		row("Last operation", fmt.Sprintf("%s by %s (%s): %s in step %s%s", plan.Title(op),
 			op.User, plan.DescribeRun(op), lastPhase(n), op.Step, finishedAgo(op)))
 		if op.Message != "" && op.Phase == v1alpha1.OperationFailed {
-			row("", paint(w, red, p.storedMessage(op.Message)))
+			row("", paint(w, red, view.storedMessage(op.Message)))
 		}
 	}
-	if err := t.Flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
-	if err := p.writeRoster(w, n); err != nil {
+	if err := view.writeRoster(w, n); err != nil {
 		return err
 	}
-	if err := p.writeFollowers(w); err != nil {
+	if err := view.writeFollowers(w); err != nil {
 		return err
 	}
-	return p.writeDomains(w)
+	return view.writeDomains(w)
 }
 
-// recordAge describes the age of the stored status. The time of its last write, from managedFields, gives a lower
-// bound.
-func (p statusView) recordAge() string {
-	if p.Network.Status.Height == 0 {
+// describeStatusAge says how old the stored status is. The time of the last write to the status, taken from managedFields, gives a lower bound
+// for that age.
+func (view statusView) recordAge() string {
+	if view.Network.Status.Height == 0 {
 		return "with no recorded status yet"
 	}
-	var written time.Time
-	for _, m := range p.Network.ManagedFields {
-		if m.Subresource == "status" && m.Time != nil && m.Time.After(written) {
-			written = m.Time.Time
+	var lastWrite time.Time
+	for _, managed := range view.Network.ManagedFields {
+		if managed.Subresource == "status" && managed.Time != nil && managed.Time.After(lastWrite) {
+			lastWrite = managed.Time.Time
 		}
 	}
-	text := fmt.Sprintf("as recorded at height %d", p.Network.Status.Height)
-	if written.IsZero() {
+	text := fmt.Sprintf("as recorded at height %d", view.Network.Status.Height)
+	if lastWrite.IsZero() {
 		return text
 	}
-	return text + ", at least " + duration.HumanDuration(time.Since(written)) + " ago"
+	return text + ", at least " + duration.HumanDuration(time.Since(lastWrite)) + " ago"
 }
 
-func (p statusView) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	s, f := n.Status, network.Facts{Runs: n.Status.Validators}
-	if p.Lock != nil {
-		f.Token = p.Lock.Token
+func (view statusView) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	status, f := n.Status, network.Facts{Runs: n.Status.Validators}
+	if view.Lock != nil {
+		f.Token = view.Lock.Token
 	}
 	desired := network.DesiredFor(n, f)
 	counts := fmt.Sprintf("%d desired", desired.Wanted)
-	if s.Height > 0 {
-		signing := fmt.Sprint(s.Signing)
-		if p.signersUnknown() {
+	if status.Height > 0 {
+		signing := fmt.Sprint(status.Signing)
+		if view.signersUnknown() {
 			signing = "?"
 		}
-		counts += fmt.Sprintf(", %d running, %d in consensus, %s signing, %d jailed", s.Validators, s.Bonded, signing, s.Jailed)
+		counts += fmt.Sprintf(", %d running, %d in consensus, %s signing, %d jailed", status.Validators, status.Bonded, signing, status.Jailed)
 	}
 	row("Validators", counts)
 	retired := roster.Retired(n)
@@ -139,60 +142,60 @@ func (p statusView) validatorRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row
 		row("Retired", strings.Join(retired, ", "))
 	}
 	if desired.Overridden != nil {
-		row("Overridden", paint(w, yellow, p.caller.Render(desired.Advice(n))))
+		row("Overridden", paint(w, yellow, view.caller.Render(desired.Advice(n))))
 	}
-	if p.census == nil {
+	if view.census == nil {
 		return
 	}
-	unknownRows(w, p.census.Units, row)
-	for _, v := range p.census.Validators {
+	unknownRows(w, view.census.Units, row)
+	for _, v := range view.census.Validators {
 		if v.SharesSigner {
-			signerRows(w, p.census, v, row)
+			signerRows(w, view.census, v, row)
 		}
 	}
-	for _, v := range p.verdict().Problems() {
+	for _, v := range view.verdict().Problems() {
 		label := "Not signing"
 		if v.Signs() {
 			label = "Warning"
 		}
-		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // unknownRows has reported it
+		if v.Signs() && v.Finding.Reason == census.ReasonClusterUnknown { // writeUnreachableClusterRows has reported this problem
 			continue
 		}
-		if v.Finding.Reason == census.ReasonKeyMismatch { // the loop over KeyFindings prints it
+		if v.Finding.Reason == census.ReasonKeyMismatch { // the loop over KeyFindings below reports this problem
 			continue
 		}
 		row(label, paint(w, yellow, v.Name+": "+v.Finding.Message))
-		p.fixRow(v.Ordinal, v.Finding, row)
+		view.fixRow(v.Ordinal, v.Finding, row)
 	}
-	for _, f := range p.census.KeyFindings(n) {
+	for _, f := range view.census.KeyFindings(n) {
 		row("Key", paint(w, yellow, f.Node+": "+f.Message))
-		row("", p.caller.Render(f.Next()))
+		row("", view.caller.Render(f.Next()))
 	}
 }
 
-// fixRow prints the advice for a node's problem. A node with a transition (an unfinished change, such as a restart)
-// gets the advice of that transition instead, unless its Kubernetes node is lost or its pod is overdue.
-func (p statusView) fixRow(ordinal int, f census.Finding, row func(label, text string)) {
-	lost := f.Reason == census.ReasonNodeLost || f.Reason == census.ReasonPodOverdue
-	if !f.Next().Empty() && (lost || network.Transition(p.Network, ordinal) == nil) {
-		row("", p.caller.Render(f.Next()))
+// writeAdviceRow prints the advice for a chain node's problem. It prints nothing for a chain node with a transition (an unfinished change,
+// such as a restart), because the transition's own row has the advice. The exception is a lost Kubernetes node or an overdue pod.
+func (view statusView) fixRow(ordinal int, problem census.Finding, row func(label, text string)) {
+	isPodLost := problem.Reason == census.ReasonNodeLost || problem.Reason == census.ReasonPodOverdue
+	if !problem.Next().Empty() && (isPodLost || network.Transition(view.Network, ordinal) == nil) {
+		row("", view.caller.Render(problem.Next()))
 	}
 }
 
-// unknownRows lists the member clusters that cannot be read.
-func unknownRows(w io.Writer, units *workload.Units, row func(label, text string)) {
-	groups := units.Order.ByCluster(units.Unknown())
-	for _, cluster := range slices.Sorted(maps.Keys(groups)) {
-		nodes := groups[cluster]
+// writeUnreachableClusterRows lists the network's Kubernetes clusters that cannot be read.
+func unknownRows(w io.Writer, workloads *workload.Units, row func(label, text string)) {
+	ordinalsByCluster := workloads.Order.ByCluster(workloads.Unknown())
+	for _, cluster := range slices.Sorted(maps.Keys(ordinalsByCluster)) {
+		ordinals := ordinalsByCluster[cluster]
 		row("Unknown", paint(w, yellow, fmt.Sprintf("cluster %s cannot be read, so the pods of %s are unknown and may still run",
-			cluster, strings.Join(units.Order.Names(nodes), ", "))))
-		if cause := fault.Describe(units.Each[nodes[0]].Unknown).Cause; cause != "" {
+			cluster, strings.Join(workloads.Order.Names(ordinals), ", "))))
+		if cause := fault.Describe(workloads.Each[ordinals[0]].Unknown).Cause; cause != "" {
 			row("", cause)
 		}
 	}
 }
 
-// signerRows lists the nodes of a validator that has several.
+// writeSharedSignerRows lists the chain nodes of a validator whose remote signer serves several chain nodes.
 func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(label, text string)) {
 	nodes := c.NodesOf(v)
 	row("Shared signer", fmt.Sprintf("%s has %d nodes", c.Title(v.Ordinal), len(nodes)))
@@ -205,52 +208,52 @@ func signerRows(w io.Writer, c *census.Census, v census.Validator, row func(labe
 	}
 }
 
-func (p statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	if c := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); c != nil {
-		text := p.conditionText(w, c, green, yellow)
-		if p.census == nil {
-			text = p.conditionText(w, c, yellow, yellow) + " (recorded)"
+func (view statusView) conditionRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	if condition := meta.FindStatusCondition(n.Status.Conditions, v1alpha1.ConditionReady); condition != nil {
+		text := view.conditionText(w, condition, green, yellow)
+		if view.census == nil {
+			text = view.conditionText(w, condition, yellow, yellow) + " (recorded)"
 		}
 		row("Ready", text)
-		stored := meta.FindStatusCondition(p.Network.Status.Conditions, v1alpha1.ConditionReady)
-		if stored != nil && stored.Status != c.Status {
-			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, p.recordAge()))
+		stored := meta.FindStatusCondition(view.Network.Status.Conditions, v1alpha1.ConditionReady)
+		if stored != nil && stored.Status != condition.Status {
+			row("", fmt.Sprintf("the ValidatorNetwork still has Ready=%s (%s), %s", stored.Status, stored.Reason, view.recordAge()))
 		}
 	}
 	for _, kind := range []struct{ name, colour string }{
 		{v1alpha1.ConditionDrifted, yellow}, {v1alpha1.ConditionStalled, red}, {v1alpha1.ConditionUpgradeUnprepared, red},
 	} {
-		c := meta.FindStatusCondition(n.Status.Conditions, kind.name)
-		if c != nil && c.Reason == v1alpha1.ReasonCosmovisor {
-			row("Upgrade", p.storedMessage(c.Message))
+		condition := meta.FindStatusCondition(n.Status.Conditions, kind.name)
+		if condition != nil && condition.Reason == v1alpha1.ReasonCosmovisor {
+			row("Upgrade", view.storedMessage(condition.Message))
 		}
-		if c == nil || c.Status != metav1.ConditionTrue {
+		if condition == nil || condition.Status != metav1.ConditionTrue {
 			continue
 		}
 		age := " (recorded)"
-		if !c.LastTransitionTime.IsZero() {
-			age = " (recorded; true for " + duration.HumanDuration(time.Since(c.LastTransitionTime.Time)) + ")"
+		if !condition.LastTransitionTime.IsZero() {
+			age = " (recorded; true for " + duration.HumanDuration(time.Since(condition.LastTransitionTime.Time)) + ")"
 		}
-		row(kind.name, p.conditionText(w, c, kind.colour, green)+age)
+		row(kind.name, view.conditionText(w, condition, kind.colour, green)+age)
 	}
 }
 
-// pendingRows lists accepted work that is not finished: transitions, and the entries of spec.upgrades.
-func (p statusView) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
-	for _, o := range network.InTransition(n) {
-		t := network.Transition(n, o)
-		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(t.Kind)), roster.OrderOf(n).Name(o), t.Height)
-		if t.ToCluster != "" {
-			text += fmt.Sprintf(", from cluster %s to %s", t.FromCluster, t.ToCluster)
+// writePendingWorkRows lists the work that a user has requested and that is not finished: transitions, and the entries of spec.upgrades.
+func (view statusView) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row func(label, text string)) {
+	for _, ordinal := range network.InTransition(n) {
+		transition := network.Transition(n, ordinal)
+		text := fmt.Sprintf("%s of %s since height %d", strings.ToLower(string(transition.Kind)), roster.OrderOf(n).Name(ordinal), transition.Height)
+		if transition.ToCluster != "" {
+			text += fmt.Sprintf(", from cluster %s to %s", transition.FromCluster, transition.ToCluster)
 		}
-		row("Transition", text+p.caller.Render(jailClause(n, o)))
-		if t.Stalled != "" {
-			row("", paint(w, red, "stalled: "+p.storedMessage(t.Stalled)))
+		row("Transition", text+view.caller.Render(jailClause(n, ordinal)))
+		if transition.Stalled != "" {
+			row("", paint(w, red, "stalled: "+view.storedMessage(transition.Stalled)))
 		}
 	}
-	for _, u := range n.Spec.Upgrades {
+	for _, upgrade := range n.Spec.Upgrades {
 		state := "not started"
-		if i := slices.IndexFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == u.Name }); i >= 0 {
+		if i := slices.IndexFunc(n.Status.Upgrades, func(s v1alpha1.UpgradeStatus) bool { return s.Name == upgrade.Name }); i >= 0 {
 			state = fmt.Sprintf("in progress at height %d", n.Status.Upgrades[i].Height)
 			if n.Status.Upgrades[i].Skipped {
 				state = fmt.Sprintf("skipped at height %d", n.Status.Upgrades[i].Height)
@@ -258,40 +261,40 @@ func (p statusView) pendingRows(w io.Writer, n *v1alpha1.ValidatorNetwork, row f
 				state = fmt.Sprintf("applied at height %d", n.Status.Upgrades[i].Height)
 			}
 		}
-		row("Upgrade", fmt.Sprintf("%s with %s: %s", u.Name, cmp.Or(u.Image, "the pod template"), state))
+		row("Upgrade", fmt.Sprintf("%s with %s: %s", upgrade.Name, cmp.Or(upgrade.Image, "the pod template"), state))
 	}
 }
 
-func (p statusView) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
+func (view statusView) writeRoster(w io.Writer, n *v1alpha1.ValidatorNetwork) error {
 	if len(n.Status.Roster) == 0 {
 		return nil
 	}
 	fmt.Fprintln(w)
-	t := newTable(w)
-	signs := "SIGNS"
-	if p.census == nil {
-		signs = "SIGNED"
+	table := newTable(w)
+	signingHeading := "SIGNS"
+	if view.census == nil {
+		signingHeading = "SIGNED"
 	}
-	order, unknown := roster.OrderOf(n), p.signersUnknown()
-	head := "VALIDATOR" + column(order.Spread(), "CLUSTER") + "\tSTATE\t" + signs + "\tPOWER\tJOINED\tLEFT\tADDRESS"
-	if p.wide {
-		head += "\tOPERATOR\tTX"
+	order, signersUnknown := roster.OrderOf(n), view.signersUnknown()
+	heading := "VALIDATOR" + column(order.Spread(), "CLUSTER") + "\tSTATE\t" + signingHeading + "\tPOWER\tJOINED\tLEFT\tADDRESS"
+	if view.wide {
+		heading += "\tOPERATOR\tTX"
 	}
-	fmt.Fprintln(t, head)
-	for _, r := range n.Status.Roster {
+	fmt.Fprintln(table, heading)
+	for _, entry := range n.Status.Roster {
 		signing := "no"
-		if r.Signing {
+		if entry.Signing {
 			signing = "yes"
-		} else if unknown && r.Power > 0 {
+		} else if signersUnknown && entry.Power > 0 {
 			signing = "?"
 		}
-		name := order.Name(int(r.Ordinal)) + column(order.Spread(), order.Cluster(int(r.Ordinal)))
-		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, r.State, signing, r.Power,
-			heightOrDash(r.JoinedHeight), heightOrDash(r.LeftHeight), r.Address)
-		if p.wide {
-			row += "\t" + r.Operator + "\t" + r.Tx
+		name := order.Name(int(entry.Ordinal)) + column(order.Spread(), order.Cluster(int(entry.Ordinal)))
+		row := fmt.Sprintf("%s\t%s\t%s\t%d\t%s\t%s\t%s", name, entry.State, signing, entry.Power,
+			heightOrDash(entry.JoinedHeight), heightOrDash(entry.LeftHeight), entry.Address)
+		if view.wide {
+			row += "\t" + entry.Operator + "\t" + entry.Tx
 		}
-		fmt.Fprintln(t, row)
+		fmt.Fprintln(table, row)
 	}
-	return t.Flush()
+	return table.Flush()
 }

@@ -45,18 +45,18 @@ func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.Wa
 	ctx, out, run := cmd.Context(), cmd.OutOrStdout(), t.run
 	logs := follow(ctx, t.session, callerOf(cmd), run.Pods(), out, cmd.ErrOrStderr())
 	watch.Waiting = logs.waiting
-	outcome, early, err := t.await(ctx, runner, watch, logs, dryRun)
-	if early {
+	outcome, succeededEarly, err := t.await(ctx, runner, watch, logs, dryRun)
+	if succeededEarly {
 		logs.awaitRelease()
 	}
-	t.results = logs.stop(err == nil && !early)
-	if ctx.Err() != nil && !early {
+	t.results = logs.stop(err == nil && !succeededEarly)
+	if ctx.Err() != nil && !succeededEarly {
 		return fault.New(fault.Transient, "stopped following %s, which continues", run).Hint("%s", followLine(cmd, run))
 	}
 	if err != nil {
 		return err
 	}
-	if !early && !dryRun {
+	if !succeededEarly && !dryRun {
 		n, err := t.session.Store.Get(ctx)
 		if err != nil {
 			return fault.Wrap(err, "cannot read the result of %s", run)
@@ -77,7 +77,7 @@ func (t *target) followRun(cmd *cobra.Command, runner runs.Runner, watch runs.Wa
 func (t *target) request(cmd *cobra.Command, flags runnerFlags, values operation.Values) runs.Request {
 	op := operation.Of(t.session.Common.Operation)
 	parameters := map[string]string{}
-	// Each value becomes a container's variable, in which Kubernetes expands $(NAME) and $$.
+	// Each value becomes an environment variable of a container. Kubernetes expands $(NAME) and $$ there, so escape every $.
 	set := func(name, value string) { parameters[name] = strings.ReplaceAll(value, "$", "$$") }
 	for name, value := range values {
 		set(name, value)
@@ -85,8 +85,8 @@ func (t *target) request(cmd *cobra.Command, flags runnerFlags, values operation
 	if t.parameter != "" {
 		set(t.parameter, t.value)
 	}
-	if u, err := user.Current(); err == nil {
-		set(operation.ParamUser, u.Username)
+	if currentUser, err := user.Current(); err == nil {
+		set(operation.ParamUser, currentUser.Username)
 	}
 	return runs.Request{
 		Name: string(op.Name) + "-" + rand.String(5), Template: string(op.Name), Network: t.network.Name,
@@ -94,19 +94,19 @@ func (t *target) request(cmd *cobra.Command, flags runnerFlags, values operation
 	}
 }
 
-// start submits a request to Argo. It creates a Job if asJob is true or Argo is not installed.
-func (t *target) start(ctx context.Context, asJob bool, r runs.Request) (runs.Runner, runs.Run, error) {
+// startRun submits a request as an Argo Workflow. It creates a Job instead if asJob is true or Argo is not installed.
+func (t *target) start(ctx context.Context, asJob bool, request runs.Request) (runs.Runner, runs.Run, error) {
 	clients := t.session.Clients
 	if !asJob {
 		workflows, err := runs.Connect(t.session.Config, clients.Namespace)
 		if err != nil {
 			return nil, runs.Run{}, err
 		}
-		if run, err := workflows.Submit(ctx, r); !errors.Is(err, runs.ErrNoArgo) {
+		if run, err := workflows.Submit(ctx, request); !errors.Is(err, runs.ErrNoArgo) {
 			return workflows, run, err
 		}
 	}
 	jobs := runs.Jobs{Kube: clients.Kube, Namespace: clients.Namespace}
-	run, err := jobs.Submit(ctx, r)
+	run, err := jobs.Submit(ctx, request)
 	return jobs, run, err
 }

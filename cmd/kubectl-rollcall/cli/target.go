@@ -18,19 +18,20 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/plan"
 )
 
-// target is what an operation acts on: the network, and the value of the command's argument.
+// target is what an operation acts on: the network, and the value of the command's positional argument.
 type target struct {
-	session *step.Session // its Common has the operation
+	session *step.Session // session.Common.Operation is the operation to run
 	network *v1alpha1.ValidatorNetwork
-	// parameter is the name of the parameter that the command's argument sets.
+	// argumentName is the operation's parameter that the positional argument sets, such as "validators" for "scale 5". argumentValue is the
+	// value of that parameter.
 	parameter, value string
 	planned          plan.Config     // the configuration of a plan that is made in this process
 	what             string          // a description for messages, such as "scale-up to 5"
-	run              runs.Run        // once it is submitted
-	results          steplog.Results // of the run, or of the plan that was made in this process
+	run              runs.Run        // the Workflow or Job, once it is submitted
+	results          steplog.Results // the results of the run, or of the plan that was computed in this process
 }
 
-// targetOf returns the target that a command's positional arguments specify.
+// targetFromArgs returns the target that a command's positional arguments specify.
 func (o *options) targetOf(cmd *cobra.Command, op operation.Operation, args []string) (*target, error) {
 	switch op.Command.Argument {
 	case operation.ParamValidators:
@@ -49,51 +50,51 @@ func (o *options) targetOf(cmd *cobra.Command, op operation.Operation, args []st
 	return t, nil
 }
 
-// countTarget returns the scale-up or scale-down that leads to a validator count.
+// targetForCount returns the target for scaling to the given number of validators. It chooses between scale-up and scale-down.
 func (o *options) countTarget(cmd *cobra.Command, number string) (*target, error) {
-	var wanted step.Validators
-	if err := wanted.UnmarshalText([]byte(number)); err != nil {
+	var desired step.Validators
+	if err := desired.UnmarshalText([]byte(number)); err != nil {
 		return nil, fault.New(fault.Config, "number of validators: %w", err)
 	}
-	s, n, err := o.read(cmd)
+	session, validatorNetwork, err := o.read(cmd)
 	if err != nil {
 		return nil, err
 	}
-	s.Common.Wanted = wanted
-	if err := network.CheckCount(n, int(wanted)); err != nil {
+	session.Common.Wanted = desired
+	if err := network.CheckCount(validatorNetwork, int(desired)); err != nil {
 		return nil, err
 	}
-	units, err := workload.New(s.Clients, n).List(cmd.Context())
+	workloads, err := workload.New(session.Clients, validatorNetwork).List(cmd.Context())
 	if err != nil {
 		return nil, err
 	}
-	s.Common.Operation = operation.ScaleUp
-	if network.ScalesDown(n, units.Order, units.Set, int(wanted)) {
-		s.Common.Operation = operation.ScaleDown
+	session.Common.Operation = operation.ScaleUp
+	if network.ScalesDown(validatorNetwork, workloads.Order, workloads.Set, int(desired)) {
+		session.Common.Operation = operation.ScaleDown
 	}
 	return &target{
-		session: s, network: n, parameter: operation.ParamValidators, value: strconv.Itoa(int(wanted)),
-		what: operation.Of(s.Common.Operation).Headline(int(wanted)),
+		session: session, network: validatorNetwork, parameter: operation.ParamValidators, value: strconv.Itoa(int(desired)),
+		what: operation.Of(session.Common.Operation).Headline(int(desired)),
 	}, nil
 }
 
-// namedTarget returns an operation on the named validators.
+// targetForNames returns the target for an operation on the named validators.
 func (o *options) namedTarget(cmd *cobra.Command, op step.Operation, names []string) (*target, error) {
-	s, n, err := o.read(cmd)
+	session, validatorNetwork, err := o.read(cmd)
 	if err != nil {
 		return nil, err
 	}
-	s.Common.Operation = op
-	if err := s.Common.Names.UnmarshalText([]byte(strings.Join(names, ","))); err != nil {
+	session.Common.Operation = op
+	if err := session.Common.Names.UnmarshalText([]byte(strings.Join(names, ","))); err != nil {
 		return nil, fault.New(fault.Config, "names: %w", err)
 	}
-	if err := s.Use(n); err != nil {
+	if err := session.Use(validatorNetwork); err != nil {
 		return nil, err
 	}
-	if err := s.Choose(cmd.Context(), network.Facts{}); err != nil {
+	if err := session.Choose(cmd.Context(), network.Facts{}); err != nil {
 		return nil, err
 	}
-	all := strings.Join(s.Common.Names, ",")
-	return &target{session: s, network: n, parameter: operation.ParamNames, value: all,
-		what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(all, ",", ", ")))}, nil
+	nameList := strings.Join(session.Common.Names, ",")
+	return &target{session: session, network: validatorNetwork, parameter: operation.ParamNames, value: nameList,
+		what: strings.TrimSpace(fmt.Sprintf("%s %s", op, strings.ReplaceAll(nameList, ",", ", ")))}, nil
 }

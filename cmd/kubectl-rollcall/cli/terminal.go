@@ -24,7 +24,7 @@ func terminalWidth(w io.Writer) int {
 	return width
 }
 
-// interactive reports whether a user can see a command's question and answer it.
+// isInteractive reports whether a user can see a command's question and answer it.
 func interactive(cmd *cobra.Command) bool {
 	in, _ := cmd.InOrStdin().(*os.File)
 	out, _ := cmd.ErrOrStderr().(*os.File)
@@ -40,7 +40,7 @@ const (
 	cyan   = "36"
 )
 
-// paint colours text on a terminal, unless NO_COLOR is set.
+// colourize wraps text in an ANSI colour code if w is a terminal and NO_COLOR is not set.
 func paint(w io.Writer, colour, text string) string {
 	if terminalWidth(w) == 0 || os.Getenv("NO_COLOR") != "" {
 		return text
@@ -48,7 +48,7 @@ func paint(w io.Writer, colour, text string) string {
 	return "\x1b[" + colour + "m" + text + "\x1b[0m"
 }
 
-// screen is the steplog.Terminal of a writer.
+// writerTerminal adapts a writer to the interface steplog.Terminal, through which progress output is sized and coloured.
 type screen struct{ w io.Writer }
 
 // Width implements steplog.Terminal.

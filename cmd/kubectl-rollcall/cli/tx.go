@@ -18,6 +18,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
+// txCommand returns the command "tx", for networks whose operator keys are kept outside the cluster. There, an operation that needs a
+// transaction stores it unsigned in the ValidatorNetwork's status (a prepared transaction), and stops until the user submits it signed.
 func (o *options) tx() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tx",
@@ -43,35 +45,35 @@ optional if only one transaction waits for a signature. The command changes noth
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completeArgs(o.unsignedValidators),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, n, err := o.read(cmd)
+			_, validatorNetwork, err := o.read(cmd)
 			if err != nil {
 				return err
 			}
-			return showPrepared(cmd.OutOrStdout(), cmd.ErrOrStderr(), callerOf(cmd), n, args)
+			return showPrepared(cmd.OutOrStdout(), cmd.ErrOrStderr(), callerOf(cmd), validatorNetwork, args)
 		},
 	}
 }
 
 func (o *options) unsignedValidators(cmd *cobra.Command) ([]string, error) {
-	_, n, err := o.read(cmd)
+	_, validatorNetwork, err := o.read(cmd)
 	if err != nil {
 		return nil, err
 	}
-	return awaitingSignature(n), nil
+	return awaitingSignature(validatorNetwork), nil
 }
 
-// awaitingSignature names the validators whose prepared transaction can be submitted.
+// validatorsAwaitingSignature names the validators whose prepared transaction can be submitted.
 func awaitingSignature(n *v1alpha1.ValidatorNetwork) (names []string) {
-	for _, e := range n.Status.Roster {
-		if network.RefuseSubmission(n, int(e.Ordinal)) == nil {
-			names = append(names, roster.OrderOf(n).Name(int(e.Ordinal)))
+	for _, entry := range n.Status.Roster {
+		if network.RefuseSubmission(n, int(entry.Ordinal)) == nil {
+			names = append(names, roster.OrderOf(n).Name(int(entry.Ordinal)))
 		}
 	}
 	return names
 }
 
-// showPrepared prints the transaction of the named validator, or the only one that is pending.
-func showPrepared(out, errOut io.Writer, to remedy.Caller, n *v1alpha1.ValidatorNetwork, names []string) error {
+// showPreparedTx prints the prepared transaction of the named validator. Without a name, it prints the only pending transaction.
+func showPrepared(out, errOut io.Writer, caller remedy.Caller, n *v1alpha1.ValidatorNetwork, names []string) error {
 	if len(names) == 0 {
 		names = awaitingSignature(n)
 	}
@@ -92,21 +94,21 @@ func showPrepared(out, errOut io.Writer, to remedy.Caller, n *v1alpha1.Validator
 	if err := network.RefuseSubmission(n, ordinal); err != nil {
 		return err
 	}
-	p := network.Prepared(n, ordinal)
+	prepared := network.Prepared(n, ordinal)
 	var text bytes.Buffer
-	if err := json.Indent(&text, []byte(p.JSON), "", "  "); err != nil {
+	if err := json.Indent(&text, []byte(prepared.JSON), "", "  "); err != nil {
 		return fault.Wrap(err, "read the prepared transaction")
 	}
 	if _, err := fmt.Fprintln(out, &text); err != nil {
 		return err
 	}
-	printSigningCommands(errOut, to, n, name, p)
+	printSigningCommands(errOut, caller, n, name, prepared)
 	return nil
 }
 
-func printSigningCommands(w io.Writer, to remedy.Caller, n *v1alpha1.ValidatorNetwork, name string, p *v1alpha1.PreparedTx) {
-	show, submit := to.Line(remedy.ShowTx(name).Of(n.Namespace, n.Name)), to.Line(remedy.SubmitTx("signed.json").Of(n.Namespace, n.Name))
-	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.Unsigned(p))
+func printSigningCommands(w io.Writer, caller remedy.Caller, n *v1alpha1.ValidatorNetwork, name string, prepared *v1alpha1.PreparedTx) {
+	show, submit := caller.Line(remedy.ShowTx(name).Of(n.Namespace, n.Name)), caller.Line(remedy.SubmitTx("signed.json").Of(n.Namespace, n.Name))
+	commands := cosmos.SigningCommands(n.Spec.Chain.ChainID, network.Unsigned(prepared))
 	fmt.Fprintf(w, `
 This is the %[1]s transaction of %[2]s. Account %[3]s must sign it.
 Any other transaction of that account makes it stale. Save it, and check its contents:
@@ -121,13 +123,13 @@ Or, for a multisig account, have each member sign, and combine the signatures:
 
 Do not broadcast it yourself. This command repeats the safety checks, and finishes the operation:
   %[9]s
-`, p.Kind, name, p.Account, show, binaryOf(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2], submit)
-	if p.Kind == v1alpha1.TxRotate {
-		fmt.Fprintf(w, "\nKeep the old consensus key in the Secret meanwhile. Put the key %s there just before you submit.\n", p.Key)
+`, prepared.Kind, name, prepared.Account, show, binaryOf(n.Spec.Chain.ChainID), commands[0], commands[1], commands[2], submit)
+	if prepared.Kind == v1alpha1.TxRotate {
+		fmt.Fprintf(w, "\nKeep the old consensus key in the Secret meanwhile. Put the key %s there just before you submit.\n", prepared.Key)
 	}
 }
 
-// binaryOf returns the name of a known chain's CLI, or a placeholder.
+// chainBinaryName returns the name of a known chain's CLI, or the placeholder BINARY.
 func binaryOf(chainID string) string {
 	profiles, _, _ := profile.All() // the placeholder is good enough after an error
 	for _, p := range profiles {

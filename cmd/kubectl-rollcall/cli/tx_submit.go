@@ -18,6 +18,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
+// txSubmitCommand returns the command "tx submit". If operator keys are kept outside the cluster, an operation stores its transaction unsigned
+// in the ValidatorNetwork's status (a prepared transaction) and stops. This command runs the operation again, with the transaction that the
+// user has signed.
 func (o *options) txSubmit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "submit FILE",
@@ -32,29 +35,29 @@ command reads standard input.
   kubectl rollcall tx submit signed.json`,
 		Args: cobra.ExactArgs(1),
 	}
-	flags := addRunFlags(cmd, operation.Of(operation.Unjail)) // unjail has only the flags that all operations share
+	flags := addRunFlags(cmd, operation.Of(operation.Unjail)) // borrow the flags of unjail, which are just those that all operations share
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file, err := readSignedFile(cmd.InOrStdin(), args[0])
 		if err != nil {
 			return err
 		}
-		s, n, err := o.read(cmd)
+		session, validatorNetwork, err := o.read(cmd)
 		if err != nil {
 			return err
 		}
-		entry, err := matchPrepared(n, file)
+		entry, err := matchPrepared(validatorNetwork, file)
 		if err != nil {
 			return err
 		}
-		p, name := entry.Prepared, roster.OrderOf(n).Name(int(entry.Ordinal))
-		op := operation.Of(p.Operation)
-		s.Common.Operation = op.Name
-		t := &target{session: s, network: n, parameter: op.Command.Argument, value: network.SenderValues(p)[op.Command.Argument]}
-		t.what = op.Headline(int(p.Validators)) + " with the signed " + string(p.Kind) + " transaction of " + name
+		prepared, name := entry.Prepared, roster.OrderOf(validatorNetwork).Name(int(entry.Ordinal))
+		op := operation.Of(prepared.Operation)
+		session.Common.Operation = op.Name
+		t := &target{session: session, network: validatorNetwork, parameter: op.Command.Argument, value: network.SenderValues(prepared)[op.Command.Argument]}
+		t.what = op.Headline(int(prepared.Validators)) + " with the signed " + string(prepared.Kind) + " transaction of " + name
 		values := flags.values()
 		values[operation.ParamSignedTx] = step.SignedTx{Validator: name, JSON: string(file.JSON())}.String()
-		if _, removes := op.Parameter(operation.ParamAbandonDelegations); removes {
-			// The run that prepared the transaction has already passed the check for third-party delegations.
+		if _, removesStake := op.Parameter(operation.ParamAbandonDelegations); removesStake {
+			// Skip the check for delegations from third parties. The operation passed that check when it prepared the transaction.
 			values[operation.ParamAbandonDelegations] = strconv.FormatBool(true)
 		}
 		return flags.report(cmd, t, func() error { return t.submit(cmd, flags.runner, values) })
@@ -78,8 +81,8 @@ func readSignedFile(stdin io.Reader, path string) (*cosmos.SignedFile, error) {
 	return cosmos.ReadSigned(content)
 }
 
-// matchPrepared returns the status entry of the validator whose prepared transaction the file holds. The operation
-// repeats this check under the lock; checking here only fails sooner.
+// findMatchingPreparedTx verifies that the signed file holds a prepared transaction, and returns the status entry of that transaction's
+// validator. The operation repeats this check in the cluster; checking here only reports a mistake sooner.
 func matchPrepared(n *v1alpha1.ValidatorNetwork, file *cosmos.SignedFile) (*v1alpha1.RosterEntry, error) {
 	if err := file.RefuseOtherChain(n.Spec.Chain.ChainID); err != nil {
 		return nil, err

@@ -26,13 +26,13 @@ need no permission to reach the nodes. The exit code is that of the step.`,
 	}
 	output := addOutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := o.connect(cmd, "")
+		session, err := o.connect(cmd, "")
 		if err != nil {
 			return err
 		}
-		report, err := verify(cmd.Context(), s, callerOf(cmd), o.network, output.progress(cmd), cmd.ErrOrStderr())
+		report, err := verify(cmd.Context(), session, callerOf(cmd), o.network, output.progress(cmd), cmd.ErrOrStderr())
 		switch {
-		case err != nil || !output.structured(): // the step's log has the table
+		case err != nil || !output.structured(): // with text output, the Job's log has already shown the result
 			return err
 		case report == nil:
 			return missingResult("verification report")
@@ -47,31 +47,31 @@ type verifyResult struct{ verifyconsensus.Report }
 
 func (r verifyResult) writeText(w io.Writer) error { return r.Write(w) }
 
-// verifyTimeout only ends a Job that hangs. The step's own timeout follows the chain's block time.
+// verifyTimeout is long, because it only has to end a Job that hangs. The Job has its own timeout, which depends on the chain's block time.
 const verifyTimeout = 3 * time.Hour
 
-// verify runs the Job and prints its log. The report is nil if the log does not contain one.
+// runVerifyJob runs the verification Job and prints its log. The returned report is nil if the log does not contain a report.
 func verify(
-	ctx context.Context, s *step.Session, to remedy.Caller, network string, out, errOut io.Writer,
+	ctx context.Context, s *step.Session, caller remedy.Caller, networkName string, out, errOut io.Writer,
 ) (*verifyconsensus.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	jobs := runs.Jobs{Kube: s.Clients.Kube, Namespace: s.Clients.Namespace}
-	run, err := jobs.Submit(ctx, runs.Request{Name: "verify-" + rand.String(5), Template: "verify", Network: network})
+	run, err := jobs.Submit(ctx, runs.Request{Name: "verify-" + rand.String(5), Template: "verify", Network: networkName})
 	if err != nil {
 		return nil, err
 	}
 	defer jobs.Delete(ctx, run)
-	logs := follow(ctx, s, to, run.Pods(), out, errOut)
-	end, err := jobs.Follow(ctx, run, runs.Watch{Withdraw: true, Waiting: logs.waiting})
+	logs := follow(ctx, s, caller, run.Pods(), out, errOut)
+	outcome, err := jobs.Follow(ctx, run, runs.Watch{Withdraw: true, Waiting: logs.waiting})
 	results := logs.stop(err == nil)
 	switch {
 	case ctx.Err() != nil:
 		return nil, fault.New(fault.TimedOut, "verification did not finish").Because("%w", context.Cause(ctx))
 	case err != nil:
 		return nil, err
-	case !end.Succeeded:
-		return nil, end.Explain("verification failed")
+	case !outcome.Succeeded:
+		return nil, outcome.Explain("verification failed")
 	case results.Verification == nil:
 		return nil, nil
 	}

@@ -13,11 +13,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// refuseFullSet refuses candidates for which the scale-up would find no place in the chain's active set.
+// checkActiveSetHasRoom returns an error if a candidate (a new validator that is being prepared) could not enter the chain's active set when a
+// later scale-up stakes it.
 func (p *Plan) refuseFullSet(ctx context.Context) error {
-	// The census, a snapshot of the network, has every validator with a pod or a stake. Other validators may have no
-	// keys yet.
-	c, err := p.session.Take(ctx, census.Options{})
+	// Take a census: the current state of the pods and the chain. It covers only the validators that have a pod or a stake, because the other
+	// validators may have no keys yet.
+	observed, err := p.session.Take(ctx, census.Options{})
 	if err != nil {
 		p.leaveToUser(remedy.New("check that the chain's active set has a place for each candidate; this command could not: %s",
 			step.Tolerated(err)))
@@ -27,24 +28,24 @@ func (p *Plan) refuseFullSet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	earlier := map[string]int64{} // the voting power of the validators that the scale-up would stake first
+	pendingPower := map[string]int64{} // by name, the voting power of the validators that the scale-up would stake earlier
 	for _, ordinal := range p.validatorsAtCount() {
-		if v := c.Get(ordinal); v != nil && (v.Staked() || v.Elsewhere()) {
+		if v := observed.Get(ordinal); v != nil && (v.Staked() || v.Elsewhere()) {
 			continue
 		}
 		name := p.order.Name(ordinal)
 		i := slices.IndexFunc(p.Validators, func(v genesis.Validator) bool { return v.Name == name })
-		if i >= 0 && !p.Members.Has(ordinal) { // a validator that has staked before is never refused
+		if i >= 0 && !p.Members.Has(ordinal) { // check only the candidates that have never staked
 			request := chain.StakeRequest{
 				Keys:     p.Validators[i].Keys,
 				Amount:   p.network.Spec.Stake.Amount,
-				Displace: plan.DisplacingExternal(c),
+				Displace: plan.DisplacingExternal(observed),
 			}
-			if err := p.adapter.PreviewPlace(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: request, After: earlier}); err != nil {
+			if err := p.adapter.PreviewPlace(ctx, chain.PlannedTx{Effect: chain.Stake, StakeRequest: request, After: pendingPower}); err != nil {
 				return fault.New(fault.CodeOf(err), "%s could not be staked: %w", name, err)
 			}
 		}
-		earlier[name] = power // keyed by name: the operator address may be unknown, and would only break a tie
+		pendingPower[name] = power // the operator address may be unknown, and matters only for breaking ties, so the name is used
 	}
 	return nil
 }

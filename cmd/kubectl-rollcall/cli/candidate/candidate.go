@@ -29,9 +29,9 @@ import (
 // Request names the candidates, and the account that funds their operators.
 type Request struct {
 	Names []string
-	// From is a validator's name, secret/NAME or secret/NAME/ENTRY; empty to leave the payment to the user.
+	// From is the paying account: a validator's name, secret/NAME or secret/NAME/ENTRY. If From is empty, the user sends the funds.
 	From string
-	// Amount is what each operator gets; empty for the stake and a reserve for fees.
+	// Amount is the coins that each operator account gets. The default is the stake plus a reserve for fees.
 	Amount string
 }
 
@@ -41,19 +41,19 @@ type Plan struct {
 	Changes []string
 	// Fee is the estimated fee of the funding transaction; empty if there is none.
 	Fee string
-	// Roll is true if the running pods must be restarted with the edited pod template. It is false if the template has
-	// other pending changes, which the user must review first.
+	// NeedsRoll is true if the running pods must get a rolling restart with the edited pod template. It is false if the template has other
+	// pending changes, which the user must review first.
 	Roll bool
-	// Remaining is what the user must do before a scale-up.
+	// ManualTasks lists what the user must do before a scale-up.
 	Remaining []remedy.Advice
-	// ManifestNote is for users who apply the edited objects from a file; empty if none is edited.
+	// ManifestNote reminds users who apply the objects from a file to repeat the edits there. It is empty if no object is edited.
 	ManifestNote string
-	// Count is the number of validators that includes every candidate.
+	// ValidatorCount is the count to which the user must scale so that every candidate is staked.
 	Count int
-	// Members are the requested validators that are already staked or unbonding. The plan only restores their edits of
-	// the Kubernetes objects.
+	// AlreadyStaked are the requested validators that are staked or unbonding. For them, the plan only repeats edits of Kubernetes objects
+	// that were reverted, for example by kubectl apply.
 	Members roster.Ordinals
-	// Token is the fencing token of the lock that Apply held.
+	// LockToken is the fencing token of the network's lock while Apply held it. Each acquisition of the lock gets a higher token.
 	Token int64
 	// Validators are the candidates with their keys. Each plan generates different keys until Apply has stored them, so
 	// never show an address before that.
@@ -62,25 +62,25 @@ type Plan struct {
 	session *step.Session
 	request Request
 	adapter *cosmos.Adapter
-	// network, order (the validators' names by index) and units (their workloads and pods) include the planned edits.
-	// The session has the stored network.
+	// network, order (which maps the validators' ordinals to their names) and workloads already include the planned edits. session.Network is
+	// the unedited object.
 	network *v1alpha1.ValidatorNetwork
 	order   roster.Order
 	units   *workload.Units
 	edits   []specEdit
 	effects []func(context.Context) error
-	// generated is true for a network from "new devnet" or "new node".
+	// fromGeneratedManifest is true if the network's manifest came from "kubectl rollcall new devnet" or "new node".
 	generated bool
 	// minHeight is the lowest block height whose state includes every earlier funding transaction.
 	minHeight int64
 }
 
-// Make plans the request for the session's network, and changes nothing.
+// NewPlan plans the request for the session's network, and changes nothing.
 func Make(ctx context.Context, s *step.Session, r Request) (*Plan, error) {
 	return makeAtMinHeight(ctx, s, r, 0)
 }
 
-// makeAtMinHeight is Make with balances that are read at minHeight or later.
+// newPlanAtMinHeight is like NewPlan, but reads account balances at minHeight or later.
 func makeAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight int64) (*Plan, error) {
 	adapter, ok := s.Adapter.(*cosmos.Adapter)
 	if !ok || adapters.Stakeless(s.Network.Spec.Chain) {
@@ -88,30 +88,32 @@ func makeAtMinHeight(ctx context.Context, s *step.Session, r Request, minHeight 
 			Hint("generate the keys with the chain's own tools, and store them in the validator's Secret")
 	}
 	p := &Plan{session: s, request: r, adapter: adapter, network: s.Network.DeepCopy(), minHeight: minHeight}
-	// The effects run in this order. The edits come after the payment, so that no run finds an unfunded candidate.
-	parts := []func(context.Context) error{
+	// Apply makes the changes in the order in which they are planned here. The spec is edited after the payment, so that a scale-up never
+	// finds an unfunded candidate.
+	planners := []func(context.Context) error{
 		p.planNames, p.planKeys, p.refuseFullSet, p.planPayment, p.planRole, p.planPods, p.planSpec,
 	}
-	for _, part := range parts {
-		if err := part(ctx); err != nil {
+	for _, planner := range planners {
+		if err := planner(ctx); err != nil {
 			return nil, err
 		}
 	}
 	return p, nil
 }
 
-// add appends an effect, which is a function that Apply calls, and the descriptions of its changes.
+// addEffect appends an effect, which is a function that Apply calls, and the descriptions of its changes.
 func (p *Plan) add(effect func(context.Context) error, changes ...string) {
 	p.effects = append(p.effects, effect)
 	p.Changes = append(p.Changes, changes...)
 }
 
-// NeedsScaleUp reports whether a named validator is not among the desired validators, or has never joined.
+// NeedsScaleUp reports whether the user must scale up afterwards: a candidate has no stake, or the desired count is too low to include every
+// candidate.
 func (p *Plan) NeedsScaleUp() bool {
 	return len(p.Members) < len(p.Validators) || p.Count > int(network.Target(p.network, network.Facts{}))
 }
 
-// leaveToUser adds a task that the user must do manually.
+// addManualTask adds a task that the user must do.
 func (p *Plan) leaveToUser(task remedy.Advice) { p.Remaining = append(p.Remaining, task) }
 
 // Apply takes the lock, plans again, and applies the new plan. It fails if the new plan has a change that is not in
@@ -140,5 +142,5 @@ func (p *Plan) Apply(ctx context.Context, lockWait time.Duration) (applied *Plan
 	return applied, err
 }
 
-// managerOf names the tool that would revert an edit of an object; empty if there is none.
+// managingTool names the tool, such as Helm or Flux, that manages an object and would revert an edit. It returns "" if there is none.
 func managerOf(o metav1.Object) string { return cmp.Or(fieldmanager.GitOps(o), fieldmanager.Owner(o)) }

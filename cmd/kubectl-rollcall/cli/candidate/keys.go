@@ -24,8 +24,8 @@ import (
 	"github.com/rollcall-dev/rollcall/steps/makegenesis"
 )
 
-// planKeys loads or generates the keys of each candidate. An ordinal is a validator's index in the network's join
-// order.
+// planKeys loads or generates the keys of each candidate, which is a new validator that a later scale-up will stake. Validators are identified
+// by their ordinal, their position in the order in which scale-ups add them.
 func (p *Plan) planKeys(ctx context.Context) error {
 	for _, ordinal := range p.ordinals() {
 		v, err := p.planKeysOf(ctx, ordinal)
@@ -40,7 +40,8 @@ func (p *Plan) planKeys(ctx context.Context) error {
 	return p.refuseGap(ctx)
 }
 
-// planKeysOf returns a candidate with the keys that an earlier command has stored, or with new keys.
+// planKeysOf returns a candidate with its keys. It reuses the keys that an earlier add-candidate has stored. Otherwise it generates keys, and
+// plans the Secrets that store them.
 func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator, _ error) {
 	stored, err := p.storedKeys(ctx, ordinal)
 	if err != nil {
@@ -53,38 +54,38 @@ func (p *Plan) planKeysOf(ctx context.Context, ordinal int) (v genesis.Validator
 	if err != nil {
 		return v, err
 	}
-	name, secret := p.order.Name(ordinal), p.order.Secret(ordinal)
-	content := stored // the data of the validator's own Secret
+	name, secretName := p.order.Name(ordinal), p.order.Secret(ordinal)
+	secretData := stored // the data of the validator's own Secret
 	if stored == nil {
-		content = map[string][]byte{
+		secretData = map[string][]byte{
 			p.order.ConsensusEntry(ordinal): generated[genesis.ConsensusEntry],
 			genesis.NodeEntry:               generated[genesis.NodeEntry],
 		}
 	}
 	operatorEntry := census.OperatorEntry(p.network, ordinal)
-	allKeys := maps.Clone(content) // it also gets an operator key from a separate Secret
+	allKeys := maps.Clone(secretData) // secretData, plus the operator key if a separate Secret holds that key
 	// A staked validator already has an operator account, even if its key has been removed from the cluster.
-	if operatorEntry != "" && content[operatorEntry] == nil && !p.Members.Has(ordinal) {
+	if operatorEntry != "" && secretData[operatorEntry] == nil && !p.Members.Has(ordinal) {
 		if allKeys[operatorEntry], err = p.planOperatorSecret(ctx, ordinal, operatorEntry, generated[genesis.OperatorEntry]); err != nil {
 			return v, err
 		}
 		if allKeys[operatorEntry] == nil && stored == nil {
-			content[operatorEntry], allKeys[operatorEntry] = generated[genesis.OperatorEntry], generated[genesis.OperatorEntry]
+			secretData[operatorEntry], allKeys[operatorEntry] = generated[genesis.OperatorEntry], generated[genesis.OperatorEntry]
 		}
 	}
-	k, err := census.LoadKeys(p.network, allKeys, "Secret "+p.network.Namespace+"/"+secret, ordinal)
+	validatorKeys, err := census.LoadKeys(p.network, allKeys, "Secret "+p.network.Namespace+"/"+secretName, ordinal)
 	if err != nil {
 		return v, err
 	}
-	v, err = genesis.Describe(p.adapter, name, k, content[genesis.NodeEntry])
+	v, err = genesis.Describe(p.adapter, name, validatorKeys, secretData[genesis.NodeEntry])
 	if err == nil && stored == nil {
-		p.planSecret(ordinal, makegenesis.Secret(secret, p.network.Name, v.Node, content))
+		p.planSecret(ordinal, makegenesis.Secret(secretName, p.network.Name, v.Node, secretData))
 	}
 	return v, err
 }
 
-// storedKeys returns the data of the Secret that an earlier command has created for a candidate; nil if there is none.
-// It refuses a validator that has other keys.
+// storedKeys returns the data of the Secret that an earlier add-candidate has created for a candidate, or nil if there is no such Secret. It
+// returns an error if the validator already has keys from another source.
 func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]byte, _ error) {
 	name, title := p.order.Name(ordinal), p.order.Title(ordinal)
 	secret, found, err := p.readSecret(ctx, ordinal, p.order.Secret(ordinal))
@@ -108,11 +109,12 @@ func (p *Plan) storedKeys(ctx context.Context, ordinal int) (data map[string][]b
 		return nil, fault.New(fault.Config, "%s already has a key, which is in no Secret", title).Hint("choose another name")
 	case !found:
 		return nil, nil
-	case secret.Name == ownSecret || p.network.Spec.Workload.Template != "": // the CRD allows no nodes beside a template
+	case secret.Name == ownSecret || p.network.Spec.Workload.Template != "":
+		// With a template, the candidate cannot get its own Secret, because the CRD then forbids spec.workload.nodes.
 		return nil, fault.New(fault.Config,
 			"Secret %s exists without the keys of %s, and Rollcall never changes a Secret", secret.Name, title).
 			Hint("add the entry %s yourself, or delete the Secret if nothing uses it", p.order.ConsensusEntry(ordinal))
-	default: // the other validators share that Secret
+	default: // the other validators share that Secret, so give the candidate its own Secret
 		p.useSecret(name, ownSecret)
 		return p.storedKeys(ctx, ordinal)
 	}
@@ -139,7 +141,7 @@ func (p *Plan) planOperatorSecret(ctx context.Context, ordinal int, operatorEntr
 	switch secret, found, err := p.readSecret(ctx, ordinal, name); {
 	case err != nil:
 		return nil, err
-	case found && secret.Data[operatorEntry] == nil: // the node's Secret is no alternative, because a pod could read the key there
+	case found && secret.Data[operatorEntry] == nil: // do not fall back to the validator's own Secret, where a pod could read the operator key
 		return nil, fault.New(fault.Config,
 			"Secret %s exists without the operator key of %s, and Rollcall never changes a Secret", name, p.order.Title(ordinal)).
 			Hint("%s, and %s", remedy.SupplyOperatorKey.As("create an account with the chain's binary, store its mnemonic as entry %s of that Secret", operatorEntry),
@@ -160,6 +162,7 @@ func (p *Plan) readSecret(ctx context.Context, ordinal int, name string) (_ *cor
 	return secret, err == nil, kube.Explain(err, "get", "secrets", c.Namespace, name)
 }
 
+// planSecret plans to create a Secret, with an annotation by which a repeated add-candidate recognizes it.
 func (p *Plan) planSecret(ordinal int, secret *corev1.Secret) {
 	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, roster.CandidateAnnotation, p.order.Name(ordinal))
 	cluster := p.order.Cluster(ordinal)
@@ -174,28 +177,28 @@ func (p *Plan) planSecret(ordinal int, secret *corev1.Secret) {
 	}, fmt.Sprintf("create Secret %s%s with %s", secret.Name, kube.InCluster(cluster), fault.Names(slices.Sorted(maps.Keys(secret.Data)))))
 }
 
-// refuseUsedOperator refuses a candidate whose operator account already has a validator. It queries the chain,
-// because the ValidatorNetwork's status may be empty or outdated.
+// checkOperatorIsUnused returns an error if a candidate's operator account already has a validator. It queries the chain, because the
+// ValidatorNetwork's status may be empty or outdated.
 func (p *Plan) refuseUsedOperator(ctx context.Context, v genesis.Validator) error {
-	r, err := p.adapter.Record(ctx, chain.Identity{Operator: v.Operator, Address: v.ConsensusAddress})
-	shared := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool {
+	record, err := p.adapter.Record(ctx, chain.Identity{Operator: v.Operator, Address: v.ConsensusAddress})
+	sharedWithOtherCandidate := slices.ContainsFunc(p.Validators, func(other genesis.Validator) bool {
 		return v.Operator != "" && other.Operator == v.Operator
 	})
 	title := p.order.Title(v.Ordinal)
 	switch {
 	case err != nil:
 		return err
-	case r.Foreign || shared:
+	case record.Foreign || sharedWithOtherCandidate:
 		return fault.New(fault.Config, "the operator of %s already belongs to a validator with another consensus key", title).
 			Hint("restore that key in Secret %s, or give each validator its own operator key", p.order.Secret(v.Ordinal))
-	case r.Status != chain.Unstaked:
-		return fault.New(fault.Config, "%s already exists on the chain, with the status %s", title, r.Status).Hint("choose another name")
+	case record.Status != chain.Unstaked:
+		return fault.New(fault.Config, "%s already exists on the chain, with the status %s", title, record.Status).Hint("choose another name")
 	}
 	return nil
 }
 
-// refuseGap refuses the request if a validator without keys precedes a candidate in the join order. A scale-up could
-// never reach that candidate.
+// checkEarlierValidatorsHaveKeys returns an error if a validator with a lower ordinal than a candidate has no keys. A scale-up adds validators
+// in the order of their ordinals, so it could never reach that candidate.
 func (p *Plan) refuseGap(ctx context.Context) error {
 	for _, ordinal := range p.validatorsAtCount().Without(p.ordinals()) {
 		if network.Entry(p.network, ordinal) != nil || p.order.PublicKey(ordinal) != nil {

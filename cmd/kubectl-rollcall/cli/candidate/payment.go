@@ -21,9 +21,12 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// planPayment plans one transaction that funds the operator accounts of the candidates that lack funds.
+// planPayment plans one transaction that funds the operator accounts of the candidates (new validators that are not staked yet). It skips the
+// accounts that already have enough funds.
 func (p *Plan) planPayment(ctx context.Context) (err error) {
-	if len(p.Members) == len(p.Validators) { // all are staked; send no query, because the chain may be halted until their keys are restored
+	// If all requested validators are staked, nothing needs funding. Do not query the chain, which may be halted until their keys are mounted
+	// again.
+	if len(p.Members) == len(p.Validators) {
 		return nil
 	}
 	funding := cosmos.Funding{Stake: p.network.Spec.Stake.Amount, Amount: p.request.Amount, MinHeight: p.minHeight}
@@ -31,7 +34,7 @@ func (p *Plan) planPayment(ctx context.Context) (err error) {
 		return err
 	}
 	for _, v := range p.Validators {
-		if p.Members.Has(v.Ordinal) { // its balance is low because it has staked the payment
+		if p.Members.Has(v.Ordinal) { // a staked validator's balance is low only because it has staked an earlier payment
 			continue
 		}
 		if v.Account == "" { // with spec.keys.offline, the cluster has no operator key
@@ -44,7 +47,7 @@ func (p *Plan) planPayment(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// A change of the gas price must not change the amount that the user has confirmed.
+	// Store the amount in the request. Apply plans again, and a new gas price must not change the amount that the user has confirmed.
 	funding.Amount, p.request.Amount = quote.Amount, quote.Amount
 	p.Fee = quote.Fee
 	funding.To = slices.DeleteFunc(funding.To, func(k keys.Validator) bool { return !slices.Contains(quote.Unfunded, k.Ordinal) })
@@ -66,53 +69,53 @@ func (p *Plan) pay(ctx context.Context, funding cosmos.Funding, names []string) 
 	return p.session.Transact(ctx, v1alpha1.TxFund, func(origin chain.Origin) error {
 		funding.Origin = origin
 		funding.Origin.Sending = func(hash string) { p.session.Log.Info("sending transaction " + hash) }
-		r, err := p.adapter.Fund(ctx, funding)
-		if r.Sent {
-			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.Names(names), funding.Amount, r.Hash, r.Height)
+		receipt, err := p.adapter.Fund(ctx, funding)
+		if receipt.Sent {
+			note := fmt.Sprintf("%s funded with %s: transaction %s in block %d", fault.Names(names), funding.Amount, receipt.Hash, receipt.Height)
 			p.session.Event(ctx, network.Normal, v1alpha1.EventFunded, note)
 		}
 		return err
 	})
 }
 
-// funder returns the key of the paying account that Request.From names, or the zero value if From is empty.
-func (p *Plan) funder(ctx context.Context) (k keys.Validator, _ error) {
+// loadFunderKey returns the key of the paying account that Request.From names, or the zero value if From is empty.
+func (p *Plan) funder(ctx context.Context) (key keys.Validator, _ error) {
 	from := strings.TrimSpace(p.request.From)
 	kind, reference, _ := strings.Cut(from, "/")
 	ordinal, known := p.session.Order.Ordinal(from)
 	isOtherValidator := known && !roster.IsFurther(ordinal) && !p.ordinals().Has(ordinal)
 	switch {
 	case p.request.From == "":
-		return k, nil
+		return key, nil
 	case strings.EqualFold(kind, "secret") && reference != "":
 		name, entry, _ := strings.Cut(reference, "/")
 		return p.funderInSecret(ctx, name, entry)
 	case !isOtherValidator || p.network.Spec.Keys.Offline:
-		// The value is not quoted, because it could be a mnemonic.
-		return k, fault.New(fault.Config, "--from is neither a validator with an operator key in the cluster, nor secret/NAME").
+		// The error does not repeat the value of --from, because the user may have typed a mnemonic.
+		return key, fault.New(fault.Config, "--from is neither a validator with an operator key in the cluster, nor secret/NAME").
 			Hint("specify another validator, or store the account's key with: %s",
 				remedy.Kubectl("create secret generic funder --from-file=%s=FILE", genesis.OperatorEntry).In(p.network.Namespace))
 	}
 	loaded, err := p.session.Keys(ctx, []int{ordinal})
 	if err != nil {
-		return k, fault.ReplaceHints(err, "specify another account with --from")
+		return key, fault.ReplaceHints(err, "specify another account with --from")
 	}
 	return p.session.WithOperatorKey(ctx, loaded[ordinal])
 }
 
-func (p *Plan) funderInSecret(ctx context.Context, name, entry string) (k keys.Validator, _ error) {
-	c := p.session.Clients
-	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, name, metav1.GetOptions{})
+func (p *Plan) funderInSecret(ctx context.Context, name, entry string) (key keys.Validator, _ error) {
+	clients := p.session.Clients
+	secret, err := clients.Kube.CoreV1().Secrets(clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return k, kube.Explain(err, "get", "secrets", c.Namespace, name)
+		return key, kube.Explain(err, "get", "secrets", clients.Namespace, name)
 	}
 	if entries := slices.Sorted(maps.Keys(secret.Data)); entry == "" && len(entries) == 1 {
 		entry = entries[0]
 	} else if entry == "" {
-		return k, fault.New(fault.Config, "Secret %s has %d entries", name, len(entries)).
+		return key, fault.New(fault.Config, "Secret %s has %d entries", name, len(entries)).
 			Hint("select the key with --from secret/%s/ENTRY", name)
 	}
-	k.Source = "Secret " + c.Namespace + "/" + name
-	k.Operator, err = keys.LoadOperator(secret.Data, k.Source, entry)
-	return k, err
+	key.Source = "Secret " + clients.Namespace + "/" + name
+	key.Operator, err = keys.LoadOperator(secret.Data, key.Source, entry)
+	return key, err
 }

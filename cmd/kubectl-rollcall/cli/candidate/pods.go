@@ -21,14 +21,17 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// This file mounts the candidates' keys in their future pods, and adds the candidates to the other nodes' peers.
+// This file plans the pods of candidates, which are new validators that a later scale-up will stake. It mounts the candidates' keys in their
+// future pods, and adds the candidates to the peers of the other chain nodes.
 
-// The ConfigMaps of a manifest from "new devnet" or "new node".
+// The names of the ConfigMaps in a manifest that "kubectl rollcall new devnet" or "new node" has generated.
 const (
 	genesisConfigMap  = "chain-genesis"
 	settingsConfigMap = "chain-settings"
 )
 
+// planPods plans the peers and the key mounts. If the validators do not share one StatefulSet, and another tool installs their workloads, it
+// asks the user to install each missing workload.
 func (p *Plan) planPods(ctx context.Context) error {
 	if err := p.planPeers(ctx); err != nil {
 		return err
@@ -37,48 +40,48 @@ func (p *Plan) planPods(ctx context.Context) error {
 		return p.planSharedTemplate(ctx)
 	}
 	for _, v := range p.Validators {
-		if o := v.Ordinal; p.units.Foreign() && !p.units.Each[o].Asked {
+		if ordinal := v.Ordinal; p.units.Foreign() && !p.units.Each[ordinal].Asked {
 			p.leaveToUser(remedy.New("install %s with the keys in Secret %s, and its RPC at %s; describe any other layout in spec.workload.nodes",
-				p.order.Workload(o), p.order.Secret(o), census.Endpoint(p.network, o)))
+				p.order.Workload(ordinal), p.order.Secret(ordinal), census.Endpoint(p.network, ordinal)))
 		}
 	}
 	return nil
 }
 
-// planPeers adds the candidates as peers to the settings ConfigMap of a generated manifest. Nodes dial them after
-// their next restart. The original list of peers cannot be extended, because the genesis ConfigMap is immutable.
+// planPeers adds the candidates as peers to the settings ConfigMap of a generated manifest. The chain nodes dial the new peers after their
+// next restart. The original list of peers cannot be extended, because it is in the immutable genesis ConfigMap.
 func (p *Plan) planPeers(ctx context.Context) error {
-	running, c := p.units.Asked(), p.session.Clients
+	running, clients := p.units.Asked(), p.session.Clients
 	if len(running) == 0 || p.order.Uneditable(running[0]) || p.order.Spread() { // pod names resolve only within their cluster
 		return nil
 	}
-	set, err := workload.StatefulSetOf(ctx, c, p.order, running[0])
+	statefulSet, err := workload.StatefulSetOf(ctx, clients, p.order, running[0])
 	if err != nil {
 		return err
 	}
-	mounted := workload.ReferencedNames(&set.Spec.Template.Spec, workload.KindConfigMap)
+	mounted := workload.ReferencedNames(&statefulSet.Spec.Template.Spec, workload.KindConfigMap)
 	p.generated = slices.Contains(mounted, genesisConfigMap) && slices.Contains(mounted, settingsConfigMap)
 	if !p.generated {
 		return nil
 	}
-	configMaps := c.Kube.CoreV1().ConfigMaps(c.Namespace)
+	configMaps := clients.Kube.CoreV1().ConfigMaps(clients.Namespace)
 	settings, err := configMaps.Get(ctx, settingsConfigMap, metav1.GetOptions{})
 	if err != nil {
-		return kube.Explain(err, "get", "configmaps", c.Namespace, settingsConfigMap)
+		return kube.Explain(err, "get", "configmaps", clients.Namespace, settingsConfigMap)
 	}
 	for _, v := range p.Validators {
-		entry, peer := nodeapi.PeerEntry(v.Name), v.Peer(p.order.Pod(v.Ordinal)+"."+set.Spec.ServiceName)
+		entry, peer := nodeapi.PeerEntry(v.Name), v.Peer(p.order.Pod(v.Ordinal)+"."+statefulSet.Spec.ServiceName)
 		if settings.Data[entry] == peer {
 			continue
 		}
-		// Helm, Flux and Argo CD keep an entry that their manifest does not have.
+		// This edit is safe even if Helm, Flux or Argo CD manages the ConfigMap: they do not remove an entry that was never in their manifest.
 		p.add(func(ctx context.Context) error {
 			patch, err := json.Marshal(map[string]map[string]string{"data": {entry: peer}})
 			if err == nil {
 				_, err = configMaps.Patch(ctx, settingsConfigMap, types.MergePatchType,
 					patch, metav1.PatchOptions{FieldManager: fieldmanager.Rollcall})
 			}
-			return kube.Explain(err, "patch", "configmaps", c.Namespace, settingsConfigMap)
+			return kube.Explain(err, "patch", "configmaps", clients.Namespace, settingsConfigMap)
 		}, fmt.Sprintf("add %s to the peers in ConfigMap %s", v.Name, settingsConfigMap))
 	}
 	return nil
@@ -93,25 +96,25 @@ func (p *Plan) planSharedTemplate(ctx context.Context) error {
 		return p.planRoll(ctx, template)
 	}
 	volume, tool := p.mountAll(&template.Spec), managerOf(set)
-	mount := fmt.Sprintf("mount %s in the pod template of StatefulSet %s", fault.Names(missing), set.Name)
+	mountDescription := fmt.Sprintf("mount %s in the pod template of StatefulSet %s", fault.Names(missing), set.Name)
 	switch {
 	case tool != "":
 		p.leaveToUser(remedy.New("in the source from which %s applies it, %s, like the other validators' keys; then run: %s",
-			tool, mount, remedy.Roll()))
+			tool, mountDescription, remedy.Roll()))
 		return nil
 	case volume == nil:
-		p.leaveToUser(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mount, remedy.Roll()))
+		p.leaveToUser(remedy.New("unless the pods get their keys in another way, %s; then run: %s", mountDescription, remedy.Roll()))
 		return nil
 	}
 	p.noteManifest()
 	p.add(func(ctx context.Context) error {
 		_, err := p.session.Workload.Apply(ctx, []workload.SetPlan{{Node: p.order.Start(), Volume: volume}}, p.session.Change())
 		return err
-	}, mount)
+	}, mountDescription)
 	return p.planRoll(ctx, template)
 }
 
-// unmounted names the candidates' Secrets that a pod does not reference.
+// unmountedSecrets names the candidates' Secrets that a pod does not reference.
 func (p *Plan) unmounted(pod *corev1.PodSpec) (secrets []string) {
 	mounted := workload.SecretsOf(*pod)
 	for _, v := range p.Validators {
@@ -122,13 +125,15 @@ func (p *Plan) unmounted(pod *corev1.PodSpec) (secrets []string) {
 	return secrets
 }
 
-// mountAll extends the volume with the validators' keys, and returns it; nil if the pod has no volume that can be extended.
+// mountCandidateKeys adds the candidates' keys to the projected volume that holds the validators' keys, and returns that volume. It returns
+// nil if the pod has no volume that can be extended.
 func (p *Plan) mountAll(pod *corev1.PodSpec) (volume *corev1.Volume) {
 	for _, v := range p.Validators {
 		if slices.Contains(workload.SecretsOf(*pod), p.order.Secret(v.Ordinal)) {
 			continue
 		}
-		// Copy the mounts of the nearest earlier validator that has them. An apply of the manifest may have removed some.
+		// Use the nearest earlier validator that has key mounts as the model. The directly preceding validator may have none, because applying
+		// the original manifest removes the mounts that add-candidate has added.
 		volume = nil
 		for model := v.Ordinal - 1; volume == nil && model >= p.order.Start(); model-- {
 			volume = project(pod, p.keyMountOf(model), p.keyMountOf(v.Ordinal))
@@ -148,31 +153,33 @@ func (p *Plan) keyMountOf(ordinal int) keyMount {
 	}
 }
 
-// planRoll plans a rolling restart of the running pods. Rollouts are paused, so a StatefulSet creates a new pod from
-// the revision of its running pods, and an upgrade keeps that revision too. Editing the template alone therefore
-// does not give a candidate its key.
+// planRoll plans a roll (a rolling restart) if the running pods do not mount the candidates' keys yet.
+//
+// Editing the pod template is not enough. Rollcall pauses the StatefulSet's rollout with a partition, so a new pod is created from the
+// revision of the running pods, and an upgrade keeps that revision too. If the template also has other pending changes, planRoll leaves the
+// roll to the user.
 func (p *Plan) planRoll(ctx context.Context, template *corev1.PodTemplateSpec) error {
-	var needed, otherChanges bool
+	var needsRoll, hasOtherChanges bool
 	seen := map[string]bool{} // by revision
-	for ordinal, unit := range p.units.Each {
-		if unit.Pod == nil || seen[unit.Revision] {
+	for ordinal, node := range p.units.Each {
+		if node.Pod == nil || seen[node.Revision] {
 			continue
 		}
-		seen[unit.Revision] = true
+		seen[node.Revision] = true
 		if p.order.StatefulSet(ordinal) != p.units.Set.Name {
-			otherChanges = otherChanges || unit.Old
+			hasOtherChanges = hasOtherChanges || node.Old
 			continue
 		}
-		running, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), unit.Revision)
+		running, err := workload.RevisionTemplate(ctx, p.session.ClientsOf(ordinal), node.Revision)
 		if err != nil {
 			return err
 		}
-		needed = needed || len(p.unmounted(&running.Spec)) > 0
+		needsRoll = needsRoll || len(p.unmounted(&running.Spec)) > 0
 		p.mountAll(&running.Spec)
-		otherChanges = otherChanges || unit.Old && !equality.Semantic.DeepEqual(&running, template)
+		hasOtherChanges = hasOtherChanges || node.Old && !equality.Semantic.DeepEqual(&running, template)
 	}
-	p.Roll = needed && !otherChanges
-	if needed && otherChanges {
+	p.Roll = needsRoll && !hasOtherChanges
+	if needsRoll && hasOtherChanges {
 		p.leaveToUser(remedy.New("review the other pending changes of the pod templates, and deploy them together: %s", remedy.Roll()))
 	}
 	return nil

@@ -7,28 +7,31 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// This file extends the projected volume through which validators in one StatefulSet get their keys. That volume has a directory for each pod,
+// such as validator-0/. A new validator's directory is made by copying that of an existing validator, called the model.
+
 // keyMount is one validator's part of a projected volume that has the keys of all validators.
 type keyMount struct {
 	pod, secret string
-	// entries are the data keys of a generated Secret. The first is that of the consensus key.
+	// entries are the data keys of a Secret that add-candidate generates. The first entry holds the consensus key.
 	entries []string
 }
 
-// project adds the target validator's files to a projected volume. It copies the sources of the model validator, and
-// replaces the pod name in their paths. It returns the volume, or nil if no volume has this form.
+// extendProjectedVolume adds the target validator's files to a projected volume. It copies the sources of the model validator, and replaces
+// the pod name in their paths. It returns the volume, or nil if no volume has this form.
 func project(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 	for i := range pod.Volumes {
 		volume := pod.Volumes[i].Projected
 		if volume == nil {
 			continue
 		}
-		at := slices.IndexFunc(volume.Sources, func(s corev1.VolumeProjection) bool {
+		modelIndex := slices.IndexFunc(volume.Sources, func(s corev1.VolumeProjection) bool {
 			return s.Secret != nil && s.Secret.Name == model.secret
 		})
-		if at < 0 {
+		if modelIndex < 0 {
 			continue
 		}
-		secret := projectSecret(volume.Sources[at].Secret, model, target)
+		secret := projectSecret(volume.Sources[modelIndex].Secret, model, target)
 		if secret == nil {
 			return nil
 		}
@@ -41,9 +44,9 @@ func project(pod *corev1.PodSpec, model, target keyMount) *corev1.Volume {
 	return nil
 }
 
-// projectSecret copies the model's Secret projection for the target. It returns nil if the copy would overwrite
-// another validator's file or lack the consensus key. It also returns nil if the copy would require an entry that
-// the Secret lacks, because no pod could start then.
+// copySecretProjection copies the model's Secret projection for the target. It returns nil if the copy would overwrite another validator's
+// file or lack the consensus key. It also returns nil if the copy would require an entry that the Secret lacks, because no pod could start
+// then.
 func projectSecret(source *corev1.SecretProjection, model, target keyMount) *corev1.SecretProjection {
 	secret, hasKey := source.DeepCopy(), false
 	secret.Name = target.secret
@@ -61,13 +64,13 @@ func projectSecret(source *corev1.SecretProjection, model, target keyMount) *cor
 	return secret
 }
 
-// projectFields copies the model's downward API files for the target.
+// copyDownwardAPIFiles copies the model's downward API files for the target.
 func projectFields(source *corev1.DownwardAPIProjection, model, target keyMount) {
 	if source == nil {
 		return
 	}
 	for _, item := range source.Items {
-		if file, own := strings.CutPrefix(item.Path, model.pod+"/"); own {
+		if file, belongsToModel := strings.CutPrefix(item.Path, model.pod+"/"); belongsToModel {
 			item.Path = target.pod + "/" + file
 			source.Items = append(source.Items, item)
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// planRole gives Rollcall's Workflows and Jobs access to the candidates' Secrets and pods.
+// planRole gives Rollcall's Workflows and Jobs access to the Secrets and pods of the candidates, which are the new validators.
 func (p *Plan) planRole(ctx context.Context) error {
 	for _, cluster := range rbac.Clusters(p.network) {
 		if err := p.planRoleIn(ctx, cluster); err != nil {
@@ -32,21 +32,21 @@ func (p *Plan) planRole(ctx context.Context) error {
 // planRoleIn plans the Role in one cluster. It preserves an administrator's changes: it only adds rules to a
 // customized Role, and never updates an existing RoleBinding.
 func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
-	c, grant := p.session.Clients.In(cluster), rbac.ForNetwork(p.network, p.order)
+	clients, grant := p.session.Clients.In(cluster), rbac.ForNetwork(p.network, p.order)
 	title := "Role " + grant.Role.Name + kube.InCluster(cluster)
 	change := "update " + title
-	sourceEdit := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
-	byAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC())
+	editInSource := remedy.New("replace its rules with those of: %s", remedy.PrintRBAC())
+	askAdministrator := remedy.New("ask an administrator of the namespace to update %s: %s", title, remedy.ApplyRBAC())
 
-	role, err := c.Kube.RbacV1().Roles(c.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{})
+	role, err := clients.Kube.RbacV1().Roles(clients.Namespace).Get(ctx, grant.Role.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
-		p.leaveToUser(byAdministrator)
+		p.leaveToUser(askAdministrator)
 		return nil
 	case apierrors.IsNotFound(err):
 		role = &rbacv1.Role{}
 	case err != nil:
-		return kube.Explain(err, "get", "roles", c.Namespace, grant.Role.Name)
+		return kube.Explain(err, "get", "roles", clients.Namespace, grant.Role.Name)
 	case equality.Semantic.DeepEqual(role.Rules, grant.Role.Rules):
 		return nil
 	case !p.generatedRules(role.Rules, grant):
@@ -56,48 +56,51 @@ func (p *Plan) planRoleIn(ctx context.Context, cluster string) error {
 		}
 		grant.Role.Rules = slices.Concat(role.Rules, added)
 		change = fmt.Sprintf("add to the customized %s: %s", title, describeRules(added))
-		sourceEdit = remedy.New("add these permissions: %s", describeRules(added))
-		byAdministrator = remedy.New("ask an administrator of the namespace to %s", change)
+		editInSource = remedy.New("add these permissions: %s", describeRules(added))
+		askAdministrator = remedy.New("ask an administrator of the namespace to %s", change)
 	}
 	if tool := managerOf(role); tool != "" {
 		p.leaveToUser(remedy.New("once the ValidatorNetwork is edited, in the source from which %s applies %s, %s",
-			tool, title, sourceEdit))
+			tool, title, editInSource))
 		return nil
 	}
-	switch _, err := c.Kube.RbacV1().RoleBindings(c.Namespace).Get(ctx, grant.Binding.Name, metav1.GetOptions{}); {
+	switch _, err := clients.Kube.RbacV1().RoleBindings(clients.Namespace).Get(ctx, grant.Binding.Name, metav1.GetOptions{}); {
 	case err == nil, apierrors.IsForbidden(err):
 		grant.Binding = nil
 	case !apierrors.IsNotFound(err):
-		return kube.Explain(err, "get", "rolebindings", c.Namespace, grant.Binding.Name)
+		return kube.Explain(err, "get", "rolebindings", clients.Namespace, grant.Binding.Name)
 	}
-	switch err := grant.Apply(ctx, c, true); {
+	// A server-side dry run shows whether the user has permission to apply the Role.
+	const dryRun = true
+	switch err := grant.Apply(ctx, clients, dryRun); {
 	case fault.Is(err, fault.Config):
-		p.leaveToUser(byAdministrator)
+		p.leaveToUser(askAdministrator)
 	case err != nil:
 		return err
 	default:
-		p.add(func(ctx context.Context) error { return grant.Apply(ctx, c, false) }, change)
+		p.add(func(ctx context.Context) error { return grant.Apply(ctx, clients, false) }, change)
 	}
 	return nil
 }
 
-// generatedRules reports whether Rollcall has generated a Role's rules, for the stored network or for fewer validators.
-func (p *Plan) generatedRules(rules []rbacv1.PolicyRule, next rbac.Grant) bool {
+// areGeneratedRules reports whether a Role's rules are as Rollcall generated them, and not customized. Generated rules equal those for the
+// stored network, or equal the planned rules except that they list fewer resource names.
+func (p *Plan) generatedRules(rules []rbacv1.PolicyRule, planned rbac.Grant) bool {
 	stored := rbac.ForNetwork(p.session.Network, roster.OrderOf(p.session.Network).StartingAt(p.order.Start()))
-	hasFewerNames := func(rule, wider rbacv1.PolicyRule) bool {
-		if count := len(rule.ResourceNames); count > 0 && count < len(wider.ResourceNames) {
-			wider.ResourceNames = wider.ResourceNames[:count]
+	hasFewerNames := func(rule, plannedRule rbacv1.PolicyRule) bool {
+		if count := len(rule.ResourceNames); count > 0 && count < len(plannedRule.ResourceNames) {
+			plannedRule.ResourceNames = plannedRule.ResourceNames[:count]
 		}
-		return equality.Semantic.DeepEqual(rule, wider)
+		return equality.Semantic.DeepEqual(rule, plannedRule)
 	}
-	return equality.Semantic.DeepEqual(rules, stored.Role.Rules) || slices.EqualFunc(rules, next.Role.Rules, hasFewerNames)
+	return equality.Semantic.DeepEqual(rules, stored.Role.Rules) || slices.EqualFunc(rules, planned.Role.Rules, hasFewerNames)
 }
 
-// newcomers returns the candidates, and the validators that precede them in the join order but are not in the status
-// yet.
+// validatorsNeedingAccess returns the validators that a customized Role may not cover yet: the candidates, and the validators that a scale-up
+// would add before them and that are not in the ValidatorNetwork's status.
 func (p *Plan) newcomers() roster.Ordinals {
-	enrolled := func(o int) bool { return network.Entry(p.network, o) != nil }
-	return p.ordinals().And(slices.DeleteFunc(p.validatorsAtCount(), enrolled))
+	isInStatus := func(ordinal int) bool { return network.Entry(p.network, ordinal) != nil }
+	return p.ordinals().And(slices.DeleteFunc(p.validatorsAtCount(), isInStatus))
 }
 
 func describeRules(rules []rbacv1.PolicyRule) string {

@@ -15,9 +15,9 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file adds the candidates to the ValidatorNetwork's spec.
+// This file adds candidates, which are new validators that a later scale-up will stake, to the ValidatorNetwork's spec.
 
-// maxValidators is the CRD's limit.
+// maxValidators is the highest number of validators that the CRD accepts.
 const maxValidators = 1000
 
 // specEdit is a change of the spec. It is applied to a copy for the plan, and later to the stored object.
@@ -38,10 +38,10 @@ func (p *Plan) planNames(ctx context.Context) (err error) {
 	if p.order, err = p.session.Workload.Order(ctx); err != nil {
 		return err
 	}
-	// A validator that is in the status but not in spec.workload.names would lose its ordinal (its index in the join
-	// order) to a new name.
-	if unlisted := len(p.order.Listed()); p.order.NameCount() > unlisted {
-		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.Title(unlisted)).
+	// A validator's ordinal is its index in spec.workload.names. If a validator is in the status but missing from that list, a new name would
+	// take its ordinal.
+	if listedCount := len(p.order.Listed()); p.order.NameCount() > listedCount {
+		return fault.New(fault.Refused, "%s is in the roster, but not in spec.workload.names", p.order.Title(listedCount)).
 			Hint("%s, and %s", remedy.Field("add its name to", "spec.workload.names"), remedy.CommandAgain)
 	}
 	for _, name := range p.request.Names {
@@ -66,6 +66,7 @@ func (p *Plan) planNames(ctx context.Context) (err error) {
 	return err
 }
 
+// addName validates a candidate's name, and adds it to spec.workload.names unless the name already has an ordinal.
 func (p *Plan) admitName(name string) error {
 	ordinal, known := p.order.Ordinal(name)
 	switch {
@@ -91,18 +92,18 @@ func (p *Plan) admitName(name string) error {
 	return nil
 }
 
-// ordinals returns the candidates' ordinals.
+// candidateOrdinals returns the candidates' ordinals.
 func (p *Plan) ordinals() (all roster.Ordinals) {
 	for _, name := range p.request.Names {
-		ordinal, _ := p.order.Ordinal(name) // admitName has checked it
+		ordinal, _ := p.order.Ordinal(name) // addName has checked the name
 		all = all.And(roster.Ordinals{ordinal})
 	}
 	return all
 }
 
-// validatorsAtCount returns the validators that the network has after a scale-up to p.Count.
+// validatorsAfterScaleUp returns the validators that the network has after a scale-up to p.ValidatorCount.
 func (p *Plan) validatorsAtCount() roster.Ordinals {
-	all, _ := p.order.First(p.Count) // with too few names, it returns all of them
+	all, _ := p.order.First(p.Count) // if the spec has too few names, the result has all of those names
 	return all
 }
 
@@ -118,13 +119,14 @@ func (p *Plan) useSecret(name, secret string) {
 	})
 }
 
+// planSpec plans to store the collected edits. If a tool such as Helm or Flux manages the ValidatorNetwork, the user must make them.
 func (p *Plan) planSpec(context.Context) error {
 	var changes []string
-	for _, e := range p.edits {
+	for _, edit := range p.edits {
 		if tool := managerOf(p.network); tool != "" {
-			p.leaveToUser(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, e.text))
+			p.leaveToUser(remedy.New("in the source from which %s applies ValidatorNetwork %s, %s", tool, p.network.Name, edit.text))
 		} else {
-			changes = append(changes, e.text)
+			changes = append(changes, edit.text)
 		}
 	}
 	if len(changes) == 0 {
@@ -133,8 +135,8 @@ func (p *Plan) planSpec(context.Context) error {
 	p.noteManifest()
 	p.add(func(ctx context.Context) error {
 		return p.session.Store.EditSpec(ctx, p.session.Held.Token(), func(spec *v1alpha1.ValidatorNetworkSpec) {
-			for _, e := range p.edits {
-				e.apply(spec)
+			for _, edit := range p.edits {
+				edit.apply(spec)
 			}
 		})
 	}, changes...)

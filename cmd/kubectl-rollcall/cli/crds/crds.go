@@ -20,19 +20,19 @@ import (
 
 // Missing returns Rollcall's resources that a cluster does not serve.
 func Missing(c *kube.Clients) (missing []string, err error) {
-	l, err := c.Kube.Discovery().ServerResourcesForGroupVersion(v1alpha1.GroupVersion.String())
+	served, err := c.Kube.Discovery().ServerResourcesForGroupVersion(v1alpha1.GroupVersion.String())
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, err
 	}
-	for _, want := range []string{v1alpha1.NetworkResource.Resource, v1alpha1.LockResource.Resource} {
-		if !Serves(l, want) {
-			missing = append(missing, want)
+	for _, resource := range []string{v1alpha1.NetworkResource.Resource, v1alpha1.LockResource.Resource} {
+		if !Serves(served, resource) {
+			missing = append(missing, resource)
 		}
 	}
 	return missing, nil
 }
 
-// Serves reports whether a list, which may be nil, has a resource.
+// Serves reports whether a discovery list, which may be nil, has a resource.
 func Serves(l *metav1.APIResourceList, resource string) bool {
 	return l != nil && slices.ContainsFunc(l.APIResources, func(r metav1.APIResource) bool { return r.Name == resource })
 }
@@ -44,8 +44,8 @@ type fieldSchema struct {
 	Enum       []json.RawMessage
 }
 
-// UnknownFields returns the fields of this version that the API server would drop or reject. Helm
-// never upgrades a CRD. The OpenAPI document is used because any user may read it, unlike a CRD.
+// UnknownFields returns the fields of this Rollcall version that the API server would drop or reject because its CRDs are older. That is
+// common, because Helm never upgrades a CRD. The function reads the OpenAPI document, which any user may read, and not the CRDs.
 func UnknownFields(ctx context.Context, c *kube.Clients) (unknown []string, err error) {
 	raw, err := c.Kube.Discovery().RESTClient().Get().AbsPath("/openapi/v3/apis", v1alpha1.GroupVersion.String()).
 		SetHeader("Accept", "application/json").DoRaw(ctx)
@@ -61,16 +61,16 @@ func UnknownFields(ctx context.Context, c *kube.Clients) (unknown []string, err 
 	for _, resource := range []struct{ kind, plural string }{
 		{v1alpha1.NetworkKind.Kind, v1alpha1.NetworkResource.Resource}, {v1alpha1.LockKind.Kind, v1alpha1.LockResource.Resource},
 	} {
-		want, err := ownSchema(resource.plural)
+		expected, err := ownSchema(resource.plural)
 		if err != nil {
 			return nil, err
 		}
-		have := served.Components.Schemas["dev.rollcall."+v1alpha1.GroupVersion.Version+"."+resource.kind]
-		if have == nil {
+		actual := served.Components.Schemas["dev.rollcall."+v1alpha1.GroupVersion.Version+"."+resource.kind]
+		if actual == nil {
 			return nil, fmt.Errorf("the API server has not published %s yet", resource.kind)
 		}
 		for _, part := range []string{"spec", "status"} {
-			unknown = append(unknown, want.Properties[part].absentFrom(have.Properties[part], resource.kind+"."+part)...)
+			unknown = append(unknown, expected.Properties[part].absentFrom(actual.Properties[part], resource.kind+"."+part)...)
 		}
 	}
 	return unknown, nil

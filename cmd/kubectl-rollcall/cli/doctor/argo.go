@@ -17,81 +17,81 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// staleAfter is the age at which a Workflow without a phase indicates that no controller is running.
+// workflowStartTimeout is the age at which a Workflow without a phase indicates that no Argo controller is running.
 const staleAfter = 20 * time.Second
 
 func argoResource(name string) schema.GroupVersionResource {
 	return wfv1.SchemeGroupVersion.WithResource(name)
 }
 
-// checkArgo checks the WorkflowTemplates and the Argo controller, and adds the templates' images to users.
-func (x *examination) checkArgo(ctx context.Context, users imageUsers) {
+// checkArgo checks the WorkflowTemplates and the Argo controller. It also records in users which image each template runs.
+func (e *examination) checkArgo(ctx context.Context, users imageUsers) {
 	const check, asJobs = "workflow templates", "so operations run as Jobs (docs/guides/without-argo.md)"
-	ns := x.session.Clients.Namespace
-	// Argo CD serves the same API group.
-	served, err := x.session.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
+	ns := e.session.Clients.Namespace
+	// Check for the resource and not only for the API group, because Argo CD serves the same group.
+	served, err := e.session.Clients.Kube.Discovery().ServerResourcesForGroupVersion(wfv1.SchemeGroupVersion.String())
 	if apierrors.IsNotFound(err) || (err == nil && !crds.Serves(served, "workflowtemplates")) {
-		x.note("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
+		e.note("Argo", Absent, "Argo Workflows is not installed, "+asJobs)
 		return
 	}
 	var problems []string
-	for _, o := range operation.Templates() {
-		name := string(o.Name)
-		object, err := x.session.Clients.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).
+	for _, op := range operation.Templates() {
+		name := string(op.Name)
+		object, err := e.session.Clients.Dynamic.Resource(argoResource("workflowtemplates")).Namespace(ns).
 			Get(ctx, name, metav1.GetOptions{})
-		var t wfv1.WorkflowTemplate
+		var workflowTemplate wfv1.WorkflowTemplate
 		if err == nil {
-			err = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &t)
+			err = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &workflowTemplate)
 		}
 		switch {
 		case apierrors.IsNotFound(err):
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s: %v", name, err))
 			continue
 		case err != nil:
-			x.note(check, Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
+			e.note(check, Unknown, "cannot read WorkflowTemplate %s: %v", name, err)
 			return
 		}
-		x.usesArgo = true
-		plannedPods, err := workflowPods(&t)
+		e.usesArgo = true
+		plannedPods, err := workflowPods(&workflowTemplate)
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("WorkflowTemplate %s has an invalid podSpecPatch: %v", name, err))
 		}
-		x.plannedPods = append(x.plannedPods, plannedPods...)
-		for _, p := range o.Parameters() {
-			if t.Spec.Arguments.GetParameterByName(p.Name) == nil {
-				problems = append(problems, fmt.Sprintf("WorkflowTemplate %s lacks the parameter %s", name, p.Name))
+		e.plannedPods = append(e.plannedPods, plannedPods...)
+		for _, param := range op.Parameters() {
+			if workflowTemplate.Spec.Arguments.GetParameterByName(param.Name) == nil {
+				problems = append(problems, fmt.Sprintf("WorkflowTemplate %s lacks the parameter %s", name, param.Name))
 			}
 		}
-		for _, template := range t.Spec.Templates {
+		for _, template := range workflowTemplate.Spec.Templates {
 			if template.ContainerSet != nil {
 				users.add("WorkflowTemplate "+name, template.ContainerSet.GetContainers())
 			}
 		}
 	}
-	if !x.usesArgo {
-		x.note("Argo", Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
+	if !e.usesArgo {
+		e.note("Argo", Absent, "the namespace has no WorkflowTemplates of Rollcall, "+asJobs)
 		return
 	}
-	x.addProblems(check, fmt.Sprintf("all %d exist", len(operation.Templates())), x.reinstall(ctx), problems)
-	x.checkArgoController(ctx)
+	e.addProblems(check, fmt.Sprintf("all %d exist", len(operation.Templates())), e.reinstall(ctx), problems)
+	e.checkArgoController(ctx)
 }
 
-func (x *examination) checkArgoController(ctx context.Context) {
-	l, err := x.session.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(x.session.Clients.Namespace).
+func (e *examination) checkArgoController(ctx context.Context) {
+	workflows, err := e.session.Clients.Dynamic.Resource(argoResource("workflows")).Namespace(e.session.Clients.Namespace).
 		List(ctx, metav1.ListOptions{})
 	if err != nil {
-		x.note("Argo", Unknown, "cannot list workflows: %v", err)
+		e.note("Argo", Unknown, "cannot list workflows: %v", err)
 		return
 	}
 	var problems []string
-	for _, w := range l.Items {
-		phase, _, _ := unstructured.NestedString(w.Object, "status", "phase")
-		if phase == "" && time.Since(w.GetCreationTimestamp().Time) > staleAfter {
+	for _, workflow := range workflows.Items {
+		phase, _, _ := unstructured.NestedString(workflow.Object, "status", "phase")
+		if phase == "" && time.Since(workflow.GetCreationTimestamp().Time) > staleAfter {
 			problems = append(problems, fmt.Sprintf("workflow %s was created at %s, and no controller has started it",
-				w.GetName(), w.GetCreationTimestamp().UTC().Format(time.RFC3339)))
+				workflow.GetName(), workflow.GetCreationTimestamp().UTC().Format(time.RFC3339)))
 		}
 	}
-	x.addProblems("Argo", "no workflow is waiting for a controller",
+	e.addProblems("Argo", "no workflow is waiting for a controller",
 		remedy.New("check that the controller is running and watches this namespace: %s",
 			remedy.Kubectl("get deployment workflow-controller").In("argo")), problems)
 }

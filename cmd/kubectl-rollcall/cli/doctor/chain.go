@@ -25,125 +25,126 @@ const (
 	consensusCheck = "consensus"
 )
 
-func (x *examination) fixNodes() remedy.Advice {
-	return remedy.New("check spec.chain.rpc, and read the node's log: %s", x.kubectl("logs POD"))
+func (e *examination) fixNodes() remedy.Advice {
+	return remedy.New("check spec.chain.rpc, and read the node's log: %s", e.kubectl("logs POD"))
 }
 
-// checkNodes takes a census (a snapshot of every validator's pod, node, stake and signatures) through the API
-// server, and reports on the nodes and on consensus.
-func (x *examination) checkNodes(ctx context.Context) {
+// checkChainNodes checks that the chain nodes respond and are synced, and that the validators sign. It takes a census (the current state of
+// every validator's pod, chain node, stake and signatures) through the API server, and passes it on to the other checks that need live data.
+func (e *examination) checkNodes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*live.Timeout)
 	defer cancel()
-	n := x.network.DeepCopy()
+	n := e.network.DeepCopy()
 	for i := range n.Status.Roster {
-		n.Status.Roster[i].Signing = false // query every node: a census only samples those that are recorded as signing
+		n.Status.Roster[i].Signing = false // makes the census query every chain node, and not only a sample of the signing ones
 	}
-	taker, err := live.Taker(ctx, x.session, n)
+	taker, err := live.Taker(ctx, e.session, n)
 	switch {
 	case errors.Is(err, live.ErrInsideOnly):
-		x.add(consensusCheck, Unknown, x.plugin(remedy.Verify()), "%v", err)
+		e.add(consensusCheck, Unknown, e.plugin(remedy.Verify()), "%v", err)
 		return
 	case apierrors.IsForbidden(err):
-		x.note(nodesCheck, Unknown, "%v", err)
+		e.note(nodesCheck, Unknown, "%v", err)
 		return
 	case err != nil:
-		x.add(nodesCheck, Failed, x.fixNodes(), "%s", step.Advice(err))
-		x.checkHalt(ctx, nil, err)
+		e.add(nodesCheck, Failed, e.fixNodes(), "%s", step.Advice(err))
+		e.checkHalt(ctx, nil, err)
 		return
 	}
-	c, err := taker.Take(ctx, census.Options{})
+	observed, err := taker.Take(ctx, census.Options{})
 	if err != nil {
-		x.checkEachNode(ctx, taker, err)
-		x.checkHalt(ctx, nil, err)
+		e.checkEachNode(ctx, taker, err)
+		e.checkHalt(ctx, nil, err)
 		return
 	}
-	taker.CompareAppHashes(ctx, c)
+	taker.CompareAppHashes(ctx, observed)
 	var problems []string
-	synced := 0
-	fix := remedy.New("start the missing pods; their workloads show the cause: %s", x.kubectl("describe statefulsets,deployments"))
-	for _, v := range c.Nodes() {
-		switch ok, why := c.Synced(&v); {
-		case !slices.Contains(x.desiredOrdinals(), x.order.ValidatorOf(v.Ordinal)), v.Elsewhere():
-		case c.Unknown(v):
-			x.note(nodesCheck, Unknown, "not checked for %s: %s", x.order.Name(v.Ordinal), c.Units.Each[v.Ordinal].Lacks)
-		case ok:
-			synced++
-		case v.NodeErr != nil:
-			problems = append(problems, x.describeNodeError(taker, v.Ordinal, v.NodeErr))
-			fix = x.fixNodes()
-		case v.Pod == nil:
-			problems = append(problems, x.order.Pod(v.Ordinal)+" "+why)
+	syncedCount := 0
+	fix := remedy.New("start the missing pods; their workloads show the cause: %s", e.kubectl("describe statefulsets,deployments"))
+	for _, node := range observed.Nodes() {
+		switch isSynced, reason := observed.Synced(&node); {
+		case !slices.Contains(e.desiredOrdinals(), e.order.ValidatorOf(node.Ordinal)), node.Elsewhere():
+		case observed.Unknown(node):
+			e.note(nodesCheck, Unknown, "not checked for %s: %s", e.order.Name(node.Ordinal), observed.Units.Each[node.Ordinal].Lacks)
+		case isSynced:
+			syncedCount++
+		case node.NodeErr != nil:
+			problems = append(problems, e.describeNodeError(taker, node.Ordinal, node.NodeErr))
+			fix = e.fixNodes()
+		case node.Pod == nil:
+			problems = append(problems, e.order.Pod(node.Ordinal)+" "+reason)
 		default:
-			problems = append(problems, x.order.Pod(v.Ordinal)+" "+why)
-			fix = x.fixNodes()
+			problems = append(problems, e.order.Pod(node.Ordinal)+" "+reason)
+			fix = e.fixNodes()
 		}
 	}
-	x.addProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", synced, c.Height), fix, problems)
-	x.checkFollowers(c)
-	x.checkWitnesses(c)
-	x.checks = append(x.checks, Consensus(x.network, c, x.desiredOrdinals()))
-	x.checkReadyPodDisks(ctx, c)
-	x.checkHalt(ctx, c, nil)
-	taker.ReadZones(ctx, c)
-	x.checkFailureDomains(c.Placement())
+	e.addProblems(nodesCheck, fmt.Sprintf("%d nodes respond, at height %d", syncedCount, observed.Height), fix, problems)
+	e.checkFollowers(observed)
+	e.checkWitnesses(observed)
+	e.checks = append(e.checks, Consensus(e.network, observed, e.desiredOrdinals()))
+	e.checkReadyPodDisks(ctx, observed)
+	e.checkHalt(ctx, observed, nil)
+	taker.ReadZones(ctx, observed)
+	e.checkFailureDomains(observed.Placement())
 }
 
-// checkEachNode reports the nodes one by one, to explain why a census has failed.
-func (x *examination) checkEachNode(ctx context.Context, taker *census.Taker, cause error) {
-	nodes, errs := taker.Nodes(ctx, x.desiredOrdinals())
+// checkEachChainNode queries and reports the chain nodes one by one, to explain why the census has failed with the error cause.
+func (e *examination) checkEachNode(ctx context.Context, taker *census.Taker, cause error) {
+	nodes, errs := taker.Nodes(ctx, e.desiredOrdinals())
 	var problems []string
-	for _, o := range slices.Sorted(maps.Keys(errs)) {
-		if apierrors.IsForbidden(errs[o]) {
-			x.note(nodesCheck, Unknown, "you do not have permission to use pods/proxy")
+	for _, ordinal := range slices.Sorted(maps.Keys(errs)) {
+		if apierrors.IsForbidden(errs[ordinal]) {
+			e.note(nodesCheck, Unknown, "you do not have permission to use pods/proxy")
 			return
 		}
-		problems = append(problems, x.describeNodeError(taker, o, errs[o]))
+		problems = append(problems, e.describeNodeError(taker, ordinal, errs[ordinal]))
 	}
-	fix := x.fixNodes()
-	forget := remedy.New("if the nodes are meant to run a new chain: %s", x.plugin(remedy.ForgetChain()))
+	fix := e.fixNodes()
+	forgetChainAdvice := remedy.New("if the nodes are meant to run a new chain: %s", e.plugin(remedy.ForgetChain()))
 	if len(nodes) == 0 && errors.As(cause, new(*chain.IDError)) {
-		fix = forget
+		fix = forgetChainAdvice
 	}
-	x.addProblems(nodesCheck, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
+	e.addProblems(nodesCheck, fmt.Sprintf("%d nodes respond", len(nodes)), fix, problems)
 	switch {
 	case len(nodes) == 0:
 	case errors.Is(cause, census.ErrReset):
-		x.add(consensusCheck, Failed, forget, "%s", fault.Describe(cause).Summary)
+		e.add(consensusCheck, Failed, forgetChainAdvice, "%s", fault.Describe(cause).Summary)
 	case errors.Is(cause, census.ErrNoWitness):
-		x.add(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", x.kubectl("logs POD")), "%s", step.Advice(cause))
+		e.add(consensusCheck, Failed, remedy.New("read the nodes' logs: %s", e.kubectl("logs POD")), "%s", step.Advice(cause))
 	default:
-		x.note(consensusCheck, Unknown, "%s", step.Advice(cause))
+		e.note(consensusCheck, Unknown, "%s", step.Advice(cause))
 	}
 }
 
-func (x *examination) describeNodeError(taker *census.Taker, ordinal int, err error) string {
+func (e *examination) describeNodeError(taker *census.Taker, ordinal int, err error) string {
 	address, parseErr := url.Parse(string(taker.Route(ordinal)))
 	if parseErr != nil || fault.Is(err, fault.Config) { // for example, a node of another chain
-		return x.order.Pod(ordinal) + ": " + step.Line(err)
+		return e.order.Pod(ordinal) + ": " + step.Line(err)
 	}
-	return fmt.Sprintf("%s does not respond on port %s: %s", x.order.Pod(ordinal), address.Port(), step.Line(err))
+	return fmt.Sprintf("%s does not respond on port %s: %s", e.order.Pod(ordinal), address.Port(), step.Line(err))
 }
 
-// Consensus reports the findings for the chain and for the desired validators.
-func Consensus(n *v1alpha1.ValidatorNetwork, c *census.Census, desired []int) Check {
+// CheckConsensus returns the check of whether the chain produces blocks and the desired validators sign. observed is the current state of the
+// pods and the chain, and desired has the ordinals (indexes in the network) of the desired validators.
+func Consensus(n *v1alpha1.ValidatorNetwork, observed *census.Census, desired []int) Check {
 	const maxFixes = 3
-	x := &examination{network: n}
-	chainFinding, nodeFindings := c.ChainFinding(n), c.Findings(n)
+	e := &examination{network: n}
+	chainFinding, nodeFindings := observed.ChainFinding(n), observed.Findings(n)
 	var problems []string
 	var fixes []remedy.Advice
 	if chainFinding.State == census.Down {
 		problems = append(problems, chainFinding.Message)
 	}
-	for _, o := range desired {
-		if f := nodeFindings[o]; f.NeedsAttention() {
-			problems = append(problems, c.Units.Order.Name(o)+" is not signing: "+f.Message)
-			if !f.Command.Is(remedy.Doctor()) {
-				fixes = append(fixes, x.fix(f))
+	for _, ordinal := range desired {
+		if finding := nodeFindings[ordinal]; finding.NeedsAttention() {
+			problems = append(problems, observed.Units.Order.Name(ordinal)+" is not signing: "+finding.Message)
+			if !finding.Command.Is(remedy.Doctor()) {
+				fixes = append(fixes, e.fix(finding))
 			}
 		}
 	}
-	// checkHalt gives the fix for a halted chain, so this check has only the fixes for validators.
-	fix := cmp.Or(remedy.Join("; ", fixes[:min(len(fixes), maxFixes)]...), x.plugin(remedy.Status()))
-	x.addProblems(consensusCheck, chainFinding.Message, fix, problems)
-	return x.checks[0]
+	// checkChainHalt gives the advice for a halted chain, so this check has only the advice for individual validators.
+	fix := cmp.Or(remedy.Join("; ", fixes[:min(len(fixes), maxFixes)]...), e.plugin(remedy.Status()))
+	e.addProblems(consensusCheck, chainFinding.Message, fix, problems)
+	return e.checks[0]
 }

@@ -17,101 +17,102 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkClusters checks each member cluster: the user's context, the CRDs, the stored credentials and their permissions.
-func (x *examination) checkClusters(ctx context.Context) {
-	if x.network == nil || x.network.Spec.Clusters == nil {
+// checkClusters applies to a network that spans several Kubernetes clusters, called member clusters. For each of them, it checks the user's
+// kubeconfig context, the CRDs, and the stored credentials with which Rollcall's pods reach that cluster.
+func (e *examination) checkClusters(ctx context.Context) {
+	if e.network == nil || e.network.Spec.Clusters == nil {
 		return
 	}
-	all := x.contexts.Inspect(ctx, x.network.Spec.Clusters.Names)
+	clusters := e.contexts.Inspect(ctx, e.network.Spec.Clusters.Names)
 	var addresses []string
-	for _, m := range all {
-		check := "cluster " + m.Name
-		// A network whose validators run in one cluster does not require the user to have contexts.
-		if apierrors.IsForbidden(m.Err) || m.Err != nil && !roster.OrderOf(x.network).Spread() {
-			x.note(check, Unknown, "%s", step.Advice(m.Err))
+	for _, cluster := range clusters {
+		check := "cluster " + cluster.Name
+		// If all validators run in one cluster, the user needs no contexts for the other clusters, so an error is not a failure.
+		if apierrors.IsForbidden(cluster.Err) || cluster.Err != nil && !roster.OrderOf(e.network).Spread() {
+			e.note(check, Unknown, "%s", step.Advice(cluster.Err))
 			continue
 		}
-		err := m.Err
+		err := cluster.Err
 		if err == nil {
-			err = m.CheckCredentials(ctx, all)
+			err = cluster.CheckCredentials(ctx, clusters)
 		}
 		if err != nil {
-			x.addError(check, err, x.plugin(remedy.AddCluster(m.Name)))
+			e.addError(check, err, e.plugin(remedy.AddCluster(cluster.Name)))
 			continue
 		}
-		x.checkMemberPermissions(ctx, check, m, all)
-		addresses = append(addresses, m.Name+" at "+m.Address(all))
+		e.checkMemberPermissions(ctx, check, cluster, clusters)
+		addresses = append(addresses, cluster.Name+" at "+cluster.Address(clusters))
 	}
-	if len(addresses) == len(all) {
-		x.checkMemberAddresses(strings.Join(addresses, ", "))
+	if len(addresses) == len(clusters) {
+		e.checkMemberAddresses(strings.Join(addresses, ", "))
 	}
 }
 
-// checkMemberAddresses reports what is known about the stored addresses of members that all respond to the user.
-func (x *examination) checkMemberAddresses(list string) {
+// checkMemberAddresses reports on the stored API server addresses, which Rollcall's pods use. The plugin cannot test them, because they may be
+// private to the clusters. It is called only if every member cluster responds to the user.
+func (e *examination) checkMemberAddresses(addresses string) {
 	const check = "member addresses"
-	ready := meta.FindStatusCondition(x.network.Status.Conditions, v1alpha1.ConditionReady)
+	ready := meta.FindStatusCondition(e.network.Status.Conditions, v1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == v1alpha1.ReasonClusterUnknown {
-		x.add(check, Unknown,
-			remedy.New("if that continues, check the firewalls, or add --server URL to: %s", x.plugin(remedy.AddCluster("NAME"))),
-			"every member responds to you, but a pod reported: %s; pods use %s", ready.Message, list)
+		e.add(check, Unknown,
+			remedy.New("if that continues, check the firewalls, or add --server URL to: %s", e.plugin(remedy.AddCluster("NAME"))),
+			"every member responds to you, but a pod reported: %s; pods use %s", ready.Message, addresses)
 		return
 	}
-	x.note(check, Unknown, "not tested from a pod: %s", list)
+	e.note(check, Unknown, "not tested from a pod: %s", addresses)
 }
 
-// checkMemberPermissions reviews what the stored credentials may do in a member.
-func (x *examination) checkMemberPermissions(ctx context.Context, check string, m *members.Member, all []*members.Member) {
-	const valid = "responds, has the CRDs, and accepts the stored credentials"
-	if !x.order.Spread() {
-		x.note(check, OK, valid)
+// checkMemberPermissions checks that the stored credentials have all required permissions in a member cluster.
+func (e *examination) checkMemberPermissions(ctx context.Context, check string, cluster *members.Member, clusters []*members.Member) {
+	const okMessage = "responds, has the CRDs, and accepts the stored credentials"
+	if !e.order.Spread() {
+		e.note(check, OK, okMessage)
 		return
 	}
-	grant, err := rbac.ForMember(x.network.Namespace)
+	grant, err := rbac.ForMember(e.network.Namespace)
 	if err != nil {
-		x.note(check, Unknown, "%v", err)
+		e.note(check, Unknown, "%v", err)
 		return
 	}
 	shared := expand(grant.Role.Rules)
-	needed := slices.Concat(shared, expand(rbac.Rules(x.network, x.order, x.affectedOrdinals())), expand(rbac.SpreadRules()))
-	denied, err := x.deniedAt(ctx, m.AsRuns(all), "", needed)
+	needed := slices.Concat(shared, expand(rbac.Rules(e.network, e.order, e.affectedOrdinals())), expand(rbac.SpreadRules()))
+	denied, err := e.deniedAt(ctx, cluster.AsRuns(clusters), "", needed)
 	switch {
 	case err != nil:
-		x.note(check, Unknown, "cannot review the permissions of the stored credentials: %v", err)
+		e.note(check, Unknown, "cannot review the permissions of the stored credentials: %v", err)
 	case len(denied) == 0:
-		x.note(check, OK, valid+", which have all %d permissions", len(needed))
+		e.note(check, OK, okMessage+", which have all %d permissions", len(needed))
 	default:
-		fix := x.plugin(remedy.ApplyRBAC())
+		fix := e.plugin(remedy.ApplyRBAC())
 		if slices.Contains(shared, denied[0]) {
-			fix = remedy.New("%s && %s", x.plugin(remedy.AddCluster(m.Name)), fix)
+			fix = remedy.New("%s && %s", e.plugin(remedy.AddCluster(cluster.Name)), fix)
 		}
-		x.add(check, Failed, fix, "the stored credentials lack permission to %s", describe(denied))
+		e.add(check, Failed, fix, "the stored credentials lack permission to %s", describe(denied))
 	}
 }
 
-// clientsOf returns the clients of a node's cluster.
-func (x *examination) clientsOf(ordinal int) *kube.Clients {
-	return x.session.Clients.In(x.order.Cluster(ordinal))
+// clientsOf returns the clients for the cluster of a chain node, which is identified by its ordinal (its index in the network).
+func (e *examination) clientsOf(ordinal int) *kube.Clients {
+	return e.session.Clients.In(e.order.Cluster(ordinal))
 }
 
-// clusterUnreadable reports whether the cluster of the node with an ordinal (its index in the network) could not be
-// read.
-func (x *examination) clusterUnreadable(ordinal int) bool {
-	return x.units != nil && x.units.Each[ordinal].Unknown != nil
+// isClusterUnreadable reports whether the cluster of a chain node could not be read.
+func (e *examination) clusterUnreadable(ordinal int) bool {
+	return e.units != nil && e.units.Each[ordinal].Unknown != nil
 }
 
-// readableValidators returns the desired validators whose clusters could be read. It adds an Unknown result for each
-// of the others.
-func (x *examination) readableValidators(check string) []int {
-	all := roster.Ordinals(x.desiredOrdinals())
-	known := slices.DeleteFunc(slices.Clone(all), x.clusterUnreadable)
-	for _, o := range all.Without(known) {
-		x.note(check, Unknown, "not checked for %s: %s", x.order.Name(o), x.units.Each[o].Lacks)
+// readableValidators returns the ordinals of the desired validators whose clusters could be read. For each remaining validator, it reports the
+// named check as Unknown.
+func (e *examination) readableValidators(check string) []int {
+	desired := roster.Ordinals(e.desiredOrdinals())
+	readable := slices.DeleteFunc(slices.Clone(desired), e.clusterUnreadable)
+	for _, ordinal := range desired.Without(readable) {
+		e.note(check, Unknown, "not checked for %s: %s", e.order.Name(ordinal), e.units.Each[ordinal].Lacks)
 	}
-	return known
+	return readable
 }
 
-// commandIn adds a member cluster's context to the kubectl commands of a fix.
+// inCluster adds a member cluster's --context to the kubectl commands in fix.
 func commandIn(cluster string, fix remedy.Advice) remedy.Advice {
 	return fix.Map(func(c remedy.Command) remedy.Advice {
 		if c.Type == remedy.TypeKubectl || c.Type == remedy.TypeEdit {
@@ -121,7 +122,7 @@ func commandIn(cluster string, fix remedy.Advice) remedy.Advice {
 	})
 }
 
-// kubectlFor returns a command for the cluster of a node.
-func (x *examination) kubectlFor(ordinal int, format string, args ...any) remedy.Advice {
-	return commandIn(x.order.Cluster(ordinal), x.kubectl(format, args...))
+// kubectlCommandFor returns a kubectl command for the cluster of a chain node.
+func (e *examination) kubectlFor(ordinal int, format string, args ...any) remedy.Advice {
+	return commandIn(e.order.Cluster(ordinal), e.kubectl(format, args...))
 }

@@ -16,19 +16,19 @@ import (
 var minKubernetes = version.MustParseGeneric("1.30.0")
 
 // checkCRDs checks the cluster's version and the CRDs, and reports whether both CRDs exist.
-func (x *examination) checkCRDs(ctx context.Context) bool {
+func (e *examination) checkCRDs(ctx context.Context) bool {
 	const check = "CRDs"
 	fix := remedy.ForceCRDs().Advice()
-	client := x.session.Clients.Kube.Discovery()
-	if v, err := client.ServerVersion(); err == nil {
-		if running, err := version.ParseGeneric(v.GitVersion); err == nil && running.LessThan(minKubernetes) {
-			x.note("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
-				v.GitVersion, minKubernetes.Major(), minKubernetes.Minor())
+	client := e.session.Clients.Kube.Discovery()
+	if server, err := client.ServerVersion(); err == nil {
+		if running, err := version.ParseGeneric(server.GitVersion); err == nil && running.LessThan(minKubernetes) {
+			e.note("Kubernetes", Unknown, "the cluster runs %s; Rollcall is tested with %d.%d and later",
+				server.GitVersion, minKubernetes.Major(), minKubernetes.Minor())
 		}
 	}
-	missing, err := crds.Missing(x.session.Clients)
+	missing, err := crds.Missing(e.session.Clients)
 	if err != nil {
-		x.add(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
+		e.add(check, Failed, remedy.New("check the cluster and your kubeconfig: %s", remedy.Kubectl("cluster-info")),
 			"the API server does not respond: %v", err)
 		return false
 	}
@@ -36,18 +36,18 @@ func (x *examination) checkCRDs(ctx context.Context) bool {
 		missing[i] += " is not installed"
 	}
 	if len(missing) > 0 {
-		x.addProblems(check, "", fix, missing)
+		e.addProblems(check, "", fix, missing)
 		return false
 	}
-	switch unknown, err := crds.UnknownFields(ctx, x.session.Clients); {
+	switch unknownFields, err := crds.UnknownFields(ctx, e.session.Clients); {
 	case err != nil:
-		x.note(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
-	case len(unknown) == 1 && unknown[0] == "ValidatorNetwork.status.block":
-		x.add(check, Warning, fix, "the CRDs lack status.block, so a reset of the chain may go unnoticed")
-	case len(unknown) > 0:
-		x.add(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Clip(strings.Join(unknown, ", "), 300))
+		e.note(check, Unknown, "%s is served, but its schema cannot be read: %v", v1alpha1.GroupVersion, err)
+	case len(unknownFields) == 1 && unknownFields[0] == "ValidatorNetwork.status.block":
+		e.add(check, Warning, fix, "the CRDs lack status.block, so a reset of the chain may go unnoticed")
+	case len(unknownFields) > 0:
+		e.add(check, Failed, fix, "the CRDs are older than this plugin, and lack %s", fault.Clip(strings.Join(unknownFields, ", "), 300))
 	default:
-		x.note(check, OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
+		e.note(check, OK, "%s is served with all fields of this version", v1alpha1.GroupVersion)
 	}
 	return true
 }

@@ -25,122 +25,126 @@ const (
 	Failed  Result = "WRONG"
 	Warning Result = "warning" // may hinder a later operation
 	Unknown Result = "unknown" // the check could not be made, usually for lack of permission
-	Absent  Result = "none"    // an optional part is not installed
+	Absent  Result = "none"    // an optional component is missing
 	Differs Result = "differs" // worth knowing, but needs no fix
 )
 
-// Check is one finding.
+// Check is the outcome of one check, as doctor prints it.
 type Check struct {
 	Name    string `json:"name"`
 	Result  Result `json:"result"`
 	Message string `json:"message"`
-	Fix     string `json:"fix,omitempty"`
-	// Remedies are the commands in Message and Fix; nil for none. A slice would make Check incomparable.
+	Fix     string `json:"fix,omitempty"` // the advice that tells the user what to do
+	// Remedies are the commands in Message and Fix, in structured form; nil if there are none. The field is a pointer, because Check values
+	// could not be compared with == if it were a slice.
 	Remedies *[]remedy.Remedy `json:"remedies,omitempty"`
 
-	message, fix remedy.Advice
+	message, fix remedy.Advice // the sources from which Message and Fix are rendered
 }
 
-// For returns the check with the caller's connection flags in its commands.
-func (c Check) For(to remedy.Caller) Check {
-	c.Message, c.Fix = to.Render(c.message), to.Render(c.fix)
+// WithCallerFlags returns the check with the user's connection flags, such as --context, added to the commands that it suggests.
+func (c Check) For(caller remedy.Caller) Check {
+	c.Message, c.Fix = caller.Render(c.message), caller.Render(c.fix)
 	c.Remedies = nil
-	if all := to.Remedies(c.Name, remedy.Join("; ", c.message, c.fix)); len(all) > 0 {
-		c.Remedies = &all
+	if remedies := caller.Remedies(c.Name, remedy.Join("; ", c.message, c.fix)); len(remedies) > 0 {
+		c.Remedies = &remedies
 	}
 	return c
 }
 
-// Run performs all checks. network may be empty if the namespace has only one network. account is the ServiceAccount
-// of Rollcall's Workflows and Jobs.
-func Run(ctx context.Context, s *step.Session, contexts members.Contexts, network, account string) []Check {
-	s.Partial = true
-	x := &examination{session: s, contexts: contexts, account: account}
-	x.run(ctx, network)
-	return x.checks
+// Run performs all checks. networkName may be empty if the namespace has only one network. account is the ServiceAccount of Rollcall's
+// Workflows and Jobs.
+func Run(ctx context.Context, s *step.Session, contexts members.Contexts, networkName, account string) []Check {
+	s.Partial = true // continue if some of the network's clusters cannot be read
+	e := &examination{session: s, contexts: contexts, account: account}
+	e.run(ctx, networkName)
+	return e.checks
 }
 
-// examination holds the state that the checks share, and their results.
+// examination is one execution of doctor. It holds the state that the checks share, and their results.
 type examination struct {
 	session  *step.Session
 	contexts members.Contexts
 	account  string
 	network  *v1alpha1.ValidatorNetwork // nil if the ValidatorNetwork cannot be read
-	order    roster.Order               // maps an ordinal, which is a node's index in the network, to the node's names
-	units    *workload.Units            // the nodes' workloads and pods; nil until they are listed
-	// candidate has the ordinal of the validator that joins next. It is empty if that validator has no Secret.
+	order    roster.Order               // maps an ordinal, a chain node's index in the network, to its names
+	units    *workload.Units            // the chain nodes' workloads and pods; nil until they are listed
+	// nextCandidate has at most one element: the ordinal of the validator that a scale-up would add next. It is empty if that validator has no
+	// Secret.
 	candidate   []int
 	sources     map[string]string // the location of each consensus key, by its address
 	usesArgo    bool              // the namespace has WorkflowTemplates of Rollcall
-	plannedPods []plannedPod      // the pods of the templates
+	plannedPods []plannedPod      // the pods that the templates would create
 	checks      []Check
 	// awaitsGenesis is true until the genesis Job of a new network has generated the keys.
 	awaitsGenesis bool
 }
 
-func (x *examination) add(check string, result Result, fix remedy.Advice, format string, args ...any) {
+// reportWithFix records the result of a check, with advice for the user. The advice is dropped if the result is OK.
+func (e *examination) add(check string, result Result, fix remedy.Advice, format string, args ...any) {
 	if result == OK {
 		fix = remedy.None
 	}
 	c := Check{Name: check, Result: result, message: remedy.New(format, args...), fix: fix}
-	x.checks = append(x.checks, c.For(remedy.Caller{Via: remedy.ViaPlugin}))
+	e.checks = append(e.checks, c.For(remedy.Caller{Via: remedy.ViaPlugin}))
 }
 
-// note adds a check that has no fix.
-func (x *examination) note(check string, result Result, format string, args ...any) {
-	x.add(check, result, remedy.None, format, args...)
+// report records the result of a check that has no advice.
+func (e *examination) note(check string, result Result, format string, args ...any) {
+	e.add(check, result, remedy.None, format, args...)
 }
 
-// addProblems adds one check for a list of problems. It passes if the list is empty.
-func (x *examination) addProblems(check, okMessage string, fix remedy.Advice, problems []string) {
+// reportProblems records one result for a list of problems: OK with okMessage if the list is empty, and otherwise Failed.
+func (e *examination) addProblems(check, okMessage string, fix remedy.Advice, problems []string) {
 	if len(problems) == 0 {
-		x.note(check, OK, "%s", okMessage)
+		e.note(check, OK, "%s", okMessage)
 		return
 	}
-	x.add(check, Failed, fix, "%s", strings.Join(problems, "; "))
+	e.add(check, Failed, fix, "%s", strings.Join(problems, "; "))
 }
 
-// addError adds a failed check for an error. The fix is the error's own hint, followed by a command.
-func (x *examination) addError(check string, err error, command remedy.Advice) {
-	r := fault.Describe(err)
-	if r.Cause != "" {
-		r.Summary += ": " + r.Cause
+// reportError records a failed check for an error. The advice is that of the error. If the error's advice contains no command, command is
+// appended to it.
+func (e *examination) addError(check string, err error, command remedy.Advice) {
+	described := fault.Describe(err)
+	if described.Cause != "" {
+		described.Summary += ": " + described.Cause
 	}
-	if fix := remedy.Attach(termination.OneLine(r.Next), r.Commands); fix.HasCommandLine() {
+	if fix := remedy.Attach(termination.OneLine(described.Next), described.Commands); fix.HasCommandLine() {
 		command = fix
 	} else {
 		command = remedy.Join(": ", fix, command)
 	}
-	x.add(check, Failed, command, "%s", strings.ReplaceAll(r.Summary, "\n", "; "))
+	e.add(check, Failed, command, "%s", strings.ReplaceAll(described.Summary, "\n", "; "))
 }
 
-func (x *examination) run(ctx context.Context, name string) {
-	if !x.checkCRDs(ctx) {
+func (e *examination) run(ctx context.Context, networkName string) {
+	if !e.checkCRDs(ctx) {
 		return
 	}
-	found := x.checkNetwork(ctx, name)
-	if found {
-		x.checkGenesis(ctx)
-		x.checkWorkloads(ctx)
-		x.checkManifests(ctx)
-		x.checkHazards(ctx)
-		x.checkUpgradeCoverage(ctx)
-		x.checkKeys(ctx)
-		x.checkMovedKeys(ctx)
-		x.checkNextCandidate(ctx)
-		x.checkClusters(ctx)
+	hasNetwork := e.checkNetwork(ctx, networkName)
+	if hasNetwork {
+		e.checkGenesis(ctx)
+		e.checkWorkloads(ctx)
+		e.checkManifests(ctx)
+		e.checkHazards(ctx)
+		e.checkUpgradeCoverage(ctx)
+		e.checkKeys(ctx)
+		e.checkMovedKeys(ctx)
+		e.checkNextCandidate(ctx)
+		e.checkClusters(ctx)
 	}
-	x.checkStorageClass(ctx)
-	x.checkTemplates(ctx)
-	x.checkPermissions(ctx)
-	x.checkResync(ctx)
-	x.checkUserPermissions(ctx)
-	x.checkImagePulls(ctx)
-	x.checkAdmission(ctx)
-	if found {
-		x.checkNodes(ctx)
-		x.checkReconciler(ctx)
-		x.checkLock(ctx)
-		x.checkConditions()
+	e.checkStorageClass(ctx)
+	e.checkTemplates(ctx)
+	e.checkPermissions(ctx)
+	e.checkResync(ctx)
+	e.checkUserPermissions(ctx)
+	e.checkImagePulls(ctx)
+	e.checkAdmission(ctx)
+	if hasNetwork {
+		e.checkNodes(ctx)
+		e.checkReconciler(ctx)
+		e.checkLock(ctx)
+		e.checkConditions()
 	}
 }

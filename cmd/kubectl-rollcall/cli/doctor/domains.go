@@ -10,23 +10,23 @@ import (
 
 const domainsGuide = "docs/guides/failure-domains.md"
 
-// checkFailureDomains reports whether the chain survives the loss of one Kubernetes node, zone or cluster. The check
-// fails only for the kind of domain that spec.safety.survive requires.
-func (x *examination) checkFailureDomains(set domains.Set) {
-	if !set.Power.OK() { // the check of consensus reports the halt
+// checkFailureDomains reports whether the chain survives the loss of one failure domain: a Kubernetes node, a zone or a cluster. The check
+// fails only for the kind of domain whose loss spec.safety.survive requires the chain to survive.
+func (e *examination) checkFailureDomains(placement domains.Set) {
+	if !placement.Power.OK() { // the chain lacks a quorum already, which the consensus check reports
 		return
 	}
-	for _, s := range set.Spreads(x.network.Spec.Safety.Survive) {
-		result, fix := OK, set.Suggest(s.Kind)
-		if s.Kind == v1alpha1.DomainZone && s.Unlocated.Live > 0 {
+	for _, distribution := range placement.Spreads(e.network.Spec.Safety.Survive) {
+		result, fix := OK, placement.Suggest(distribution.Kind)
+		if distribution.Kind == v1alpha1.DomainZone && distribution.Unlocated.Live > 0 {
 			fix = cmp.Or(fix,
 				"label the Nodes with topology.kubernetes.io/zone; before Kubernetes 1.35, zones also need permission to get Nodes")
 		}
 		switch {
-		case s.IfLost == domains.Continues:
-		case s.Kind == x.network.Spec.Safety.Survive:
+		case distribution.IfLost == domains.Continues:
+		case distribution.Kind == e.network.Spec.Safety.Survive:
 			result = Failed
-		case s.IfLost == domains.Halts:
+		case distribution.IfLost == domains.Halts:
 			result = Differs
 		default:
 			result = Unknown
@@ -34,6 +34,6 @@ func (x *examination) checkFailureDomains(set domains.Set) {
 		if fix != "" {
 			fix += " (" + domainsGuide + ")"
 		}
-		x.add("loss of a "+string(s.Kind), result, remedy.Text(fix), "%s", s.Verdict())
+		e.add("loss of a "+string(distribution.Kind), result, remedy.Text(fix), "%s", distribution.Verdict())
 	}
 }

@@ -14,51 +14,51 @@ import (
 
 const followersCheck = "followers"
 
-// checkFollowers reports on spec.workload.followers: the sentries, RPC nodes and seeds. A failed follower is only a
-// warning, because it has no voting power.
-func (x *examination) checkFollowers(c *census.Census) {
-	before := len(x.checks)
-	for _, v := range c.Followers() {
-		f, result := c.Finding(x.network, v), Warning
+// checkFollowers reports on the followers in spec.workload.followers. A follower is a chain node that is not a validator, such as a sentry, an
+// RPC node or a seed. A failed follower is only a warning, because it has no voting power.
+func (e *examination) checkFollowers(observed *census.Census) {
+	checksBefore := len(e.checks)
+	for _, follower := range observed.Followers() {
+		finding, result := observed.Finding(e.network, follower), Warning
 		switch {
-		case f.State == census.Healthy:
+		case finding.State == census.Healthy:
 			continue
-		case f.Reason == census.ReasonHasStake:
+		case finding.Reason == census.ReasonHasStake:
 			result = Failed
-		case f.Reason == census.ReasonClusterUnknown:
+		case finding.Reason == census.ReasonClusterUnknown:
 			result = Unknown
 		}
-		x.add(followersCheck, result, x.fix(f), "%s: %s", f.Node, f.Message)
+		e.add(followersCheck, result, e.fix(finding), "%s: %s", finding.Node, finding.Message)
 	}
-	if count := len(c.Followers()); count > 0 && len(x.checks) == before {
-		x.note(followersCheck, OK, "the chain is followed by %s", plan.Count(count, "follower"))
+	if count := len(observed.Followers()); count > 0 && len(e.checks) == checksBefore {
+		e.note(followersCheck, OK, "the chain is followed by %s", plan.Count(count, "follower"))
 	}
 }
 
-// checkUpgradeCoverage reports the nodes whose image an upgrade would not change.
-func (x *examination) checkUpgradeCoverage(ctx context.Context) {
+// checkUpgradeCoverage reports the chain nodes whose image Rollcall would not change in an upgrade.
+func (e *examination) checkUpgradeCoverage(ctx context.Context) {
 	const check = "other nodes"
-	if x.units == nil {
+	if e.units == nil {
 		return
 	}
-	for _, o := range x.order.Followers() {
-		if x.units.Each[o].Pod != nil && (!x.order.Editable(o) || plan.OtherImage(x.units, o, "")) {
-			x.add(check, Warning, remedy.New("for the change that it needs, run: %s", x.plugin(remedy.AdoptDryRun())),
+	for _, ordinal := range e.order.Followers() {
+		if e.units.Each[ordinal].Pod != nil && (!e.order.Editable(ordinal) || plan.OtherImage(e.units, ordinal, "")) {
+			e.add(check, Warning, remedy.New("for the change that it needs, run: %s", e.plugin(remedy.AdoptDryRun())),
 				"an upgrade leaves %s behind",
-				x.order.Title(o))
+				e.order.Title(ordinal))
 		}
 	}
-	// The check of the pods reports a cluster that cannot be read.
-	if pods, _ := workload.UnmanagedPods(ctx, x.session.Clients, x.units); len(pods) > 0 {
-		x.add(check, Warning, remedy.New("if they are nodes of this chain: %s", x.plugin(remedy.Adopt())),
+	// The error is ignored, because checkWorkloads reports a cluster that cannot be read.
+	if pods, _ := workload.UnmanagedPods(ctx, e.session.Clients, e.units); len(pods) > 0 {
+		e.add(check, Warning, remedy.New("if they are nodes of this chain: %s", e.plugin(remedy.Adopt())),
 			"an upgrade leaves these pods with the validators' image behind: %s", strings.Join(pods, ", "))
 	}
 }
 
-// onlyFollowers reports whether all of the named nodes are followers.
-func (x *examination) onlyFollowers(names []string) bool {
+// areAllFollowers reports whether all of the named chain nodes are followers.
+func (e *examination) onlyFollowers(names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool {
-		o, _ := x.order.Ordinal(name)
+		o, _ := e.order.Ordinal(name)
 		return !roster.IsFollower(o)
 	})
 }

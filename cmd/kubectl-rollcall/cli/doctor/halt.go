@@ -8,16 +8,16 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// checkHalt reports the likely cause of a halt, and the nodes grouped by their state. c is the snapshot of the
-// validators; failure is the error if that snapshot could not be taken.
-func (x *examination) checkHalt(ctx context.Context, c *census.Census, failure error) {
-	d := live.Diagnose(ctx, x.session, x.network, c, failure)
-	if d == nil {
+// checkChainHalt reports the likely cause if the chain is halted, and lists the chain nodes grouped by their state. observed is the current
+// state of the pods and the chain. If that state could not be read, observed is nil and observeErr is the reason.
+func (e *examination) checkHalt(ctx context.Context, observed *census.Census, observeErr error) {
+	diagnosis := live.Diagnose(ctx, e.session, e.network, observed, observeErr)
+	if diagnosis == nil {
 		return
 	}
-	fix := remedy.Join(": ", d.Remedy, x.plugin(d.Command))
-	x.add("cause of the halt", Failed, fix, "%s: %s", d.Cause, d.Message)
-	for _, g := range d.Groups {
-		x.note("node group", Differs, "%s", d.Describe(g))
+	fix := remedy.Join(": ", diagnosis.Remedy, e.plugin(diagnosis.Command))
+	e.add("cause of the halt", Failed, fix, "%s: %s", diagnosis.Cause, diagnosis.Message)
+	for _, group := range diagnosis.Groups {
+		e.note("node group", Differs, "%s", diagnosis.Describe(group))
 	}
 }

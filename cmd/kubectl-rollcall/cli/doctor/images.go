@@ -17,44 +17,44 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// pullSecrets has the names of the pull secrets of each ServiceAccount that exists and can be read.
+// pullSecrets maps the name of each readable ServiceAccount to its image pull secrets.
 type pullSecrets map[string][]corev1.LocalObjectReference
 
-// checkImagePulls reports the pods of Rollcall and of the network that wait for an image, and pull secrets that are missing.
-func (x *examination) checkImagePulls(ctx context.Context) {
+// checkImagePulls reports the pods of Rollcall and of the network that cannot pull an image, and the pull secrets that are missing.
+func (e *examination) checkImagePulls(ctx context.Context) {
 	const check = "image pulls"
-	pods, err := x.session.Clients.Kube.CoreV1().Pods(x.session.Clients.Namespace).
+	pods, err := e.session.Clients.Kube.CoreV1().Pods(e.session.Clients.Namespace).
 		List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Pending"})
 	if err != nil {
-		x.note(check, Unknown, "cannot list pods: %v", err)
+		e.note(check, Unknown, "cannot list pods: %v", err)
 		return
 	}
-	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.FailedPull(&p) == "" || !x.isRelevantPod(&p) })
-	accounts := x.readPullSecrets(ctx, waiting)
-	problems, missing := x.missingPullSecrets(ctx, accounts, waiting)
+	waiting := slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return workload.FailedPull(&p) == "" || !e.isRelevantPod(&p) })
+	accounts := e.readPullSecrets(ctx, waiting)
+	problems, missing := e.missingPullSecrets(ctx, accounts, waiting)
 	for i := range waiting {
 		problems = append(problems, describePull(&waiting[i]))
 	}
 	var fixes []remedy.Advice
 	for _, name := range missing {
-		fixes = append(fixes, x.createPullSecret(name))
+		fixes = append(fixes, e.createPullSecret(name))
 	}
 	if lacking, secret := accounts.accountsWithoutSecret(); len(lacking) > 0 {
 		for _, name := range lacking {
 			problems = append(problems, fmt.Sprintf("ServiceAccount %s has no pull secret, unlike the others", name))
 		}
-		fixes = append(fixes, x.patchAccounts(lacking, secret))
+		fixes = append(fixes, e.patchAccounts(lacking, secret))
 	}
 	slices.Sort(problems)
-	x.addProblems(check, "no pod is waiting for an image", remedy.Join("; ", append(fixes, x.fixPulls(accounts, waiting)...)...), problems)
+	e.addProblems(check, "no pod is waiting for an image", remedy.Join("; ", append(fixes, e.fixPulls(accounts, waiting)...)...), problems)
 }
 
 // isRelevantPod reports whether a pod belongs to Rollcall, to the genesis Job, or to a node of the network.
-func (x *examination) isRelevantPod(p *corev1.Pod) bool {
-	if slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) || x.network != nil && p.Labels["rollcall.dev/network"] == x.network.Name {
+func (e *examination) isRelevantPod(p *corev1.Pod) bool {
+	if slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) || e.network != nil && p.Labels["rollcall.dev/network"] == e.network.Name {
 		return true
 	}
-	return x.units != nil && slices.ContainsFunc(slices.Collect(maps.Values(x.units.Pods())), func(node *corev1.Pod) bool {
+	return e.units != nil && slices.ContainsFunc(slices.Collect(maps.Values(e.units.Pods())), func(node *corev1.Pod) bool {
 		return node.UID == p.UID
 	})
 }
@@ -66,14 +66,14 @@ func describePull(p *corev1.Pod) string {
 }
 
 // readPullSecrets reads the pull secrets of Rollcall's ServiceAccounts, and of the given pods' ServiceAccounts.
-func (x *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pullSecrets {
+func (e *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pullSecrets {
 	names := slices.Clone(rbac.Accounts)
 	for _, p := range pods {
 		names = append(names, p.Spec.ServiceAccountName)
 	}
 	all := pullSecrets{}
 	for _, name := range distinct(names) {
-		a, err := x.session.Clients.Kube.CoreV1().ServiceAccounts(x.session.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
+		a, err := e.session.Clients.Kube.CoreV1().ServiceAccounts(e.session.Clients.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err == nil {
 			all[name] = a.ImagePullSecrets
 		}
@@ -84,9 +84,9 @@ func (x *examination) readPullSecrets(ctx context.Context, pods []corev1.Pod) pu
 // accountsWithoutSecret returns Rollcall's ServiceAccounts that lack a pull secret although another of them has one,
 // and the name of that secret. It does not compare names, because OpenShift gives each ServiceAccount its own
 // secret.
-func (all pullSecrets) accountsWithoutSecret() (lacking []string, secret string) {
+func (s pullSecrets) accountsWithoutSecret() (lacking []string, secret string) {
 	for _, name := range rbac.Accounts {
-		if secrets, exists := all[name]; len(secrets) > 0 {
+		if secrets, exists := s[name]; len(secrets) > 0 {
 			secret = cmp.Or(secret, secrets[0].Name)
 		} else if exists {
 			lacking = append(lacking, name)
@@ -100,7 +100,7 @@ func (all pullSecrets) accountsWithoutSecret() (lacking []string, secret string)
 
 // missingPullSecrets describes each reference to a pull secret that does not exist, and returns those secrets'
 // names.
-func (x *examination) missingPullSecrets(ctx context.Context, accounts pullSecrets, pods []corev1.Pod) (problems, names []string) {
+func (e *examination) missingPullSecrets(ctx context.Context, accounts pullSecrets, pods []corev1.Pod) (problems, names []string) {
 	references := map[string][]corev1.LocalObjectReference{}
 	for name, secrets := range accounts {
 		references["ServiceAccount "+name] = secrets
@@ -110,7 +110,7 @@ func (x *examination) missingPullSecrets(ctx context.Context, accounts pullSecre
 	}
 	for holder, secrets := range references {
 		for _, s := range secrets {
-			_, err := x.session.Clients.Kube.CoreV1().Secrets(x.session.Clients.Namespace).Get(ctx, s.Name, metav1.GetOptions{})
+			_, err := e.session.Clients.Kube.CoreV1().Secrets(e.session.Clients.Namespace).Get(ctx, s.Name, metav1.GetOptions{})
 			if apierrors.IsNotFound(err) {
 				problems = append(problems, fmt.Sprintf("%s references the pull secret %s, which does not exist", holder, s.Name))
 				names = append(names, s.Name)
@@ -120,22 +120,22 @@ func (x *examination) missingPullSecrets(ctx context.Context, accounts pullSecre
 	return problems, distinct(names)
 }
 
-// fixPulls returns the remedies for pods that wait for an image.
-func (x *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixes []remedy.Advice) {
-	var registries, withoutSecret, recreate []string
-	byDigest := false
+// adviceForImagePulls returns the advice for pods that wait for an image.
+func (e *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixes []remedy.Advice) {
+	var registries, accountsWithoutSecret, podsToRecreate []string
+	digestNotFound := false
 	for _, p := range waiting {
 		image := workload.FailedPull(&p)
 		registries = append(registries, workload.Registry(image))
-		byDigest = byDigest || strings.Contains(image, "@") && strings.Contains(describePull(&p), "not found")
-		if len(p.Spec.ImagePullSecrets) > 0 { // the pod then ignores those of its account
+		digestNotFound = digestNotFound || strings.Contains(image, "@") && strings.Contains(describePull(&p), "not found")
+		if len(p.Spec.ImagePullSecrets) > 0 { // the pod then ignores the pull secrets of its ServiceAccount
 			continue
 		}
 		if len(accounts[p.Spec.ServiceAccountName]) == 0 {
-			withoutSecret = append(withoutSecret, p.Spec.ServiceAccountName)
+			accountsWithoutSecret = append(accountsWithoutSecret, p.Spec.ServiceAccountName)
 		}
-		if workload.Started(&p).IsZero() { // never advise deleting a started pod: its node may be signing while a sidecar waits
-			recreate = append(recreate, p.Name)
+		if workload.Started(&p).IsZero() { // never advise deleting a started pod: its validator may be signing while a sidecar waits
+			podsToRecreate = append(podsToRecreate, p.Name)
 		}
 	}
 	if len(waiting) > 0 {
@@ -143,27 +143,27 @@ func (x *examination) fixPulls(accounts pullSecrets, waiting []corev1.Pod) (fixe
 			remedy.New("make sure that registry %s responds, has the image and accepts the pull secret, or load the image onto the Kubernetes nodes",
 				strings.Join(distinct(registries), " and ")))
 	}
-	if byDigest {
+	if digestNotFound {
 		fixes = append(fixes,
 			remedy.Text("a copy may have changed the image's digest, so copy it with skopeo copy --all --preserve-digests"))
 	}
-	if len(withoutSecret) > 0 {
+	if len(accountsWithoutSecret) > 0 {
 		fixes = append(fixes, remedy.New("if the registry requires credentials: %s && %s",
-			x.createPullSecret("registry"), x.patchAccounts(distinct(withoutSecret), "registry")))
+			e.createPullSecret("registry"), e.patchAccounts(distinct(accountsWithoutSecret), "registry")))
 	}
-	if len(recreate) > 0 {
+	if len(podsToRecreate) > 0 {
 		fixes = append(fixes, remedy.New("only a new pod gets the pull secrets of its ServiceAccount: %s",
-			x.kubectl("delete pod %s", strings.Join(recreate, " "))))
+			e.kubectl("delete pod %s", strings.Join(podsToRecreate, " "))))
 	}
 	return fixes
 }
 
-func (x *examination) createPullSecret(name string) remedy.Advice {
-	return x.kubectl("create secret docker-registry %s --docker-server=... --docker-username=... --docker-password=...", name)
+func (e *examination) createPullSecret(name string) remedy.Advice {
+	return e.kubectl("create secret docker-registry %s --docker-server=... --docker-username=... --docker-password=...", name)
 }
 
-func (x *examination) patchAccounts(accounts []string, secret string) remedy.Advice {
-	return x.kubectl(`patch serviceaccount %s -p '{"imagePullSecrets":[{"name":"%s"}]}'`, strings.Join(accounts, " "), secret)
+func (e *examination) patchAccounts(accounts []string, secret string) remedy.Advice {
+	return e.kubectl(`patch serviceaccount %s -p '{"imagePullSecrets":[{"name":"%s"}]}'`, strings.Join(accounts, " "), secret)
 }
 
 func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }

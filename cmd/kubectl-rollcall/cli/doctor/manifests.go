@@ -19,69 +19,69 @@ import (
 )
 
 // desiredCount returns the desired number of validators.
-func (x *examination) desiredCount() int {
-	return int(network.Target(x.network, network.Facts{Runs: x.network.Status.Validators}))
+func (e *examination) desiredCount() int {
+	return int(network.Target(e.network, network.Facts{Runs: e.network.Status.Validators}))
 }
 
 // sharedStatefulSet returns the StatefulSet that runs all validators, or nil if there is none.
-func (x *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet {
-	u, err := x.session.Workload.List(ctx)
+func (e *examination) sharedStatefulSet(ctx context.Context) *appsv1.StatefulSet {
+	u, err := e.session.Workload.List(ctx)
 	if err != nil {
 		return nil
 	}
 	return u.Set
 }
 
-// checkManifests checks whether an applied manifest overwrites the validator count, in spec.wanted or in the
-// StatefulSet's replicas.
-func (x *examination) checkManifests(ctx context.Context) {
+// checkManifests checks whether applying the user's manifests would overwrite the validator count that Rollcall has set, in spec.wanted or in
+// the StatefulSet's replicas.
+func (e *examination) checkManifests(ctx context.Context) {
 	const check = "manifests"
-	desired := network.DesiredFor(x.network, network.Facts{Runs: x.network.Status.Validators})
+	desired := network.DesiredFor(e.network, network.Facts{Runs: e.network.Status.Validators})
 	switch {
 	case desired.Copied != "":
-		x.add(check, Failed,
+		e.add(check, Failed,
 			remedy.New("remove spec.wanted from the manifest, because Rollcall manages this field; to set the count, run %s",
-				x.plugin(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
+				e.plugin(remedy.ScaleN())), "%s applies a ValidatorNetwork with spec.wanted", desired.Copied)
 	case desired.Overridden != nil:
-		x.note(check, Differs, "%s", desired.Advice(x.network))
+		e.note(check, Differs, "%s", desired.Advice(e.network))
 	}
-	set := x.sharedStatefulSet(ctx)
+	set := e.sharedStatefulSet(ctx)
 	if set == nil {
 		return // each validator has its own workload, or checkWorkloads reports the error
 	}
 	var writers []string
-	for _, w := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
-		// Skip Flux and Argo CD: the field's owner does not show whether they are configured to ignore it.
-		if w.Kind == fieldmanager.Manifest && !ownsOnlyDefault(w, set) && fieldmanager.GitOps(set) == "" {
-			writers = append(writers, w.Name)
+	for _, writer := range fieldmanager.Writers(set.ManagedFields, "spec", "replicas") {
+		// Skip Flux and Argo CD, because managedFields does not show whether they are configured to ignore spec.replicas.
+		if writer.Kind == fieldmanager.Manifest && !ownsOnlyDefault(writer, set) && fieldmanager.GitOps(set) == "" {
+			writers = append(writers, writer.Name)
 		}
 	}
 	if len(writers) == 0 {
 		if desired.Copied == "" && desired.Overridden == nil && fieldmanager.GitOps(set) == "" {
-			x.note(check, OK, "no manifest sets a conflicting validator count")
+			e.note(check, OK, "no manifest sets a conflicting validator count")
 		}
 		return
 	}
 	writerNames := strings.Join(writers, ", ")
-	kept, err := x.preservesReplicas(ctx, set)
+	preserved, err := e.preservesReplicas(ctx, set)
 	switch {
 	case err != nil:
-		x.note(check, Unknown,
+		e.note(check, Unknown,
 			"%s applies StatefulSet %s with spec.replicas; cannot check whether the API server preserves the current value: %v",
 			writerNames, set.Name, err)
-	case kept:
-		x.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value",
+	case preserved:
+		e.note(check, OK, "%s applies StatefulSet %s with spec.replicas, and the API server preserves the current value",
 			writerNames, set.Name)
 	default:
-		x.add(check, Failed,
+		e.add(check, Failed,
 			remedy.New("keep the number in the manifest current, or remove it safely (docs/guides/manifests.md), or on Kubernetes 1.36 or later, in a checkout of Rollcall's repository, run %s",
 				remedy.Kubectl("apply -f manifests/components/keep-replicas/policy.yaml")),
 			"%s applies StatefulSet %s with spec.replicas, which can stop validators that are still in consensus", writerNames, set.Name)
 	}
 }
 
-// ownsOnlyDefault reports whether kubectl apply owns spec.replicas although its manifest omits the field. The
-// creator of an object also owns its defaults.
+// ownsOnlyDefault reports whether kubectl apply owns spec.replicas in managedFields although its manifest omits the field. That happens
+// because the creator of an object also owns the fields that were defaulted.
 func ownsOnlyDefault(w fieldmanager.Writer, set *appsv1.StatefulSet) bool {
 	var applied appsv1.StatefulSet
 	err := json.Unmarshal([]byte(set.Annotations[corev1.LastAppliedConfigAnnotation]), &applied)
@@ -90,13 +90,13 @@ func ownsOnlyDefault(w fieldmanager.Writer, set *appsv1.StatefulSet) bool {
 
 // preservesReplicas sends a dry-run patch to find out whether an admission policy preserves the current
 // spec.replicas.
-func (x *examination) preservesReplicas(ctx context.Context, set *appsv1.StatefulSet) (bool, error) {
+func (e *examination) preservesReplicas(ctx context.Context, set *appsv1.StatefulSet) (bool, error) {
 	current := workload.Replicas(set)
 	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"replicas": current + 1}})
 	if err != nil {
 		return false, err
 	}
-	got, err := x.clientsOf(0).Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
+	patched, err := e.clientsOf(0).Kube.AppsV1().StatefulSets(set.Namespace).Patch(ctx, set.Name, types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: "rollcall-doctor", DryRun: []string{metav1.DryRunAll}})
 	if apierrors.IsForbidden(err) {
 		return false, fmt.Errorf("you do not have permission to patch the StatefulSet")
@@ -104,5 +104,5 @@ func (x *examination) preservesReplicas(ctx context.Context, set *appsv1.Statefu
 	if err != nil {
 		return false, err
 	}
-	return workload.Replicas(got) == current, nil
+	return workload.Replicas(patched) == current, nil
 }

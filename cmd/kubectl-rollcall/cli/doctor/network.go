@@ -20,145 +20,147 @@ import (
 )
 
 // checkNetwork reads the ValidatorNetwork, and reports whether the other checks can use it.
-func (x *examination) checkNetwork(ctx context.Context, name string) bool {
+func (e *examination) checkNetwork(ctx context.Context, networkName string) bool {
 	const check = "network"
-	store, err := network.Find(ctx, x.session.Clients, name)
+	store, err := network.Find(ctx, e.session.Clients, networkName)
 	if err == nil {
-		x.session.WorkOn(store)
-		x.network, err = x.session.Discover(ctx)
+		e.session.WorkOn(store)
+		e.network, err = e.session.Discover(ctx)
 	}
 	if errors.Is(err, network.ErrNone) {
-		x.add(check, Failed, remedy.New("select another namespace with -n, or adopt running validators: %s",
-			remedy.Adopt().In(x.session.Clients.Namespace)),
-			"there is no ValidatorNetwork in namespace %s", x.session.Clients.Namespace)
+		e.add(check, Failed, remedy.New("select another namespace with -n, or adopt running validators: %s",
+			remedy.Adopt().In(e.session.Clients.Namespace)),
+			"there is no ValidatorNetwork in namespace %s", e.session.Clients.Namespace)
 		return false
 	}
 	if err != nil {
-		x.addError(check, err, x.kubectl("get validatornetworks"))
-		x.checkClusters(ctx) // if only the other member clusters have failed, this check shows the cause
-		x.network = nil
+		e.addError(check, err, e.kubectl("get validatornetworks"))
+		e.checkClusters(ctx) // if reading another of the network's clusters has failed, this check shows the cause
+		e.network = nil
 		return false
 	}
-	x.order = roster.OrderOf(x.network)
-	if err := x.session.Use(x.network); err != nil {
-		x.addError(check, err, x.editNetwork())
+	e.order = roster.OrderOf(e.network)
+	if err := e.session.Use(e.network); err != nil {
+		e.addError(check, err, e.editNetwork())
 		return false
 	}
-	if order, err := x.session.Workload.Order(ctx); err == nil { // the next check reports the error
-		x.order = order
+	if order, err := e.session.Workload.Order(ctx); err == nil { // checkWorkloads reports the error
+		e.order = order
 	}
-	x.note(check, OK, "%s/%s has %d desired validators on chain %s", x.network.Namespace,
-		x.network.Name, x.desiredCount(), x.network.Spec.Chain.ChainID)
-	x.checkCount()
+	e.note(check, OK, "%s/%s has %d desired validators on chain %s", e.network.Namespace,
+		e.network.Name, e.desiredCount(), e.network.Spec.Chain.ChainID)
+	e.checkCount()
 	return true
 }
 
-// checkCount reports a desired count outside the safety limits, which makes every operation fail.
-func (x *examination) checkCount() {
-	if err := network.CheckCount(x.network, x.desiredCount()); err != nil && x.desiredCount() > 0 {
-		x.addError("validator count", err, x.editNetwork())
+// checkValidatorCount reports a desired count outside the limits in spec.safety. Such a count makes every operation fail.
+func (e *examination) checkCount() {
+	if err := network.CheckCount(e.network, e.desiredCount()); err != nil && e.desiredCount() > 0 {
+		e.addError("validator count", err, e.editNetwork())
 	}
 }
 
 // desiredOrdinals returns the ordinals (indexes in the network) of the desired validators, or nil without a network.
-func (x *examination) desiredOrdinals() []int {
-	if x.network == nil {
+func (e *examination) desiredOrdinals() []int {
+	if e.network == nil {
 		return nil
 	}
-	all, _ := x.order.First(x.desiredCount()) // checkWorkloads reports a spec with too few names
+	all, _ := e.order.First(e.desiredCount()) // checkWorkloads reports a spec with too few names
 	return all
 }
 
-func (x *examination) checkWorkloads(ctx context.Context) {
+// checkWorkloads checks that each desired validator has a ready pod. It also stores the workloads for the later checks.
+func (e *examination) checkWorkloads(ctx context.Context) {
 	const check = "validators' pods"
-	units, err := x.session.Workload.List(ctx)
+	listed, err := e.session.Workload.List(ctx)
 	if err != nil {
-		x.addError(check, err, x.kubectl("get statefulsets,pods"))
+		e.addError(check, err, e.kubectl("get statefulsets,pods"))
 		return
 	}
-	x.units, x.order = units, units.Order // only this order has the names of the pods that a selector has matched
+	e.units, e.order = listed, listed.Order // unlike the earlier order, this one includes the pods that a label selector has matched
 	var problems []string
-	if _, err := x.order.First(x.desiredCount()); err != nil {
+	if _, err := e.order.First(e.desiredCount()); err != nil {
 		problems = append(problems, err.Error())
 	}
-	kind := "the validators' workloads"
-	if set := units.Set; set != nil {
-		kind = "StatefulSet " + set.Name
-		if r := x.order.Count(workload.Replicas(set)); r != x.desiredCount() {
-			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", kind, r, x.desiredCount()))
+	workloadName := "the validators' workloads"
+	if set := listed.Set; set != nil {
+		workloadName = "StatefulSet " + set.Name
+		if replicaCount := e.order.Count(workload.Replicas(set)); replicaCount != e.desiredCount() {
+			problems = append(problems, fmt.Sprintf("%s is scaled to %d, but the desired count is %d", workloadName, replicaCount, e.desiredCount()))
 		}
 	}
 	var fix remedy.Advice
 	if len(problems) > 0 {
-		fix = remedy.New("to change the count, run %s", x.plugin(remedy.ScaleN()))
+		fix = remedy.New("to change the count, run %s", e.plugin(remedy.ScaleN()))
 	}
-	known := roster.Ordinals(x.readableValidators(check)).Without(plan.StoppedSources(x.network, units))
-	refused := x.checkRefusedPods(ctx, check)
+	toCheck := roster.Ordinals(e.readableValidators(check)).Without(plan.StoppedSources(e.network, listed))
+	notCreated := e.checkRefusedPods(ctx, check)
 	var findings []census.Finding
-	for _, o := range known.Without(refused) {
-		f := census.Subject{Network: x.network, Order: x.order, Ordinal: o, Pod: units.Each[o].Pod}.PodFinding(time.Now())
-		if f.Reason == census.ReasonPodMissing {
-			f.Message = cmp.Or(units.Each[o].Lacks, x.order.Pod(o)+" does not exist")
+	for _, ordinal := range toCheck.Without(notCreated) {
+		finding := census.Subject{Network: e.network, Order: e.order, Ordinal: ordinal, Pod: listed.Each[ordinal].Pod}.PodFinding(time.Now())
+		if finding.Reason == census.ReasonPodMissing {
+			finding.Message = cmp.Or(listed.Each[ordinal].Lacks, e.order.Pod(ordinal)+" does not exist")
 		}
-		if f.Reason != census.ReasonSilent {
-			findings = append(findings, f)
-			problems = append(problems, f.Message)
+		if finding.Reason != census.ReasonSilent {
+			findings = append(findings, finding)
+			problems = append(problems, finding.Message)
 		}
 	}
 	if len(findings) > 0 {
-		fix = remedy.Join("; ", x.fix(census.Foremost(findings)), fix)
+		fix = remedy.Join("; ", e.fix(census.Foremost(findings)), fix)
 	}
-	if len(problems) > 0 || len(refused) == 0 {
-		x.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(known), kind), fix, problems)
+	if len(problems) > 0 || len(notCreated) == 0 {
+		e.addProblems(check, fmt.Sprintf("%d pods of %s are ready", len(toCheck), workloadName), fix, problems)
 	}
-	x.checkContainerFailures(ctx)
+	e.checkContainerFailures(ctx)
 }
 
-func (x *examination) checkLock(ctx context.Context) {
+// checkLock reports who holds the network's lock, which lets only one operation run at a time. It fails if the holder has ended.
+func (e *examination) checkLock(ctx context.Context) {
 	const check = "lock"
-	l, err := x.session.LockView(x.network)
+	networkLock, err := e.session.LockView(e.network)
 	if err != nil {
-		x.addError(check, err, x.editNetwork())
+		e.addError(check, err, e.editNetwork())
 		return
 	}
-	s, err := l.Look(ctx)
+	state, err := networkLock.Look(ctx)
 	switch {
 	case err != nil:
-		x.note(check, Unknown, "%v", err)
-	case !s.Info.Held:
-		x.note(check, OK, "free (last token %d)", s.Info.Token)
-	case s.Over != "":
-		x.add(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",
-			x.plugin(remedy.Scale(x.desiredCount()))), "%s, but its %s", s.Line(), s.Over)
+		e.note(check, Unknown, "%v", err)
+	case !state.Info.Held:
+		e.note(check, OK, "free (last token %d)", state.Info.Token)
+	case state.Over != "":
+		e.add(check, Failed, remedy.New("start a run, which takes over the lock immediately: %s",
+			e.plugin(remedy.Scale(e.desiredCount()))), "%s, but its %s", state.Line(), state.Over)
 	default:
-		x.note(check, OK, "%s", s.Line())
+		e.note(check, OK, "%s", state.Line())
 	}
 }
 
-func (x *examination) checkConditions() {
+func (e *examination) checkConditions() {
 	const check = "conditions"
 	var problems []remedy.Advice
-	for _, t := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
-		if c := meta.FindStatusCondition(x.network.Status.Conditions, t); c != nil && c.Status == metav1.ConditionTrue {
-			problems = append(problems, remedy.New("%s: %s", t, network.Advice(x.network, c.Message)))
+	for _, conditionType := range []string{v1alpha1.ConditionStalled, v1alpha1.ConditionDrifted, v1alpha1.ConditionUpgradeUnprepared} {
+		if c := meta.FindStatusCondition(e.network.Status.Conditions, conditionType); c != nil && c.Status == metav1.ConditionTrue {
+			problems = append(problems, remedy.New("%s: %s", conditionType, network.Advice(e.network, c.Message)))
 		}
 	}
 	if len(problems) == 0 {
-		x.note(check, OK, "neither stalled nor drifted")
+		e.note(check, OK, "neither stalled nor drifted")
 		return
 	}
-	x.add(check, Failed, x.fixForConditions(problems), "%s", remedy.Join("; ", problems...))
+	e.add(check, Failed, e.fixForConditions(problems), "%s", remedy.Join("; ", problems...))
 }
 
-// fixForConditions returns the command that the conditions' messages advise, if there is exactly one. With several
-// commands, the user must read the messages to choose.
-func (x *examination) fixForConditions(messages []remedy.Advice) remedy.Advice {
+// adviceForConditions returns the command that the conditions' messages suggest, if they suggest exactly one command. With several commands,
+// the user must read the messages to choose.
+func (e *examination) fixForConditions(messages []remedy.Advice) remedy.Advice {
 	all := remedy.Join("; ", messages...)
 	if command := all.OnlyCommandLine(); !command.Empty() {
-		return x.qualified(command)
+		return e.qualified(command)
 	}
 	if len(all.Commands()) > 0 {
-		return remedy.New("follow the advice of the condition, and check the result: %s", x.plugin(remedy.Status()))
+		return remedy.New("follow the advice of the condition, and check the result: %s", e.plugin(remedy.Status()))
 	}
-	return remedy.New("remove the cause, and check the result: %s", x.plugin(remedy.Status()))
+	return remedy.New("remove the cause, and check the result: %s", e.plugin(remedy.Status()))
 }

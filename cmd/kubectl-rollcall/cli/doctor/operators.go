@@ -15,68 +15,68 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// checkOperatorKeys checks the keys that sign the validators' transactions. A validator needs none until
-// its stake changes, so only a wrong key fails the check.
-func (x *examination) checkOperatorKeys(ctx context.Context, validators []keys.Validator) {
+// checkOperatorKeys checks the keys that sign the validators' transactions. A validator needs its operator key only when its stake changes, so
+// a missing key does not fail the check, but a wrong key does.
+func (e *examination) checkOperatorKeys(ctx context.Context, validators []keys.Validator) {
 	const check = "operator keys"
-	if len(validators) == 0 || adapters.OperatorEntry(x.network.Spec) == "" || x.network.Spec.Keys.Offline {
+	if len(validators) == 0 || adapters.OperatorEntry(e.network.Spec) == "" || e.network.Spec.Keys.Offline {
 		return
 	}
-	before := len(x.checks)
-	var without []string
-	for _, k := range validators {
-		switch err := x.validateOperatorKey(ctx, k); {
+	checksBefore := len(e.checks)
+	var namesWithoutKey []string
+	for _, validatorKeys := range validators {
+		switch err := e.validateOperatorKey(ctx, validatorKeys); {
 		case errors.Is(err, census.ErrNoOperatorKey):
-			without = append(without, x.order.Name(k.Ordinal))
+			namesWithoutKey = append(namesWithoutKey, e.order.Name(validatorKeys.Ordinal))
 		case apierrors.IsForbidden(err):
-			x.note(check, Unknown, "you do not have permission to read Secret %s", x.operatorSecret(k.Ordinal))
+			e.note(check, Unknown, "you do not have permission to read Secret %s", e.operatorSecret(validatorKeys.Ordinal))
 			return
 		case err != nil:
-			x.addError(check, err, x.kubectlFor(k.Ordinal, "edit secret %s", x.operatorSecret(k.Ordinal)))
+			e.addError(check, err, e.kubectlFor(validatorKeys.Ordinal, "edit secret %s", e.operatorSecret(validatorKeys.Ordinal)))
 		}
 	}
-	if len(without) > 0 {
-		first, _ := x.order.Ordinal(without[0])
-		x.add(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", x.storeOperatorKey(first)),
-			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Names(without))
+	if len(namesWithoutKey) > 0 {
+		first, _ := e.order.Ordinal(namesWithoutKey[0])
+		e.add(check, Absent, remedy.New("when needed, set spec.keys.offline or run: %s", e.storeOperatorKey(first)),
+			"not in the cluster for %s, so an unstake or unjail of these validators would fail", fault.Names(namesWithoutKey))
 	}
-	if len(x.checks) == before {
-		x.note(check, OK, "%d operator keys are valid", len(validators))
+	if len(e.checks) == checksBefore {
+		e.note(check, OK, "%d operator keys are valid", len(validators))
 	}
 }
 
-// validateOperatorKey returns an error unless the validator's operator key can sign for it, or none is needed.
-func (x *examination) validateOperatorKey(ctx context.Context, k keys.Validator) error {
-	k, err := x.session.WithOperatorKey(ctx, k)
-	// The other adapters derive an address only inside the cluster.
-	if err != nil || len(k.Operator) == 0 || !adapters.OnCometBFT(x.network.Spec.Chain.Adapter) {
+// validateOperatorKey returns an error if the validator needs an operator key, and the key is missing or belongs to another operator.
+func (e *examination) validateOperatorKey(ctx context.Context, validatorKeys keys.Validator) error {
+	validatorKeys, err := e.session.WithOperatorKey(ctx, validatorKeys)
+	// For a chain without CometBFT, the operator's address can be derived only inside the cluster, so it is not compared.
+	if err != nil || len(validatorKeys.Operator) == 0 || !adapters.OnCometBFT(e.network.Spec.Chain.Adapter) {
 		return err
 	}
-	id, err := x.session.Adapter.Identity(k)
+	identity, err := e.session.Adapter.Identity(validatorKeys)
 	if err != nil {
 		return err
 	}
-	for _, e := range x.network.Status.Roster {
-		staked := chain.Status(e.State).Eligible()
-		// A validator with voting power cannot be unstaked. That state means that its stake was queried with the wrong
+	for _, entry := range e.network.Status.Roster {
+		staked := chain.Status(entry.State).Eligible()
+		// A validator with voting power must have a stake. If the status lists it as unstaked anyway, its stake was queried with the wrong
 		// operator address.
-		unstakedWithPower := e.Power > 0 && chain.Status(e.State) == chain.Unstaked
-		otherOperator := staked && e.Operator != "" && e.Operator != id.Operator
-		if e.Address == id.Address && (otherOperator || unstakedWithPower) {
+		unstakedWithPower := entry.Power > 0 && chain.Status(entry.State) == chain.Unstaked
+		otherOperator := staked && entry.Operator != "" && entry.Operator != identity.Operator
+		if entry.Address == identity.Address && (otherOperator || unstakedWithPower) {
 			return fault.New(fault.Config, "the operator key of %s belongs to %s, which does not operate this validator",
-				x.order.Name(k.Ordinal), id.Operator)
+				e.order.Name(validatorKeys.Ordinal), identity.Operator)
 		}
 	}
 	return nil
 }
 
-func (x *examination) operatorSecret(ordinal int) string {
-	return cmp.Or(census.OperatorSecretName(x.network, ordinal), census.SecretName(x.network, ordinal))
+func (e *examination) operatorSecret(ordinal int) string {
+	return cmp.Or(census.OperatorSecretName(e.network, ordinal), census.SecretName(e.network, ordinal))
 }
 
-// storeOperatorKey returns the command that adds an operator key, and keeps a Secret's other entries.
-func (x *examination) storeOperatorKey(ordinal int) remedy.Advice {
+// storeOperatorKeyCommand returns the command that adds an operator key to a Secret, and keeps the Secret's other entries.
+func (e *examination) storeOperatorKey(ordinal int) remedy.Advice {
 	return remedy.Kubectl("create secret generic %s --from-file=%s=FILE --dry-run=client -o yaml",
-		x.operatorSecret(ordinal), x.order.Expand(adapters.OperatorEntry(x.network.Spec), ordinal)).
-		Into("kubectl apply --server-side --field-manager=operator-key -f -").In(x.network.Namespace).InCluster(x.order.Cluster(ordinal)).Advice()
+		e.operatorSecret(ordinal), e.order.Expand(adapters.OperatorEntry(e.network.Spec), ordinal)).
+		Into("kubectl apply --server-side --field-manager=operator-key -f -").In(e.network.Namespace).InCluster(e.order.Cluster(ordinal)).Advice()
 }

@@ -21,15 +21,15 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/nodeapi"
 )
 
-// plannedPod is a pod that Rollcall would create.
+// plannedPod is a pod that Rollcall would create. doctor submits it as a dry run, to see whether the API server would admit it.
 type plannedPod struct {
 	source string // the template that the pod comes from, for messages
 	pod    corev1.PodTemplateSpec
 }
 
-// key is equal for pods that differ only in the steps that they run.
-func (s plannedPod) key() string {
-	pod := s.pod.DeepCopy()
+// equivalenceKey returns a text that is equal for pods that differ only in the commands that they run. One dry run covers all such pods.
+func (p plannedPod) key() string {
+	pod := p.pod.DeepCopy()
 	delete(pod.Labels, "rollcall.dev/operation")
 	for i := range pod.Spec.Containers {
 		c := &pod.Spec.Containers[i]
@@ -40,98 +40,98 @@ func (s plannedPod) key() string {
 
 // workflowPods approximates the pods that Argo builds from a WorkflowTemplate. Argo's image and the image of an
 // upgrade are unknown, so Rollcall's image replaces both.
-func workflowPods(w *wfv1.WorkflowTemplate) (plannedPods []plannedPod, err error) {
+func workflowPods(workflowTemplate *wfv1.WorkflowTemplate) (plannedPods []plannedPod, err error) {
 	var patch corev1.PodSpec
-	if err := yaml.Unmarshal([]byte(w.Spec.PodSpecPatch), &patch); err != nil {
+	if err := yaml.Unmarshal([]byte(workflowTemplate.Spec.PodSpecPatch), &patch); err != nil {
 		return nil, err
 	}
 	image := ""
-	for _, t := range w.Spec.Templates {
-		if t.ContainerSet == nil {
+	for _, template := range workflowTemplate.Spec.Templates {
+		if template.ContainerSet == nil {
 			continue
 		}
 		pod := corev1.PodTemplateSpec{Spec: *patch.DeepCopy()}
-		if m := w.Spec.PodMetadata; m != nil {
-			pod.Labels, pod.Annotations = m.Labels, m.Annotations
+		if podMetadata := workflowTemplate.Spec.PodMetadata; podMetadata != nil {
+			pod.Labels, pod.Annotations = podMetadata.Labels, podMetadata.Annotations
 		}
-		s := &pod.Spec
-		s.RestartPolicy = corev1.RestartPolicyNever
-		s.ServiceAccountName, s.SecurityContext = w.Spec.ServiceAccountName, w.Spec.SecurityContext
-		s.NodeSelector, s.Tolerations = t.NodeSelector, t.Tolerations
-		s.PriorityClassName = t.PriorityClassName
-		s.Volumes = slices.Concat(w.Spec.Volumes, t.Volumes)
-		if t.ServiceAccountName != "" { // the pod that tests an upgrade's image; its affinity has unresolved parameters
-			s.ServiceAccountName = t.ServiceAccountName
+		spec := &pod.Spec
+		spec.RestartPolicy = corev1.RestartPolicyNever
+		spec.ServiceAccountName, spec.SecurityContext = workflowTemplate.Spec.ServiceAccountName, workflowTemplate.Spec.SecurityContext
+		spec.NodeSelector, spec.Tolerations = template.NodeSelector, template.Tolerations
+		spec.PriorityClassName = template.PriorityClassName
+		spec.Volumes = slices.Concat(workflowTemplate.Spec.Volumes, template.Volumes)
+		if template.ServiceAccountName != "" { // the pod that tests an upgrade's image; omit its affinity, which has unresolved parameters
+			spec.ServiceAccountName = template.ServiceAccountName
 		} else {
-			s.Affinity = t.Affinity
+			spec.Affinity = template.Affinity
 		}
-		for _, c := range t.ContainerSet.GetContainers() {
+		for _, c := range template.ContainerSet.GetContainers() {
 			if !strings.Contains(c.Image, "{{") {
 				image = c.Image
 			}
-			s.Containers = append(s.Containers, c)
+			spec.Containers = append(spec.Containers, c)
 		}
-		for _, containers := range [][]corev1.Container{s.InitContainers, s.Containers} {
+		for _, containers := range [][]corev1.Container{spec.InitContainers, spec.Containers} {
 			for i := range containers {
 				containers[i].Image = image
 			}
 		}
-		plannedPods = append(plannedPods, plannedPod{"WorkflowTemplate " + w.Name, pod})
+		plannedPods = append(plannedPods, plannedPod{"WorkflowTemplate " + workflowTemplate.Name, pod})
 	}
 	return plannedPods, nil
 }
 
-// helperPods returns the pods that an operation would create for the first validator: one that pre-pulls an image,
-// and that of a resync Job.
-func (x *examination) helperPods(ctx context.Context) ([]plannedPod, error) {
-	if x.units == nil {
+// helperPods returns the extra pods that operations would create for the first validator: a pod that pulls an image in advance, and the pod of
+// the Job that replaces the validator's chain data in a resync.
+func (e *examination) helperPods(ctx context.Context) ([]plannedPod, error) {
+	if e.units == nil {
 		return nil, nil
 	}
-	nodePods := x.units.Pods()
-	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), x.order.Uneditable)
+	nodePods := e.units.Pods()
+	ordinals := slices.DeleteFunc(slices.Sorted(maps.Keys(nodePods)), e.order.Uneditable)
 	if len(ordinals) == 0 {
 		return nil, nil
 	}
-	settings, err := x.helperSettings(ctx)
+	settings, err := e.helperSettings(ctx)
 	if err != nil {
 		return nil, err
 	}
-	validator := nodePods[ordinals[0]]
-	node := workload.NodeContainer(validator)
-	pull := pullpod.New(validator, &validator.Spec, []string{node.Image})
-	settings.Pull(pull)
-	plannedPods := []plannedPod{{"an image pull (pullResources)", corev1.PodTemplateSpec{ObjectMeta: pull.ObjectMeta, Spec: pull.Spec}}}
-	if x.units.Set != nil || nodepod.Runs(node) { // a resync uses no Job
+	validatorPod := nodePods[ordinals[0]]
+	nodeContainer := workload.NodeContainer(validatorPod)
+	pullPod := pullpod.New(validatorPod, &validatorPod.Spec, []string{nodeContainer.Image})
+	settings.Pull(pullPod)
+	plannedPods := []plannedPod{{"an image pull (pullResources)", corev1.PodTemplateSpec{ObjectMeta: pullPod.ObjectMeta, Spec: pullPod.Spec}}}
+	if e.units.Set != nil || nodepod.Runs(nodeContainer) { // in these setups, a resync does not use a Job
 		return plannedPods, nil
 	}
-	if resync := x.resyncPod(ctx, ordinals[0]); resync != nil {
+	if resync := e.resyncPod(ctx, ordinals[0]); resync != nil {
 		settings.Resync(resync)
 		plannedPods = append(plannedPods, plannedPod{"the resync Job (resyncJob.resources)", *resync})
 	}
 	return plannedPods, nil
 }
 
-func (x *examination) helperSettings(ctx context.Context) (helperpod.Settings, error) {
-	m, err := x.session.Clients.Kube.CoreV1().ConfigMaps(x.session.Clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
+func (e *examination) helperSettings(ctx context.Context) (helperpod.Settings, error) {
+	configMap, err := e.session.Clients.Kube.CoreV1().ConfigMaps(e.session.Clients.Namespace).Get(ctx, "rollcall-settings", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return helperpod.Settings{}, nil
 	} else if err != nil {
 		return helperpod.Settings{}, err
 	}
-	return helperpod.Parse(m.Data[helperpod.Variable])
+	return helperpod.Parse(configMap.Data[helperpod.Variable])
 }
 
-// resyncPod returns the pod of a validator's resync Job; nil if a resync without further flags would create none.
-func (x *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTemplateSpec {
-	set, err := workload.StatefulSetOf(ctx, x.session.Clients, x.order, ordinal)
+// resyncPod returns the pod of a validator's resync Job. It returns nil if a resync with the default flags would create no Job.
+func (e *examination) resyncPod(ctx context.Context, ordinal int) *corev1.PodTemplateSpec {
+	set, err := workload.StatefulSetOf(ctx, e.session.Clients, e.order, ordinal)
 	if err != nil {
 		return nil
 	}
-	planned, err := restorejob.Complete(ctx, x.session.Clients, set, x.units.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
+	planned, err := restorejob.Complete(ctx, e.session.Clients, set, e.units.Each[ordinal].Pod, v1alpha1.ResyncRequest{})
 	if err != nil {
 		return nil
 	}
-	job, err := restorejob.New(set, &corev1.Pod{Spec: x.plannedPods[0].pod.Spec}, planned.ResyncRequest, nodeapi.Resync{})
+	job, err := restorejob.New(set, &corev1.Pod{Spec: e.plannedPods[0].pod.Spec}, planned.ResyncRequest, nodeapi.Resync{})
 	if err != nil {
 		return nil
 	}

@@ -12,62 +12,63 @@ import (
 
 const resyncCheck = "resync"
 
-// checkResync reports the nodes for which a resync (a replacement of their chain data) would be refused, or would
-// need a flag or a permission.
-func (x *examination) checkResync(ctx context.Context) {
-	if x.units == nil {
+// checkResync reports the chain nodes for which a resync (a replacement of their chain data) would be refused, or would need an extra flag or
+// permission.
+func (e *examination) checkResync(ctx context.Context) {
+	if e.units == nil {
 		return
 	}
-	var found []capability.Verdict // the first verdict for each distinct fix
-	var byJob []string
-	nodes, checker := map[remedy.Advice][]string{}, x.session.Checks(x.units)
-	for _, o := range x.units.AskedNodes() {
-		v, needsJob := capability.Resync(ctx, checker, o)
+	var verdicts []capability.Verdict // the first verdict for each distinct advice
+	var namesNeedingJob []string
+	namesByFix, checker := map[remedy.Advice][]string{}, e.session.Checks(e.units)
+	for _, ordinal := range e.units.AskedNodes() {
+		verdict, needsJob := capability.Resync(ctx, checker, ordinal)
 		if needsJob {
-			byJob = append(byJob, x.order.Name(o))
+			namesNeedingJob = append(namesNeedingJob, e.order.Name(ordinal))
 		}
-		if v.Reason == "" {
+		if verdict.Reason == "" {
 			continue
 		}
-		if nodes[v.Fix] == nil {
-			found = append(found, v)
+		if namesByFix[verdict.Fix] == nil {
+			verdicts = append(verdicts, verdict)
 		}
-		nodes[v.Fix] = append(nodes[v.Fix], x.order.Name(o))
+		namesByFix[verdict.Fix] = append(namesByFix[verdict.Fix], e.order.Name(ordinal))
 	}
-	for _, v := range found {
-		switch names := strings.Join(nodes[v.Fix], ", "); v.Answer {
+	for _, verdict := range verdicts {
+		switch names := strings.Join(namesByFix[verdict.Fix], ", "); verdict.Answer {
 		case capability.No:
-			x.add(resyncCheck, Warning, v.Fix, "a resync of %s would fail: %s", names, v.Reason)
+			e.add(resyncCheck, Warning, verdict.Fix, "a resync of %s would fail: %s", names, verdict.Reason)
 		case capability.Yes:
-			x.add(resyncCheck, Warning, v.Fix, "a resync of %s needs preparation: %s", names, v.Reason)
+			e.add(resyncCheck, Warning, verdict.Fix, "a resync of %s needs preparation: %s", names, verdict.Reason)
 		case capability.Unknown:
-			x.note(resyncCheck, Unknown, "not checked for %s: %s", names, v.Reason)
+			e.note(resyncCheck, Unknown, "not checked for %s: %s", names, verdict.Reason)
 		}
 	}
-	if len(byJob) > 0 {
-		x.checkResyncJob(ctx, byJob, len(found) > 0)
+	if len(namesNeedingJob) > 0 {
+		e.checkResyncJob(ctx, namesNeedingJob, len(verdicts) > 0)
 	}
 }
 
-// checkResyncJob checks the optional permission to create a Job. hindered is true if a node has another problem.
-func (x *examination) checkResyncJob(ctx context.Context, names []string, hindered bool) {
-	m, err := rbac.Read("components/resync-job")
+// checkResyncJob checks the optional permission to create the Job that replaces the data of the named chain nodes. If hasOtherProblem is true,
+// it reports no OK result.
+func (e *examination) checkResyncJob(ctx context.Context, names []string, hasOtherProblem bool) {
+	manifests, err := rbac.Read("components/resync-job")
 	var denied []permission
 	if err == nil {
-		denied, err = x.denied(ctx, x.account, expand(m.Roles["rollcall-resync-job"]))
+		denied, err = e.denied(ctx, e.account, expand(manifests.Roles["rollcall-resync-job"]))
 	}
 	switch {
 	case err != nil:
-		x.note(resyncCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", x.account, err)
-	case len(denied) == 0 && hindered:
+		e.note(resyncCheck, Unknown, "cannot review the permissions of ServiceAccount %s: %v", e.account, err)
+	case len(denied) == 0 && hasOtherProblem:
 	case len(denied) == 0:
-		x.note(resyncCheck, OK, "ServiceAccount %s may create the Job that replaces chain data", x.account)
+		e.note(resyncCheck, OK, "ServiceAccount %s may create the Job that replaces chain data", e.account)
 	default:
-		fix := remedy.New("in a checkout of Rollcall's repository, run %s", x.kubectl("apply -f manifests/components/resync-job/rbac.yaml"))
-		if upgrade, _ := x.helmUpgrade(ctx); upgrade != "" {
+		fix := remedy.New("in a checkout of Rollcall's repository, run %s", e.kubectl("apply -f manifests/components/resync-job/rbac.yaml"))
+		if upgrade, _ := e.helmUpgrade(ctx); upgrade != "" {
 			fix = remedy.Text(upgrade + " --set resyncJob.enabled=true")
 		}
-		x.add(resyncCheck, Absent, remedy.New("when needed: %s", fix),
+		e.add(resyncCheck, Absent, remedy.New("when needed: %s", fix),
 			"a resync of %s would fail: without rollcall-node it needs permission to %s", fault.Names(names), describe(denied))
 	}
 }

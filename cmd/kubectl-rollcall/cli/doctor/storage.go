@@ -14,24 +14,24 @@ import (
 
 // checkStorageClass checks that the validators' claims can be provisioned: they name a StorageClass, or the cluster
 // has a default.
-func (x *examination) checkStorageClass(ctx context.Context) {
+func (e *examination) checkStorageClass(ctx context.Context) {
 	const check = "volumes"
-	classes, err := x.clientsOf(0).Kube.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
+	classes, err := e.clientsOf(0).Kube.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return // few users may list StorageClasses, and a pending claim also shows up as a pending pod
 	}
 	var names []string
 	for _, c := range classes.Items {
 		if c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
-			x.note(check, OK, "StorageClass %s is the default", c.Name)
+			e.note(check, OK, "StorageClass %s is the default", c.Name)
 			return
 		}
 		names = append(names, c.Name)
 	}
 	pendingClaim := "a claim without storageClassName"
 	result := Absent
-	if x.network != nil {
-		set := x.sharedStatefulSet(ctx)
+	if e.network != nil {
+		set := e.sharedStatefulSet(ctx)
 		if set == nil {
 			return
 		}
@@ -42,7 +42,7 @@ func (x *examination) checkStorageClass(ctx context.Context) {
 			return
 		}
 		if withoutClass < 0 {
-			x.note(check, OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
+			e.note(check, OK, "the claims of StatefulSet %s specify a StorageClass", set.Name)
 			return
 		}
 		pendingClaim = fmt.Sprintf("the claim %s of StatefulSet %s", set.Spec.VolumeClaimTemplates[withoutClass].Name, set.Name)
@@ -55,5 +55,5 @@ func (x *examination) checkStorageClass(ctx context.Context) {
 		fix = remedy.New("%s, or set storageClassName in volumeClaimTemplates",
 			remedy.Kubectl("annotate storageclass %s storageclass.kubernetes.io/is-default-class=true", names[0]))
 	}
-	x.add(check, result, fix, "no StorageClass is the default, so %s stays Pending; %s", pendingClaim, available)
+	e.add(check, result, fix, "no StorageClass is the default, so %s stays Pending; %s", pendingClaim, available)
 }

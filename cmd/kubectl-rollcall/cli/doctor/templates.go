@@ -13,10 +13,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/operation"
 )
 
-// ownObjects selects the objects of Rollcall's installation, also those of the first release.
+// installationSelector is the label selector for the objects of Rollcall's installation. It also matches the objects of the first release.
 const ownObjects = "app.kubernetes.io/part-of=rollcall"
 
-// imageUsers are the objects that run each image.
+// imageUsers maps each image to the objects that run it, such as "CronJob verify".
 type imageUsers map[string][]string
 
 func (u imageUsers) add(user string, containers []corev1.Container) {
@@ -28,47 +28,48 @@ func (u imageUsers) add(user string, containers []corev1.Container) {
 	}
 }
 
-// checkTemplates checks that every operation has its templates, and that all use one image.
-func (x *examination) checkTemplates(ctx context.Context) {
+// checkTemplates checks that every operation has the templates from which it is started (a CronJob, and with Argo a WorkflowTemplate), and
+// that all templates use the same image.
+func (e *examination) checkTemplates(ctx context.Context) {
 	const check = "job templates"
-	ns := x.session.Clients.Namespace
+	ns := e.session.Clients.Namespace
 	users := imageUsers{}
-	x.checkArgo(ctx, users)
-	jobs, err := x.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
+	e.checkArgo(ctx, users)
+	cronJobs, err := e.session.Clients.Kube.BatchV1().CronJobs(ns).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		x.note(check, Unknown, "cannot list CronJobs: %v", err)
+		e.note(check, Unknown, "cannot list CronJobs: %v", err)
 		return
 	}
 	names := []string{"verify"}
-	for _, o := range operation.All {
-		names = append(names, string(o.Name))
+	for _, op := range operation.All {
+		names = append(names, string(op.Name))
 	}
 	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return slices.ContainsFunc(jobs.Items, func(j batchv1.CronJob) bool { return j.Name == name })
+		return slices.ContainsFunc(cronJobs.Items, func(cronJob batchv1.CronJob) bool { return cronJob.Name == name })
 	})
 	if len(missing) > 0 {
-		x.add(check, Failed, x.reinstall(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
+		e.add(check, Failed, e.reinstall(ctx), "these CronJobs do not exist: %s", strings.Join(missing, ", "))
 	} else {
-		x.note(check, OK, "all %d exist", len(names))
+		e.note(check, OK, "all %d exist", len(names))
 	}
-	for _, j := range jobs.Items {
-		if j.Labels["app.kubernetes.io/part-of"] == "rollcall" {
-			users.add("CronJob "+j.Name, j.Spec.JobTemplate.Spec.Template.Spec.Containers)
-			x.plannedPods = append(x.plannedPods, plannedPod{"CronJob " + j.Name, j.Spec.JobTemplate.Spec.Template})
+	for _, cronJob := range cronJobs.Items {
+		if cronJob.Labels["app.kubernetes.io/part-of"] == "rollcall" {
+			users.add("CronJob "+cronJob.Name, cronJob.Spec.JobTemplate.Spec.Template.Spec.Containers)
+			e.plannedPods = append(e.plannedPods, plannedPod{"CronJob " + cronJob.Name, cronJob.Spec.JobTemplate.Spec.Template})
 		}
 	}
-	x.checkImageVersions(ctx, users)
+	e.checkImageVersions(ctx, users)
 }
 
-func (x *examination) checkImageVersions(ctx context.Context, users imageUsers) {
+func (e *examination) checkImageVersions(ctx context.Context, users imageUsers) {
 	switch images := slices.Sorted(maps.Keys(users)); len(images) {
-	case 0: // the missing templates are reported
+	case 0: // checkTemplates has reported that the templates are missing
 	case 1:
-		x.note("image", OK, "all templates use %s", images[0])
+		e.note("image", OK, "all templates use %s", images[0])
 	default:
 		for i, image := range images {
 			images[i] += " in " + strings.Join(slices.Sorted(slices.Values(users[image])), ", ")
 		}
-		x.add("image", Failed, x.reinstall(ctx), "versions are mixed: %s", strings.Join(images, "; "))
+		e.add("image", Failed, e.reinstall(ctx), "versions are mixed: %s", strings.Join(images, "; "))
 	}
 }

@@ -13,15 +13,15 @@ import (
 
 const witnessesCheck = "witnesses"
 
-// checkWitnesses reports on spec.chain.witnesses, the additional RPC nodes from which Rollcall reads the chain. It
-// skips those that checkFollowers covers.
-func (x *examination) checkWitnesses(c *census.Census) {
+// checkWitnesses reports on spec.chain.witnesses, the additional RPC nodes from which Rollcall reads the chain. It skips the witnesses that
+// are also followers (the network's own non-validator nodes), because checkFollowers covers those.
+func (e *examination) checkWitnesses(observed *census.Census) {
 	var problems, unqueried []string
-	others := slices.DeleteFunc(slices.Clone(c.Witnesses), func(w census.Witness) bool {
-		return slices.ContainsFunc(x.order.Followers(), func(o int) bool { return census.Endpoint(x.network, o) == w.Endpoint })
+	witnesses := slices.DeleteFunc(slices.Clone(observed.Witnesses), func(w census.Witness) bool {
+		return slices.ContainsFunc(e.order.Followers(), func(ordinal int) bool { return census.Endpoint(e.network, ordinal) == w.Endpoint })
 	})
-	for _, w := range others {
-		switch problem := c.WitnessProblem(w); {
+	for _, w := range witnesses {
+		switch problem := observed.WitnessProblem(w); {
 		case problem == "":
 		case w.Endpoint == "" || errors.Is(w.Err, kube.ErrInsideOnly): // its credentials, or its address, work only in the cluster
 			unqueried = append(unqueried, w.Title())
@@ -30,12 +30,12 @@ func (x *examination) checkWitnesses(c *census.Census) {
 		}
 	}
 	switch {
-	case len(others) == 0:
+	case len(witnesses) == 0:
 	case len(problems) == 0 && len(unqueried) > 0:
-		x.note(witnessesCheck, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Names(unqueried))
+		e.note(witnessesCheck, Unknown, "cannot be queried from here: %s; see the metric rollcall_witness_up", fault.Names(unqueried))
 	default:
-		x.addProblems(witnessesCheck, "the chain is followed by "+plan.Count(len(others), "witness node"),
+		e.addProblems(witnessesCheck, "the chain is followed by "+plan.Count(len(witnesses), "witness node"),
 			remedy.New("fix or replace these entries of spec.chain.witnesses: %s",
-				x.editNetwork()), problems)
+				e.editNetwork()), problems)
 	}
 }

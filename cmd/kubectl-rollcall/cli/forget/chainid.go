@@ -12,41 +12,43 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// checkRecreate checks that the ValidatorNetwork can be recreated with a new chain ID. It also refuses if another
-// ValidatorNetwork already manages the same nodes on that chain.
+// checkRecreate checks that the ValidatorNetwork can be deleted and created again with a new chain ID, which is an immutable field. It also
+// returns an error if another ValidatorNetwork already manages the same chain nodes on that chain.
 func checkRecreate(ctx context.Context, s *step.Session, chainID string) error {
 	n := s.Network
-	remove := remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace)
+	deleteCommand := remedy.Kubectl("delete vnet %s", n.Name).In(n.Namespace)
 	switch {
-	case n.Spec.Clusters != nil: // the other members would replicate the old object again
+	case n.Spec.Clusters != nil: // the network's other clusters would replicate the old object again
 		return fault.New(fault.Refused,
 			"the nodes run chain %s, but the chain ID of a network in several clusters cannot be changed", chainID).
-			Hint("in each member, run %s; then run %s with --clusters %s", remove, remedy.Adopt(), strings.Join(n.Spec.Clusters.Names, ","))
+			Hint("in each member, run %s; then run %s with --clusters %s", deleteCommand, remedy.Adopt(), strings.Join(n.Spec.Clusters.Names, ","))
 	case len(n.Finalizers) > 0:
 		return fault.New(fault.Refused, "ValidatorNetwork %s cannot be recreated for chain %s, because it has finalizers", n.Name, chainID).
-			Hint("run %s, and then %s", remove, remedy.Adopt())
+			Hint("run %s, and then %s", deleteCommand, remedy.Adopt())
 	}
 	others, err := s.Store.Others(ctx)
 	if err != nil {
 		return err
 	}
-	own := s.Order.Workloads()
+	ownWorkloads := s.Order.Workloads()
 	for _, other := range others {
 		for w := range roster.OrderOf(other).Workloads() {
-			if _, shared := own[w]; shared && other.Spec.Chain.ChainID == chainID {
+			if _, shared := ownWorkloads[w]; shared && other.Spec.Chain.ChainID == chainID {
 				return fault.New(fault.Refused, "ValidatorNetwork %s already manages these nodes on chain %s", other.Name, chainID).
-					Hint("delete the obsolete network: %s", remove)
+					Hint("delete the obsolete network: %s", deleteCommand)
 			}
 		}
 	}
-	return s.Store.Recreate(ctx, chainID, true)
+	const dryRun = true
+	return s.Store.Recreate(ctx, chainID, dryRun)
 }
 
 // recreate replaces the ValidatorNetwork with a copy that has another chain ID, and restores its status.
 func recreate(
 	ctx context.Context, s *step.Session, chainID string, status v1alpha1.ValidatorNetworkStatus,
 ) (*v1alpha1.ValidatorNetwork, error) {
-	if err := s.Store.Recreate(ctx, chainID, false); err != nil {
+	const dryRun = false
+	if err := s.Store.Recreate(ctx, chainID, dryRun); err != nil {
 		return nil, err
 	}
 	// Ignore cancellation, because the status now exists only in this process.

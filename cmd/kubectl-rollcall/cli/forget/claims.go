@@ -18,11 +18,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// claim is a PersistentVolumeClaim in a member cluster.
+// This file finds the PersistentVolumeClaims that may still hold the data of the previous chain after a reset. Rollcall must not forget that
+// chain while such a claim exists, because a pod that starts on the old data would halt the new chain.
+
+// claim identifies a PersistentVolumeClaim by its Kubernetes cluster and its name.
 type claim struct{ cluster, name string }
 
 // listClaims returns the claims that a pod of the network mounts, or would mount after a scale-up.
-func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (all []claim, _ error) {
+func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (claims []claim, _ error) {
 	byCluster := map[string][]nodeSet{}
 	for _, set := range sets {
 		if set.hasClaims() {
@@ -31,19 +34,19 @@ func listClaims(ctx context.Context, s *step.Session, sets []nodeSet) (all []cla
 		}
 	}
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
-		local := byCluster[cluster]
-		list, err := s.ClientsOf(local[0].node).Kube.CoreV1().PersistentVolumeClaims(local[0].Namespace).List(ctx, metav1.ListOptions{})
+		setsInCluster := byCluster[cluster]
+		list, err := s.ClientsOf(setsInCluster[0].node).Kube.CoreV1().PersistentVolumeClaims(setsInCluster[0].Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
-			return nil, kube.Explain(err, "list", "persistentvolumeclaims", local[0].Namespace, "")
+			return nil, kube.Explain(err, "list", "persistentvolumeclaims", setsInCluster[0].Namespace, "")
 		}
-		mounted := claimPattern(s.Order, local)
+		namePattern := claimPattern(s.Order, setsInCluster)
 		for _, item := range list.Items {
-			if mounted.MatchString(item.Name) {
-				all = append(all, claim{cluster, item.Name})
+			if namePattern.MatchString(item.Name) {
+				claims = append(claims, claim{cluster, item.Name})
 			}
 		}
 	}
-	return all, nil
+	return claims, nil
 }
 
 // claimPattern matches the names of the workloads' claims, at any pod ordinal. It includes the claims of
@@ -70,33 +73,33 @@ func (s nodeSet) namedClaims() []string {
 
 func (s nodeSet) hasClaims() bool { return len(s.Spec.VolumeClaimTemplates)+len(s.namedClaims()) > 0 }
 
-// readMounts returns the nodes whose pods mount each claim. It gets each pod again, because workload.Units omits the
-// pods' volumes.
-func readMounts(ctx context.Context, s *step.Session, u *workload.Units) (map[claim]roster.Ordinals, error) {
+// readMounts returns, for each claim, the ordinals (indexes in the network) of the chain nodes whose pods mount it. It gets each pod again,
+// because workload.Units omits the pods' volumes.
+func readMounts(ctx context.Context, s *step.Session, workloads *workload.Units) (map[claim]roster.Ordinals, error) {
 	mountedBy := map[claim]roster.Ordinals{}
-	for o, listed := range u.Pods() {
-		clients := s.ClientsOf(o)
+	for ordinal, listed := range workloads.Pods() {
+		clients := s.ClientsOf(ordinal)
 		pod, err := clients.Kube.CoreV1().Pods(clients.Namespace).Get(ctx, listed.Name, metav1.GetOptions{})
 		if err != nil {
 			return nil, kube.Explain(err, "get", "pods", clients.Namespace, listed.Name)
 		}
 		for _, name := range workload.ReferencedNames(&pod.Spec, workload.KindClaim) {
-			c := claim{s.Order.Cluster(o), name}
-			mountedBy[c] = mountedBy[c].And(roster.Ordinals{o})
+			c := claim{s.Order.Cluster(ordinal), name}
+			mountedBy[c] = mountedBy[c].And(roster.Ordinals{ordinal})
 		}
 	}
 	return mountedBy, nil
 }
 
-// requireProvenClaims fails unless every claim is mounted by a node in proven, the nodes that are verified to run
-// the new chain. Any other claim may hold the previous chain's data. Once the previous chain is forgotten, nothing
-// prevents an operation from starting a pod on that data.
-func requireProvenClaims(ctx context.Context, s *step.Session, u *workload.Units, sets []nodeSet, proven roster.Ordinals) error {
+// requireClaimsOnNewChain fails unless every claim is mounted by a chain node in onNewChain, the nodes that are verified to run the new chain.
+// Any other claim may hold the previous chain's data. Once the previous chain is forgotten, nothing prevents an operation from starting a pod
+// on that data.
+func requireProvenClaims(ctx context.Context, s *step.Session, workloads *workload.Units, sets []nodeSet, onNewChain roster.Ordinals) error {
 	claims, err := listClaims(ctx, s, sets)
 	if err != nil || len(claims) == 0 {
 		return err
 	}
-	mountedBy, err := readMounts(ctx, s, u)
+	mountedBy, err := readMounts(ctx, s, workloads)
 	if err != nil {
 		return err
 	}
@@ -107,11 +110,11 @@ func requireProvenClaims(ctx context.Context, s *step.Session, u *workload.Units
 			Hint("run %s; then %s", deleteCommands(unused), remedy.CommandAgain)
 	}
 	for _, c := range claims {
-		if nodes := mountedBy[c]; !slices.ContainsFunc(nodes, proven.Has) {
+		if nodes := mountedBy[c]; !slices.ContainsFunc(nodes, onNewChain.Has) {
 			return fault.New(fault.Transient, "the recorded history may still exist in %s", describeClaims([]claim{c})).
-				Because("the node of %s does not show the new chain", u.Order.Title(nodes[0])).
+				Because("the node of %s does not show the new chain", workloads.Order.Title(nodes[0])).
 				Hint("wait until that node follows the new chain, or %s; then %s",
-					census.DiscardDataAdvice(u, nodes[0]), remedy.CommandAgain)
+					census.DiscardDataAdvice(workloads, nodes[0]), remedy.CommandAgain)
 		}
 	}
 	return nil

@@ -1,7 +1,7 @@
 // Package forget removes Rollcall's records of a chain that was reset or relaunched.
 //
-// It starts and stops no pod, and changes no key, volume or signing state. The status is written last, because it
-// holds the evidence that an interrupted command needs again.
+// It starts and stops no pod, and changes no key, volume or signing state. The ValidatorNetwork's status is cleared last. The status
+// identifies the previous chain, so a repeated command needs it to prove the reset again after an interruption.
 package forget
 
 import (
@@ -27,12 +27,12 @@ const Operation = "forget-chain"
 
 // Plan lists the changes that forget-chain makes.
 type Plan struct {
-	census.Reset
+	census.Reset // the new chain's ID, and the evidence that the previous chain is gone
 	// Changes has a line for each change.
 	Changes []string
 	// Warnings concern the new chain. They do not block the command.
 	Warnings []string
-	// Next is what the user does afterwards.
+	// NextStep is what the user should do afterwards.
 	Next remedy.Advice
 
 	validators int32 // the validator count of the new chain; 0 if unknown
@@ -40,32 +40,33 @@ type Plan struct {
 	requests   []resyncRequest
 }
 
-// Prepare reads the network and plans the changes. It fails unless the recorded history is proven to be gone.
+// NewPlan reads the network and plans the changes. It fails unless it can prove that the chain in the ValidatorNetwork's status no longer
+// exists.
 func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
 	if err := s.Read(ctx); err != nil {
 		return nil, err
 	}
-	units, err := workload.New(s.Clients, s.Network).List(ctx) // every member cluster must respond
+	workloads, err := workload.New(s.Clients, s.Network).List(ctx) // fails unless all of the network's clusters respond
 	if err != nil {
 		return nil, err
 	}
-	sets, err := readWorkloads(ctx, s, units.Order)
+	sets, err := readWorkloads(ctx, s, workloads.Order)
 	if err != nil {
 		return nil, err
 	}
 	p := &Plan{Next: remedy.Verify().Advice()}
-	if p.Reset, err = prove(ctx, s, units, sets); err != nil {
+	if p.Reset, err = prove(ctx, s, workloads, sets); err != nil {
 		return nil, err
 	}
-	p.validators, err = countValidators(ctx, s, units, p.ChainID)
+	p.validators, err = countValidators(ctx, s, workloads, p.ChainID)
 	if err != nil {
 		return nil, err
 	}
-	after := s.Network.DeepCopy()
-	network.ForgetChain(after, p.validators)
-	p.describe(s.Network, after)
-	p.planWorkloads(s.Network, units, sets)
-	p.advise(units, after.Spec.Wanted)
+	afterReset := s.Network.DeepCopy()
+	network.ForgetChain(afterReset, p.validators)
+	p.describe(s.Network, afterReset)
+	p.planWorkloads(s.Network, workloads, sets)
+	p.advise(workloads, afterReset.Spec.Wanted)
 	if edits := storedgenesis.Read(ctx, s.Clients, s.Network.Name).Edits; len(edits) > 0 {
 		p.Warnings = append(p.Warnings, genesis.DescribeEdits(edits)+"; "+genesis.EditAdvice)
 	}
@@ -77,21 +78,21 @@ func Prepare(ctx context.Context, s *step.Session) (*Plan, error) {
 }
 
 // countValidators returns the desired validator count for the new chain, or 0 if it is unknown.
-func countValidators(ctx context.Context, s *step.Session, u *workload.Units, chainID string) (int32, error) {
+func countValidators(ctx context.Context, s *step.Session, workloads *workload.Units, chainID string) (int32, error) {
 	var replicas int
-	if u.Set != nil { // the user may have started more pods than the genesis has validators
-		replicas = workload.Replicas(u.Set)
+	if workloads.Set != nil { // the user may have started more pods than the genesis has validators
+		replicas = workload.Replicas(workloads.Set)
 	}
-	if stopped(u) {
+	if stopped(workloads) {
 		return int32(replicas), nil
 	}
 	relaunched := s.Network.DeepCopy()
 	relaunched.Spec.Chain.ChainID = chainID
-	t, err := live.Taker(ctx, s, relaunched)
+	taker, err := live.Taker(ctx, s, relaunched)
 	if err != nil {
 		return 0, err
 	}
-	voting, err := t.CountVoting(ctx, u)
+	voting, err := taker.CountVoting(ctx, workloads)
 	return int32(max(voting, replicas)), err
 }
 
@@ -99,38 +100,38 @@ func (p *Plan) add(format string, args ...any) {
 	p.Changes = append(p.Changes, fmt.Sprintf(format, args...))
 }
 
-// describe adds a line for each change of the ValidatorNetwork.
+// describeChanges adds a line to p.Changes for each change of the ValidatorNetwork.
 func (p *Plan) describe(before, after *v1alpha1.ValidatorNetwork) {
 	p.add("forget the recorded height, members, upgrades, revisions, transactions and operations")
 	if pending := network.DescribeTransitions(before); pending != "" {
 		p.add("abandon the %s", pending)
 	}
-	for _, u := range before.Spec.Upgrades {
+	for _, upgrade := range before.Spec.Upgrades {
 		switch {
-		case slices.Contains(after.Spec.Upgrades, u):
-		case u.HaltHeight > 0:
-			p.add("remove %s from spec.upgrades; also remove it from your manifest, if that has it", u.Name)
+		case slices.Contains(after.Spec.Upgrades, upgrade):
+		case upgrade.HaltHeight > 0:
+			p.add("remove %s from spec.upgrades; also remove it from your manifest, if that has it", upgrade.Name)
 		default:
-			p.add("remove %s from spec.upgrades", u.Name)
+			p.add("remove %s from spec.upgrades", upgrade.Name)
 		}
 	}
 	if len(before.Spec.Retired) > 0 {
 		p.add("remove %s from spec.retired", fault.Names(before.Spec.Retired))
 	}
-	if was := network.Target(before, network.Facts{}); was != after.Spec.Wanted {
-		p.add("change the desired count from %d to %d", was, after.Spec.Wanted)
+	if previousCount := network.Target(before, network.Facts{}); previousCount != after.Spec.Wanted {
+		p.add("change the desired count from %d to %d", previousCount, after.Spec.Wanted)
 	}
 }
 
-// advise sets the user's next step.
-func (p *Plan) advise(u *workload.Units, count int32) {
-	if stopped(u) {
+// setNextStep sets p.NextStep if the user must start or restart the chain nodes.
+func (p *Plan) advise(workloads *workload.Units, count int32) {
+	if stopped(workloads) {
 		p.Next = remedy.New("start the nodes, then run %s", remedy.Verify())
-		if u.Set != nil {
-			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", u.Set.Name, count).InCluster(u.Order.Cluster(0)).Advice()
+		if workloads.Set != nil {
+			p.Next = remedy.Kubectl("scale statefulset/%s --replicas=%d", workloads.Set.Name, count).InCluster(workloads.Order.Cluster(0)).Advice()
 		}
 	}
-	for _, pod := range u.Pods() {
+	for _, pod := range workloads.Pods() {
 		if height := workload.HaltHeight(workload.NodeContainer(pod)); height > 0 {
 			p.Next = remedy.New("the running pods still halt at height %d; restart them before that: %s", height, remedy.Roll())
 		}
@@ -158,6 +159,8 @@ func (p *Plan) applyLocked(ctx context.Context, s *step.Session) error {
 	return current.record(ctx, s)
 }
 
+// resetStatus removes the previous chain from the ValidatorNetwork, and records the command in its history. If the chain ID has changed, it
+// then recreates the object.
 func (p *Plan) record(ctx context.Context, s *step.Session) error {
 	if err := s.Held.Check(ctx); err != nil {
 		return err

@@ -22,14 +22,14 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// nodeSet is a workload in the form of a StatefulSet, into which workload.StatefulSetOf also converts a Deployment.
+// nodeWorkload is the workload of one or more chain nodes. A Deployment is represented as a StatefulSet too; see workload.StatefulSetOf.
 type nodeSet struct {
 	*appsv1.StatefulSet
 	node int // the ordinal (index in the network) of one of its chain nodes
 }
 
-// resyncRequest is a pending request in the nodes' settings ConfigMap to replace a node's data. It would give a new
-// pod the previous chain's data.
+// resyncRequest is a pending request to replace a chain node's data, stored in the ConfigMap with the nodes' settings. It must be removed,
+// because it would give a new pod the previous chain's data.
 type resyncRequest struct {
 	node      int
 	configMap string
@@ -41,29 +41,31 @@ func readWorkloads(ctx context.Context, s *step.Session, order roster.Order) (se
 	if err != nil {
 		return nil, err
 	}
-	nodes := order.Workloads()
+	ordinalOf := order.Workloads()
 	for _, w := range slices.SortedFunc(maps.Keys(existing), roster.Workload.Compare) {
-		if !order.Editable(nodes[w]) {
+		if !order.Editable(ordinalOf[w]) {
 			continue
 		}
-		set, err := workload.StatefulSetOf(ctx, s.Clients, order, nodes[w])
+		set, err := workload.StatefulSetOf(ctx, s.Clients, order, ordinalOf[w])
 		if err != nil {
 			return nil, err
 		}
-		sets = append(sets, nodeSet{set, nodes[w]})
+		sets = append(sets, nodeSet{set, ordinalOf[w]})
 	}
 	return sets, nil
 }
 
-// planWorkloads plans to remove what operations have left on the workloads: halt heights, staged changes, strategy
-// overrides and resync requests. It keeps the lock's fencing token, and the marker that prevents a pod from starting
-// with a key that has moved elsewhere.
-func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, u *workload.Units, sets []nodeSet) {
+// planWorkloads plans to remove what operations on the previous chain have left on the workloads: halt heights, pod template changes that are
+// not deployed yet, the temporary OnDelete update strategy, and resync requests.
+//
+// Two markers stay, because they are still needed for safety: the fencing token, with which the API server rejects writes from an earlier
+// holder of the network's lock, and the marker that keeps a pod from starting with a key that has moved elsewhere.
+func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, workloads *workload.Units, sets []nodeSet) {
 	for _, set := range sets {
-		name, node := workload.Of(set.StatefulSet), workload.TemplateNode(set.StatefulSet)
+		name, container := workload.Of(set.StatefulSet), workload.TemplateNode(set.StatefulSet)
 		change := workload.SetPlan{Node: set.node, HaltHeight: new(int64(0))}
 		changesBefore := len(p.Changes)
-		if height := workload.HaltHeight(node); height > 0 {
+		if height := workload.HaltHeight(container); height > 0 {
 			p.add("remove halt height %d from %s", height, name)
 		}
 		if name.Kind == roster.Deployment && set.Status.CurrentRevision != set.Status.UpdateRevision {
@@ -77,26 +79,26 @@ func (p *Plan) planWorkloads(n *v1alpha1.ValidatorNetwork, u *workload.Units, se
 		if len(p.Changes) > changesBefore {
 			p.workloads = append(p.workloads, change)
 		}
-		settings, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, node)
-		for _, o := range network.InTransition(n) {
-			if err == nil && u.Order.Workload(o) == name && network.Transition(n, o).Resync != nil {
-				p.requests = append(p.requests, resyncRequest{o, settings})
+		settings, err := nodepod.SettingsConfigMap(set.Spec.Template.Spec, container)
+		for _, ordinal := range network.InTransition(n) {
+			if err == nil && workloads.Order.Workload(ordinal) == name && network.Transition(n, ordinal).Resync != nil {
+				p.requests = append(p.requests, resyncRequest{ordinal, settings})
 			}
 		}
 	}
 }
 
 func (p *Plan) cleanWorkloads(ctx context.Context, s *step.Session) error {
-	for _, r := range p.requests {
+	for _, request := range p.requests {
 		if err := s.Held.Check(ctx); err != nil {
 			return err
 		}
-		c := s.ClientsOf(r.node)
-		patch := fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Order.Name(r.node)))
+		clients := s.ClientsOf(request.node)
+		patch := fmt.Appendf(nil, `{"data":{%q:null}}`, nodeapi.ResyncEntry(s.Order.Name(request.node)))
 		options := metav1.PatchOptions{FieldManager: fieldmanager.Rollcall}
-		_, err := c.Kube.CoreV1().ConfigMaps(c.Namespace).Patch(ctx, r.configMap, types.MergePatchType, patch, options)
+		_, err := clients.Kube.CoreV1().ConfigMaps(clients.Namespace).Patch(ctx, request.configMap, types.MergePatchType, patch, options)
 		if err != nil && !apierrors.IsNotFound(err) {
-			return kube.Explain(err, "patch", "configmaps", c.Namespace, r.configMap)
+			return kube.Explain(err, "patch", "configmaps", clients.Namespace, request.configMap)
 		}
 	}
 	_, err := s.Workload.Apply(ctx, p.workloads, s.Change())

@@ -11,43 +11,45 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/step"
 )
 
-// Diagnose finds the cause if the census (a snapshot of all validators) shows a halt, or if it has failed because no
-// node has a pod or responds. It returns nil otherwise. After a failed census, it also returns nil if the cause is
-// unknown.
-func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, c *census.Census, failure error) *census.Diagnosis {
-	halted := failure == nil && c.Halted()
-	if !halted && !errors.Is(failure, census.ErrNoWitness) && !errors.Is(failure, errNoPod) {
+// DiagnoseHalt finds the likely cause of a chain halt. observed is the census (the current state of the pods and the chain), or censusErr is
+// the error of taking it.
+//
+// A diagnosis is made if the census shows a halt, or if the census has failed because no chain node has a pod or responds. In the second case
+// the halt is not certain, so a diagnosis with an unknown cause is dropped. Otherwise the result is nil.
+func Diagnose(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, observed *census.Census, censusErr error) *census.Diagnosis {
+	halted := censusErr == nil && observed.Halted()
+	if !halted && !errors.Is(censusErr, census.ErrNoWitness) && !errors.Is(censusErr, errNoPod) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	d, err := board.Outside(s).Diagnose(ctx, n)
-	if err != nil || d == nil {
+	diagnosis, err := board.Outside(s).Diagnose(ctx, n)
+	if err != nil || diagnosis == nil {
 		return nil
 	}
-	if !halted && d.Cause == census.CauseUnknown {
+	if !halted && diagnosis.Cause == census.CauseUnknown {
 		return nil
 	}
-	return d
+	return diagnosis
 }
 
-// DiagnoseCutOff finds the failed peers, such as sentries, of validators that have fallen behind a running chain. It
-// returns nil if it finds none.
-func DiagnoseCutOff(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, c *census.Census) *census.Diagnosis {
-	leftBehind := func(v census.Validator) bool {
-		synced, _ := c.Synced(&v)
+// DiagnoseFailedPeers finds the failed peers, such as sentries, of validators that have fallen behind a running chain. It returns nil if it
+// finds none.
+func DiagnoseCutOff(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork, observed *census.Census) *census.Diagnosis {
+	isLeftBehind := func(v census.Validator) bool {
+		synced, _ := observed.Synced(&v)
 		respondsAndInSet := v.Node != nil && v.Member != nil
-		return respondsAndInSet && !synced && !c.Signs(v)
+		return respondsAndInSet && !synced && !observed.Signs(v)
 	}
-	if c == nil || c.Halted() || !slices.ContainsFunc(c.Validators, leftBehind) {
+	if observed == nil || observed.Halted() || !slices.ContainsFunc(observed.Validators, isLeftBehind) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	t, err := Taker(ctx, s, n)
+	taker, err := Taker(ctx, s, n)
 	if err != nil {
 		return nil
 	}
-	d, _ := t.DiagnoseCutOff(ctx) // the census still reports that the validator does not sign
-	return d
+	diagnosis, _ := taker.DiagnoseCutOff(ctx) // without a diagnosis, the census still shows that the validator is not signing
+	return diagnosis
 }

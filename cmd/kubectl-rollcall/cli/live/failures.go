@@ -7,18 +7,19 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube/workload"
 )
 
-// Suspects returns the pods that are not ready, or whose nodes do not work although they are ready.
-func Suspects(c *census.Census) (pods []*corev1.Pod) {
-	for _, v := range c.Nodes() {
-		if v.Pod == nil {
+// FailingPods returns the pods that are not ready, and the ready pods whose chain nodes do not work. observed is the current state of the pods
+// and the chain.
+func Suspects(observed *census.Census) (pods []*corev1.Pod) {
+	for _, node := range observed.Nodes() {
+		if node.Pod == nil {
 			continue
 		}
-		health := c.Health(v)
-		queried := v.Node != nil || v.NodeErr != nil
-		notServing := queried && !c.Serves(v)
+		health := observed.Health(node)
+		queried := node.Node != nil || node.NodeErr != nil
+		notServing := queried && !observed.Serves(node)
 		down := health.State == census.Down && NeedsAttention(health)
-		if !workload.Ready(v.Pod) || notServing || down {
-			pods = append(pods, v.Pod)
+		if !workload.Ready(node.Pod) || notServing || down {
+			pods = append(pods, node.Pod)
 		}
 	}
 	return pods

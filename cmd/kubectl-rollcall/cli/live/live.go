@@ -20,31 +20,31 @@ import (
 // Timeout limits the duration of a census. It leaves time for one node to time out, and for a halt to be confirmed.
 const Timeout = 15 * time.Second
 
-// ErrInsideOnly means that the chain does not use CometBFT, so its nodes cannot be queried through the pod proxy.
+// ErrInClusterOnly means that the chain does not use CometBFT, so its nodes cannot be queried through the pod proxy.
 var ErrInsideOnly = errors.New("the nodes of this chain can be queried only inside the cluster")
 
 var errNoPod = errors.New("no validator has a pod")
 
-// Taker returns a census taker that goes through the API server's proxy to the pods.
+// NewCensusTaker returns a census.Taker that reaches the chain nodes through the API server's pod proxy.
 func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Taker, error) {
 	if !adapters.OnCometBFT(n.Spec.Chain.Adapter) {
 		return nil, ErrInsideOnly
 	}
-	units, err := workload.NewPartial(s.Clients, n).List(ctx)
+	workloads, err := workload.NewPartial(s.Clients, n).List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var ready, others []int // the adapter tries ready validators first, and nodes without a stake last
-	for o, pod := range units.Pods() {
-		if workload.Ready(pod) && !roster.IsFollower(o) {
-			ready = append(ready, o)
+	var ready, others []int // ordinals in the order of querying: ready validators first, non-validator nodes last
+	for ordinal, pod := range workloads.Pods() {
+		if workload.Ready(pod) && !roster.IsFollower(ordinal) {
+			ready = append(ready, ordinal)
 		} else {
-			others = append(others, o)
+			others = append(others, ordinal)
 		}
 	}
 	if len(ready)+len(others) == 0 {
-		if unknown := units.Unknown(); len(unknown) > 0 {
-			return nil, units.Each[unknown[0]].Unknown
+		if unknown := workloads.Unknown(); len(unknown) > 0 {
+			return nil, workloads.Each[unknown[0]].Unknown
 		}
 		return nil, errNoPod
 	}
@@ -53,22 +53,22 @@ func Taker(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (
 	return board.ThroughAPIServer(s.Clients, n, slices.Concat(ready, others))
 }
 
-// Census takes a census from outside the cluster.
+// TakeCensus takes a census from outside the cluster.
 func Census(ctx context.Context, s *step.Session, n *v1alpha1.ValidatorNetwork) (*census.Census, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	t, err := Taker(ctx, s, n)
+	taker, err := Taker(ctx, s, n)
 	if err != nil {
 		return nil, err
 	}
-	c, err := t.Take(ctx, census.Options{})
+	observed, err := taker.Take(ctx, census.Options{})
 	if err != nil {
 		return nil, err
 	}
-	t.CompareAppHashes(ctx, c)
-	t.ReadZones(ctx, c)
-	t.ReadSecretKeys(ctx, c, c.Ordinals())
-	return c, nil
+	taker.CompareAppHashes(ctx, observed)
+	taker.ReadZones(ctx, observed)
+	taker.ReadSecretKeys(ctx, observed, observed.Ordinals())
+	return observed, nil
 }
 
 // NeedsAttention reports whether a validator is jailed, tombstoned, or down for another reason than a chain halt.

@@ -17,7 +17,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/rbac"
 )
 
-// tokenWait bounds the wait for the token controller, which usually takes milliseconds.
+// This file creates the ServiceAccount and the token with which Rollcall's pods access a member cluster, which is one of the Kubernetes
+// clusters that a network spans.
+
+// tokenTimeout limits the wait for the token controller, which usually takes milliseconds.
 const tokenWait = 30 * time.Second
 
 // applyAccount applies the member's ServiceAccount and Role, and returns the account's UID.
@@ -38,20 +41,21 @@ func (m *Member) applyAccount(ctx context.Context, dryRun bool) (types.UID, erro
 	return account.UID, nil
 }
 
-// token returns the Secret with a ServiceAccount token that the member cluster accepts. A token from a Secret does
-// not expire. That is necessary, because nothing could renew its copies in the other member clusters.
-func (m *Member) token(ctx context.Context, account types.UID) (*corev1.Secret, error) {
+// ensureToken returns the Secret with a ServiceAccount token that the member cluster accepts, and creates the token if needed. It uses a token
+// from a Secret because such a token does not expire. Nothing could renew the copies of an expiring token in the other member clusters.
+func (m *Member) token(ctx context.Context, accountUID types.UID) (*corev1.Secret, error) {
 	secrets := m.clients.Kube.CoreV1().Secrets(m.clients.Namespace)
-	if err := m.discardInvalidToken(ctx, account); err != nil {
+	if err := m.discardInvalidToken(ctx, accountUID); err != nil {
 		return nil, m.explain(err, "renew Secret "+rbac.MemberAccount)
 	}
 	request := applycore.Secret(rbac.MemberAccount, m.clients.Namespace).WithLabels(partOf).WithType(corev1.SecretTypeServiceAccountToken).
 		WithAnnotations(map[string]string{corev1.ServiceAccountNameKey: rbac.MemberAccount})
 	var secret *corev1.Secret
 	cause := errors.New("the token controller has not filled the Secret")
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenWait, true, func(context.Context) (done bool, err error) {
-		// Applied each time, because the controller may still be deleting the tokens of a previous account.
-		secret, err = secrets.Apply(ctx, request, applyOptions(false))
+	const immediate, dryRun = true, false
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, tokenWait, immediate, func(context.Context) (done bool, err error) {
+		// Apply the Secret on every poll. The token controller may still be deleting the tokens of a previous ServiceAccount of this name.
+		secret, err = secrets.Apply(ctx, request, applyOptions(dryRun))
 		if err != nil || userOf(secret).Token == "" {
 			return false, m.explain(err, "apply Secret "+rbac.MemberAccount)
 		}
@@ -66,17 +70,18 @@ func (m *Member) token(ctx context.Context, account types.UID) (*corev1.Secret, 
 	return secret, err
 }
 
-func (m *Member) discardInvalidToken(ctx context.Context, account types.UID) error {
+// discardInvalidToken deletes the token Secret if the API server rejects its token, or if it belongs to an earlier ServiceAccount.
+func (m *Member) discardInvalidToken(ctx context.Context, accountUID types.UID) error {
 	secrets := m.clients.Kube.CoreV1().Secrets(m.clients.Namespace)
-	s, err := secrets.Get(ctx, rbac.MemberAccount, metav1.GetOptions{})
-	if err != nil || s.Type != corev1.SecretTypeServiceAccountToken || userOf(s).Token == "" {
+	secret, err := secrets.Get(ctx, rbac.MemberAccount, metav1.GetOptions{})
+	if err != nil || secret.Type != corev1.SecretTypeServiceAccountToken || userOf(secret).Token == "" {
 		return ignoreNotFound(err)
 	}
-	// The API server accepts a deleted account's token for some more seconds.
-	if s.Annotations[corev1.ServiceAccountUIDKey] == string(account) && !apierrors.IsUnauthorized(m.testCredentials(ctx, userOf(s))) {
+	// Compare the UID too, because the API server accepts the token of a deleted ServiceAccount for a few more seconds.
+	if secret.Annotations[corev1.ServiceAccountUIDKey] == string(accountUID) && !apierrors.IsUnauthorized(m.testCredentials(ctx, userOf(secret))) {
 		return nil
 	}
-	return ignoreNotFound(secrets.Delete(ctx, s.Name, *metav1.NewPreconditionDeleteOptions(string(s.UID))))
+	return ignoreNotFound(secrets.Delete(ctx, secret.Name, *metav1.NewPreconditionDeleteOptions(string(secret.UID))))
 }
 
 func userOf(token *corev1.Secret) *clientcmdapi.AuthInfo {

@@ -18,38 +18,39 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Addition is a request to add a member cluster, or to renew its credentials.
+// AddRequest is a request to add a member cluster (one of the Kubernetes clusters that a network spans), or to renew its credentials.
 type Addition struct {
 	Name string
-	// Server is the member's API server as pods reach it, and TLSServerName a name in its certificate.
-	// Both default to the stored values, and then to those of the context.
+	// Server is the address at which pods reach the member's API server, and TLSServerName is a name in that server's certificate. Both
+	// default to the stored values, and then to the values in the user's kubeconfig context.
 	Server, TLSServerName string
-	// Skip names the members that are down, and keep their present credentials.
+	// Skip names the members that are down. They keep the credentials that they already store.
 	Skip []string
 }
 
-// Add creates a member's account and token, and stores the credentials of all members in each of them. It
-// returns the member's address and the updated members. Nothing changes unless all accept a dry run.
-func (c Contexts) Add(ctx context.Context, a Addition) (server string, updated []string, err error) {
-	all, known, err := c.gather(ctx, a)
+// Add creates a ServiceAccount and a token in the new member, and then stores the credentials for all members in every member. It returns the
+// new member's address and the names of the updated members. Nothing changes unless every member accepts a dry run.
+func (c Contexts) Add(ctx context.Context, request Addition) (server string, updated []string, err error) {
+	clusters, known, err := c.gather(ctx, request)
 	if err != nil {
 		return "", nil, err
 	}
-	added := all[slices.IndexFunc(all, func(m *Member) bool { return m.Name == a.Name })]
-	cluster, err := a.address(added.config, known)
+	added := clusters[slices.IndexFunc(clusters, func(m *Member) bool { return m.Name == request.Name })]
+	cluster, err := request.address(added.config, known)
 	if err != nil {
 		return "", nil, err
 	}
 	store := func(dryRun bool) error {
-		return cmp.Or(each(all, func(m *Member) error { return m.store(ctx, known, dryRun) })...)
+		return cmp.Or(each(clusters, func(m *Member) error { return m.store(ctx, known, dryRun) })...)
 	}
-	if _, err := added.applyAccount(ctx, true); err != nil {
+	const asDryRun, forReal = true, false
+	if _, err := added.applyAccount(ctx, asDryRun); err != nil {
 		return "", nil, err
 	}
-	if err := store(true); err != nil {
+	if err := store(asDryRun); err != nil {
 		return "", nil, err
 	}
-	account, err := added.applyAccount(ctx, false)
+	account, err := added.applyAccount(ctx, forReal)
 	if err != nil {
 		return "", nil, err
 	}
@@ -61,54 +62,54 @@ func (c Contexts) Add(ctx context.Context, a Addition) (server string, updated [
 	if err != nil {
 		return "", nil, err
 	}
-	known[a.Name] = access{cluster, userOf(token)}
-	for _, m := range all {
+	known[request.Name] = access{cluster, userOf(token)}
+	for _, m := range clusters {
 		updated = append(updated, m.Name)
 	}
 	slices.Sort(updated)
-	return cluster.Server, updated, store(false)
+	return cluster.Server, updated, store(forReal)
 }
 
-// gather inspects the new member and every member that the stored credentials list, and merges the credentials that
-// those members store.
-func (c Contexts) gather(ctx context.Context, a Addition) (all []*Member, known credentials, err error) {
+// inspectAllMembers inspects the new member and every member that the stored credentials list. It also returns the union of the credentials
+// that those members store.
+func (c Contexts) gather(ctx context.Context, request Addition) (clusters []*Member, known credentials, err error) {
 	if known, err = storedCredentials(ctx, c.Own); err != nil {
 		return nil, nil, c.explain(err, "read Secret "+credentialsSecret)
 	}
-	// Repeat until no further member is found. A member that was skipped earlier stores an incomplete list.
+	// Repeat until no further member is found, because a member that an earlier command has skipped stores an incomplete list.
 	for count := -1; count < len(known); {
 		count = len(known)
 		others := slices.DeleteFunc(slices.Sorted(maps.Keys(known)), func(name string) bool {
-			return name == a.Name || slices.Contains(a.Skip, name)
+			return name == request.Name || slices.Contains(request.Skip, name)
 		})
-		all = c.Inspect(ctx, append(others, a.Name))
-		for _, m := range all {
+		clusters = c.Inspect(ctx, append(others, request.Name))
+		for _, m := range clusters {
 			if m.Err != nil {
-				return nil, nil, a.errorOf(m)
+				return nil, nil, request.errorOf(m)
 			}
 			known.merge(m)
 		}
 	}
-	for _, name := range a.Skip {
-		if _, found := known[name]; !found || name == a.Name {
+	for _, name := range request.Skip {
+		if _, found := known[name]; !found || name == request.Name {
 			return nil, nil, fault.New(fault.Config, "--skip names %+q, which is not another member", fault.Clip(name, 253)).
 				Hint("correct or omit --skip")
 		}
 	}
-	own, err := c.selected(ctx, all)
-	if err == nil && own == nil { // the selected cluster and the new member would not get each other's credentials
+	selectedMember, err := c.selected(ctx, clusters)
+	if err == nil && selectedMember == nil { // the selected cluster and the new member would not get each other's credentials
 		err = fault.New(fault.Config, "the selected context %s does not lead to a member", c.Selected).
 			Hint("select a member with --context, or add this cluster first: %s", remedy.AddCluster(c.Selected).In(c.Own.Namespace))
 	}
-	return all, known, err
+	return clusters, known, err
 }
 
-// merge adds the credentials that a member stores. A member's entry for itself takes precedence: it is always the
-// newest, because a renewal cannot skip the member that it renews.
-func (all credentials) merge(m *Member) {
+// merge adds the credentials that a member stores. A member's entry for itself takes precedence, because that entry is always the newest: a
+// renewal can skip other members, but not the member whose credentials it renews.
+func (c credentials) merge(m *Member) {
 	for name, entry := range m.stored {
-		if _, found := all[name]; !found || name == m.Name {
-			all[name] = entry
+		if _, found := c[name]; !found || name == m.Name {
+			c[name] = entry
 		}
 	}
 }
@@ -122,12 +123,12 @@ func (a Addition) errorOf(m *Member) error {
 	})
 }
 
-// address returns where pods reach the member's API server.
+// apiServerAddress returns the address at which pods reach the new member's API server. It rejects addresses that cannot work.
 func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi.Cluster, error) {
 	const hint = "add --server https://HOST:PORT, with the address at which the pods of all members reach the API server of %s"
 	cluster := &clientcmdapi.Cluster{Server: config.Host, TLSServerName: config.ServerName}
-	previous, renewal := known[a.Name]
-	if renewal {
+	previous, isRenewal := known[a.Name]
+	if isRenewal {
 		cluster = &clientcmdapi.Cluster{
 			Server:        previous.cluster.Server,
 			TLSServerName: previous.cluster.TLSServerName,
@@ -135,15 +136,15 @@ func (a Addition) address(config *rest.Config, known credentials) (*clientcmdapi
 		}
 	}
 	cluster.Server, cluster.TLSServerName = cmp.Or(a.Server, cluster.Server), cmp.Or(a.TLSServerName, cluster.TLSServerName)
-	u, err := url.Parse(cluster.Server)
-	isHTTPS := err == nil && u.Scheme == "https" && u.Hostname() != ""
+	serverURL, err := url.Parse(cluster.Server)
+	isHTTPS := err == nil && serverURL.Scheme == "https" && serverURL.Hostname() != ""
 	switch {
-	case !isHTTPS || u.User != nil:
+	case !isHTTPS || serverURL.User != nil:
 		return nil, fault.New(fault.Config, "the address of cluster %s is not of the form https://HOST:PORT", a.Name).Hint(hint, a.Name)
-	case a.Server == "" && !renewal && isLocalHost(u.Hostname()):
+	case a.Server == "" && !isRenewal && isLocalHost(serverURL.Hostname()):
 		return nil, fault.New(fault.Config, "context %s has the address %s, which no pod can reach", a.Name, cluster.Server).
 			Hint(hint, a.Name)
-	case strings.HasPrefix(u.Hostname(), "kubernetes.default"):
+	case strings.HasPrefix(serverURL.Hostname(), "kubernetes.default"):
 		return nil, fault.New(fault.Config, "%s leads each pod to its own cluster", cluster.Server).Hint(hint, a.Name)
 	}
 	for name, other := range known {
@@ -160,9 +161,9 @@ func isLocalHost(host string) bool {
 	return host == "localhost" || isLocalIP
 }
 
-// caBundle returns the CA certificates with which pods verify the API server. For the context's own address, those
-// are the context's certificates, which are empty if it relies on public CAs. For another address, or an insecure
-// context, the cluster's internal CA is added.
+// caBundle returns the CA certificates with which pods verify the API server. If the pods use the same address as the user's context, they get
+// the context's certificates, which are empty if the context relies on public CAs. For another address, or for a context that skips TLS
+// verification, the cluster's internal CA is added.
 func caBundle(config *rest.Config, server string, clusterCA []byte) ([]byte, error) {
 	config = rest.CopyConfig(config)
 	if err := rest.LoadTLSFiles(config); err != nil {

@@ -26,10 +26,10 @@ import (
 // Contexts are the user's connections to member clusters.
 type Contexts struct {
 	Kubeconfig clientcmdapi.Config
-	// Own are the clients of the selected context, and Selected is its name.
+	// SelectedClients are the clients of the context that the command line selects, and SelectedName is that context's name.
 	Own      *kube.Clients
 	Selected string
-	// As is the identity that the command line impersonates, if any.
+	// Impersonation is the identity that the command line impersonates, if any.
 	As rest.ImpersonationConfig
 }
 
@@ -51,22 +51,24 @@ func (c Contexts) config(name string) (*rest.Config, error) {
 	return config, kube.Login(config, kube.MemberLoginTimeout)
 }
 
-// Reach implements step.Reach. It returns the selected cluster's member name, and the clients of all members. If all
-// validators run in one cluster, the contexts are optional: unless a majority of the members responds, Reach returns
-// no clients, and the network is read from the selected cluster alone.
+// ConnectMembers returns the selected cluster's name among the members, and the clients of all members. A step.Session calls it when a network
+// spans several clusters.
+//
+// If all validators run in one cluster, the user need not have contexts for the other members. In that case ConnectMembers returns no clients
+// unless a majority of the members responds, and the network is read from the selected cluster alone.
 func (c Contexts) Reach(ctx context.Context, n *v1alpha1.ValidatorNetwork) (string, map[string]*kube.Clients) {
 	names := n.Spec.Clusters.Names
 	if !roster.OrderOf(n).Spread() && !c.reachesMajority(ctx, names) {
 		return "", nil
 	}
-	own, err := storedName(ctx, c.Own)
-	if err != nil || own == "" { // a viewer may not read ConfigMaps
-		own = c.Selected
+	selectedName, err := storedName(ctx, c.Own)
+	if err != nil || selectedName == "" { // a user with read-only access may lack permission to read ConfigMaps
+		selectedName = c.Selected
 	}
-	if !slices.Contains(names, own) {
-		own = ""
+	if !slices.Contains(names, selectedName) {
+		selectedName = ""
 	}
-	return own, c.Clients(own, names)
+	return selectedName, c.Clients(selectedName, names)
 }
 
 func (c Contexts) reachesMajority(ctx context.Context, names []string) bool {
@@ -78,12 +80,12 @@ func (c Contexts) reachesMajority(ctx context.Context, names []string) bool {
 	return len(slices.DeleteFunc(errs, func(err error) bool { return err != nil })) >= kube.Majority(len(names))
 }
 
-// Clients returns the clients of the named members. own is the name of the selected cluster. It sends no request.
-// The clients of a member without a usable context fail every request, as if the member were down.
-func (c Contexts) Clients(own string, names []string) map[string]*kube.Clients {
+// Clients returns the clients of the named members, and sends no request. selectedName is the name of the selected cluster. The clients of a
+// member without a usable context fail every request, as if the member were down.
+func (c Contexts) Clients(selectedName string, names []string) map[string]*kube.Clients {
 	all := map[string]*kube.Clients{}
 	for _, name := range names {
-		if name == own {
+		if name == selectedName {
 			all[name] = c.Own
 		} else {
 			all[name] = c.clients(name)
@@ -106,7 +108,7 @@ func (c Contexts) clients(name string) *kube.Clients {
 	return clients
 }
 
-// each calls do for all items concurrently, so that several members that are down cost one timeout.
+// mapConcurrently calls do for all items at once, so that several members that are down cost only one timeout.
 func each[T, R any](items []T, do func(T) R) []R {
 	return concurrent.Map(items, len(items), do)
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// Member is a member cluster, as inspected through the user's kubeconfig context.
+// Member is a member cluster (one of the Kubernetes clusters that a network spans), as inspected through the user's kubeconfig context.
 type Member struct {
 	Name string
 	// Err is why the cluster cannot serve as a member; nil if it can.
@@ -33,8 +33,8 @@ type Member struct {
 
 	config  *rest.Config
 	clients *kube.Clients
-	uid     types.UID   // of the namespace, which identifies the cluster
-	named   atomic.Bool // whether the cluster stores its member name
+	uid     types.UID   // the UID of the network's namespace, which identifies the cluster
+	named   atomic.Bool // whether the cluster stores its own member name in a ConfigMap
 	stored  credentials // the credentials for all members that this cluster stores; may be empty
 }
 
@@ -49,7 +49,7 @@ func (c Contexts) open(name string) (m *Member, err error) {
 
 // Inspect checks that members are reachable and distinct, and have the namespace and the CRDs.
 func (c Contexts) Inspect(ctx context.Context, names []string) []*Member {
-	all := each(names, func(name string) *Member {
+	clusters := each(names, func(name string) *Member {
 		m, err := c.open(name)
 		m.Err = err
 		if err == nil {
@@ -57,13 +57,13 @@ func (c Contexts) Inspect(ctx context.Context, names []string) []*Member {
 		}
 		return m
 	})
-	for i, m := range all {
-		j := slices.IndexFunc(all[:i], func(other *Member) bool { return other.Err == nil && other.uid == m.uid })
+	for i, m := range clusters {
+		j := slices.IndexFunc(clusters[:i], func(other *Member) bool { return other.Err == nil && other.uid == m.uid })
 		if j >= 0 && m.Err == nil {
-			m.Err = sameCluster(all[j].Name, m.Name)
+			m.Err = sameCluster(clusters[j].Name, m.Name)
 		}
 	}
-	return all
+	return clusters
 }
 
 func (m *Member) inspect(ctx context.Context) (err error) {
@@ -115,7 +115,7 @@ func (m *Member) checkCRDs(ctx context.Context) error {
 	return nil
 }
 
-// readName refuses a cluster that has another member's name.
+// checkStoredName reads the member name that the cluster stores, and returns an error if it is the name of another member.
 func (m *Member) readName(ctx context.Context) error {
 	name, err := storedName(ctx, m.clients)
 	if name != "" && name != m.Name {
@@ -130,7 +130,7 @@ func sameCluster(member, name string) error {
 		Because("one cluster would count twice in a majority").Hint("correct context %s: %s", name, remedy.Kubectl("config get-contexts"))
 }
 
-// explain describes the failure of a request with the user's credentials.
+// explainError adds the cluster's name and advice to the error of a request with the user's credentials. It returns nil for a nil error.
 func (m *Member) explain(err error, action string) error {
 	failure := func(code fault.Code) *fault.Error {
 		return fault.New(code, "cannot %s in cluster %s", action, m.Name).Because("%w", err)
@@ -152,7 +152,7 @@ func (m *Member) explain(err error, action string) error {
 	return failure(fault.Transient).Hint("run the command again when the cluster responds: %s", remedy.Kubectl("version").InCluster(m.Name))
 }
 
-// selected returns the member to which the selected context leads; nil if there is none.
+// findSelectedMember returns the member to which the selected context leads, or nil if there is none.
 func (c Contexts) selected(ctx context.Context, all []*Member) (*Member, error) {
 	uid, err := namespaceUID(ctx, c.Own)
 	if i := slices.IndexFunc(all, func(m *Member) bool { return m.uid == uid }); err == nil && i >= 0 {
@@ -161,12 +161,12 @@ func (c Contexts) selected(ctx context.Context, all []*Member) (*Member, error) 
 	return nil, c.explain(err, "read namespace "+c.Own.Namespace)
 }
 
-// explain is Member.explain for the selected context.
+// explainError is Member.explainError for the selected context.
 func (c Contexts) explain(err error, action string) error {
 	return (&Member{Name: c.Selected, clients: c.Own}).explain(err, action)
 }
 
-// CheckCredentials checks that a member accepts the credentials that all members store for it.
+// CheckCredentials checks that every member stores credentials for m, and that m accepts them.
 func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
 	refusal := func(format string, args ...any) error {
 		return fault.New(fault.Config, format, args...).Hint("%s", remedy.AddCluster(m.Name).In(m.clients.Namespace))
@@ -196,9 +196,9 @@ func (m *Member) CheckCredentials(ctx context.Context, all []*Member) error {
 	return nil
 }
 
-// configAs returns a client configuration with stored credentials. It uses the address of the user's context,
-// because the stored address is meant for pods. It copies only inline credentials, so that data from a cluster
-// cannot make the plugin read a file or run a credential plugin.
+// configWithCredentials returns a client configuration for stored credentials. It uses the address of the user's context, because the stored
+// address is meant for pods. It copies only inline credentials, so that data from a cluster cannot make the plugin read a file or run a
+// credential plugin.
 func (m *Member) configAs(user *clientcmdapi.AuthInfo) *rest.Config {
 	config := rest.AnonymousClientConfig(m.config)
 	config.BearerToken = user.Token
@@ -206,8 +206,7 @@ func (m *Member) configAs(user *clientcmdapi.AuthInfo) *rest.Config {
 	return config
 }
 
-// AsRuns returns a client configuration with the identity that Rollcall's pods have in the member. Call
-// CheckCredentials first.
+// ConfigOfPods returns a client configuration with the identity that Rollcall's pods have in the member. Call CheckCredentials first.
 func (m *Member) AsRuns(all []*Member) *rest.Config { return m.configAs(m.entry(all).user) }
 
 // Address returns the stored address at which pods reach the member. Call CheckCredentials first. The plugin never
@@ -224,8 +223,8 @@ func (m *Member) entry(all []*Member) access {
 	return known[m.Name]
 }
 
-// testCredentials reads a lock with stored credentials. NotFound counts as success, because the request was
-// authorized.
+// testCredentials tests stored credentials by getting a DeploymentLock, one of Rollcall's custom resources. The object need not exist:
+// NotFound shows that the request was authorized.
 func (m *Member) testCredentials(ctx context.Context, user *clientcmdapi.AuthInfo) error {
 	c, err := kube.New(m.configAs(user), m.clients.Namespace)
 	if err != nil {
@@ -238,28 +237,29 @@ func (m *Member) testCredentials(ctx context.Context, user *clientcmdapi.AuthInf
 	return err
 }
 
-// Verified returns clients for members that are all set up. The selected cluster must be one of them.
+// VerifiedClients checks that all named members are set up, and returns clients that reach them all. The selected cluster must be one of the
+// members.
 func (c Contexts) Verified(ctx context.Context, names []string) (*kube.Clients, error) {
-	all := c.Inspect(ctx, names)
+	clusters := c.Inspect(ctx, names)
 	clients := map[string]*kube.Clients{}
-	for _, m := range all {
+	for _, m := range clusters {
 		if m.Err != nil {
 			return nil, m.Err
 		}
 		clients[m.Name] = m.clients
 	}
-	if err := cmp.Or(each(all, func(m *Member) error { return m.CheckCredentials(ctx, all) })...); err != nil {
+	if err := cmp.Or(each(clusters, func(m *Member) error { return m.CheckCredentials(ctx, clusters) })...); err != nil {
 		return nil, err
 	}
-	own, err := c.selected(ctx, all)
+	selectedMember, err := c.selected(ctx, clusters)
 	if err != nil {
 		return nil, err
 	}
-	if own == nil {
+	if selectedMember == nil {
 		return nil, fault.New(fault.Config, "the selected context leads to none of the clusters %s", strings.Join(names, ", ")).
 			Hint("add --context %s", names[0])
 	}
 	joined := *c.Own
-	joined.Cluster, joined.Members = own.Name, func() (map[string]*kube.Clients, error) { return clients, nil }
+	joined.Cluster, joined.Members = selectedMember.Name, func() (map[string]*kube.Clients, error) { return clients, nil }
 	return &joined, nil
 }

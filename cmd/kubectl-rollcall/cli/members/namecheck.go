@@ -9,8 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// nameCheckTransport checks before the first request that the cluster's stored member name matches the context's
-// name. A context that points to the wrong member cluster would show running validators as missing.
+// nameCheckTransport verifies, before the first request, that a kubeconfig context leads to the right Kubernetes cluster. Each cluster of a
+// network stores its own name, which must equal the context's name. Without this check, a context that points to the wrong cluster would show
+// running validators as missing.
 type nameCheckTransport struct {
 	member    *Member
 	next      http.RoundTripper
@@ -24,11 +25,11 @@ func (t *nameCheckTransport) WrappedRoundTripper() http.RoundTripper { return t.
 func (t *nameCheckTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !t.confirmed.Load() {
 		err := t.member.readName(r.Context())
-		if request, ok := errors.AsType[*url.Error](err); ok { // unwrap it, because the HTTP client adds the URL of the caller's request
-			return nil, request.Err
+		if urlErr, ok := errors.AsType[*url.Error](err); ok { // unwrap it, because the HTTP client wraps the error again with the caller's URL
+			return nil, urlErr.Err
 		}
-		// If the credentials are rejected or may not read the name, send the request anyway, so that it returns its own
-		// result.
+		// If the credentials are rejected, or lack permission to read the name, send the caller's request anyway, so that the caller gets the
+		// API server's response to that request.
 		if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsUnauthorized(err) {
 			return nil, err
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/version"
 )
 
-// The limits keep an archive small enough for an issue.
+// These limits keep the archive small enough to attach to a bug report.
 const (
 	maxObjects  = 500
 	maxLogPods  = 10
@@ -30,7 +30,7 @@ const (
 	maxLogBytes = 1 << 20
 )
 
-// selected lists the resources in the archive, with the fields that are copied in addition to metadataFields.
+// archivedResources lists the resources in the archive, with the fields that are copied in addition to metadataFields.
 var selected = []struct {
 	resource schema.GroupVersionResource
 	fields   []string
@@ -70,19 +70,20 @@ type collection struct {
 	failures []string
 }
 
+// collect returns the files of the archive by name. The files of each additional cluster of the network go into their own directory.
 func collect(ctx context.Context, clients *kube.Clients, clusters []string, checks []doctor.Check) map[string][]byte {
-	parts := map[string]*collection{"": {clients: clients}} // by directory
+	collections := map[string]*collection{"": {clients: clients}} // by directory
 	for _, cluster := range clusters {
-		parts["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.In(cluster)}
+		collections["cluster-"+url.QueryEscape(cluster)+"/"] = &collection{clients: clients.In(cluster)}
 	}
-	var values redactor // the status is replicated, so it may quote a secret value of any member cluster
-	for _, c := range parts {
-		values = append(values, c.secretValues(ctx)...)
+	var secrets redactor // shared by all clusters, because the replicated status may quote a secret value of any cluster
+	for _, c := range collections {
+		secrets = append(secrets, c.secretValues(ctx)...)
 	}
-	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) }) // a value may contain another
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // longest first, because one value may contain another
 	files := map[string][]byte{}
-	for dir, c := range parts {
-		c.redactor, c.files = values, map[string][]byte{}
+	for dir, c := range collections {
+		c.redactor, c.files = secrets, map[string][]byte{}
 		if dir == "" {
 			c.addJSON("doctor.json", checks)
 		}
@@ -121,10 +122,11 @@ func (c *collection) addJSON(name string, value any) {
 	}
 }
 
-// failed records an error. A missing resource, such as workflows without Argo, is not recorded.
-func (c *collection) failed(what string, err error) bool {
+// recordIfError reports whether err is not nil, and records it for errors.txt. It does not record a missing resource, such as workflows in a
+// cluster without Argo.
+func (c *collection) failed(subject string, err error) bool {
 	if err != nil && !apierrors.IsNotFound(err) {
-		c.failures = append(c.failures, what+": "+err.Error())
+		c.failures = append(c.failures, subject+": "+err.Error())
 	}
 	return err != nil
 }
@@ -145,19 +147,19 @@ func (c *collection) secretValues(ctx context.Context) (values []string) {
 }
 
 func (c *collection) addObjects(ctx context.Context, resource schema.GroupVersionResource, fields []string) {
-	l, err := c.clients.Dynamic.Resource(resource).Namespace(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
+	list, err := c.clients.Dynamic.Resource(resource).Namespace(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
 	if c.failed(resource.Resource, err) {
 		return
 	}
-	c.noteLimit(resource.Resource, l.GetContinue())
-	objects := make([]map[string]any, len(l.Items))
-	for i, o := range l.Items {
-		// The exec adapter's command lines may contain credentials.
-		unstructured.RemoveNestedField(o.Object, "spec", "chain", "options", "commands")
+	c.noteLimit(resource.Resource, list.GetContinue())
+	objects := make([]map[string]any, len(list.Items))
+	for i, object := range list.Items {
+		// Omit the command lines that the chain adapter "exec" runs, because they may contain credentials.
+		unstructured.RemoveNestedField(object.Object, "spec", "chain", "options", "commands")
 		objects[i] = map[string]any{}
 		for _, field := range fields {
 			path := strings.Split(field, ".")
-			if value, found, _ := unstructured.NestedFieldNoCopy(o.Object, path...); found {
+			if value, found, _ := unstructured.NestedFieldNoCopy(object.Object, path...); found {
 				c.failed(resource.Resource, unstructured.SetNestedField(objects[i], value, path...))
 			}
 		}
@@ -180,33 +182,34 @@ type podState struct {
 }
 
 func (c *collection) addPods(ctx context.Context) {
-	l, err := c.clients.Kube.CoreV1().Pods(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
+	list, err := c.clients.Kube.CoreV1().Pods(c.clients.Namespace).List(ctx, metav1.ListOptions{Limit: maxObjects})
 	if c.failed("pods", err) {
 		return
 	}
-	c.noteLimit("pods", l.Continue)
-	slices.SortStableFunc(l.Items, func(a, b corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
-	states, logged := []podState{}, 0
-	for _, p := range l.Items {
-		labeled := p.Labels["app.kubernetes.io/part-of"] == "rollcall" || p.Labels["job-name"] != ""
-		isRollcallPod := slices.Contains(rbac.Accounts, p.Spec.ServiceAccountName) && labeled
+	c.noteLimit("pods", list.Continue)
+	slices.SortStableFunc(list.Items, func(a, b corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
+	states, podsWithLogs := []podState{}, 0
+	for _, pod := range list.Items {
+		labeled := pod.Labels["app.kubernetes.io/part-of"] == "rollcall" || pod.Labels["job-name"] != ""
+		isRollcallPod := slices.Contains(rbac.Accounts, pod.Spec.ServiceAccountName) && labeled
 		if !isRollcallPod {
-			dropTerminationMessages(p.Status)
-		} else if logged < maxLogPods || p.Status.Phase == corev1.PodRunning {
-			logged++
-			c.addLogs(ctx, &p)
+			dropTerminationMessages(pod.Status)
+		} else if podsWithLogs < maxLogPods || pod.Status.Phase == corev1.PodRunning {
+			podsWithLogs++
+			c.addLogs(ctx, &pod)
 		}
-		states = append(states, podState{p.Name, p.Labels, p.Spec.NodeName, p.Status})
+		states = append(states, podState{pod.Name, pod.Labels, pod.Spec.NodeName, pod.Status})
 	}
 	c.addJSON("pods.json", states)
 }
 
-// dropTerminationMessages removes the messages that may be the end of a container's log.
+// dropTerminationMessages removes the containers' termination messages. Such a message may be the end of a validator's log, which the archive
+// must not contain.
 func dropTerminationMessages(status corev1.PodStatus) {
 	for _, s := range slices.Concat(status.InitContainerStatuses, status.ContainerStatuses, status.EphemeralContainerStatuses) {
-		for _, end := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {
-			if end != nil {
-				end.Message = ""
+		for _, terminated := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {
+			if terminated != nil {
+				terminated.Message = ""
 			}
 		}
 	}

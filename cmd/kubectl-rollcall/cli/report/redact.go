@@ -10,8 +10,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/redact"
 )
 
-// redactor removes secrets and quotations of validators' logs from text.
-// Its elements are values that are known to be secret.
+// redactor removes secrets from text. It also removes quotations of validators' logs, which may contain secrets. The elements of the slice are
+// values that are known to be secret.
 type redactor []string
 
 func (r redactor) text(s string) string {
@@ -24,7 +24,7 @@ func (r redactor) text(s string) string {
 // jsonString matches a string of a JSON document.
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
-// document redacts each string of a JSON document separately, so that the result is still JSON.
+// redactJSON redacts each string of a JSON document separately, so that the result is still valid JSON.
 func (r redactor) document(text []byte) []byte {
 	return jsonString.ReplaceAllFunc(text, func(quoted []byte) []byte {
 		var s string

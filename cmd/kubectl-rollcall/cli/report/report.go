@@ -1,9 +1,8 @@
 // Package report writes the archive of doctor --report.
 //
-// The archive has only selected fields of selected objects: no Secret, ConfigMap, annotation,
-// environment variable, command line or log of a validator. Messages may quote any of these, so all
-// text is also redacted. Redaction goes by patterns and by the values of Secret rollcall-settings.
-// It cannot recognize an arbitrary password that a chain node has printed.
+// The archive has only selected fields of selected objects: no Secret, ConfigMap, annotation, environment variable, command line or log of a
+// validator. Status messages may quote any of these, so all text is also redacted. Redaction removes text that matches known patterns, and the
+// values in the Secret rollcall-settings. It cannot recognize an arbitrary password that a chain node has printed.
 package report
 
 import (
@@ -22,7 +21,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/kube"
 )
 
-// File is a new archive. It is removed when it is closed without a successful Write.
+// File is an archive that is being written. Close removes the file unless Write has succeeded.
 type File struct {
 	file     *os.File
 	complete bool
@@ -44,10 +43,10 @@ func Create(path string) (*File, error) {
 	return &File{file: file}, nil
 }
 
-// Write collects the state of the namespace and writes the archive. Objects that cannot be read
-// are listed in errors.txt. Each other member cluster gets a directory.
-func (f *File) Write(ctx context.Context, c *kube.Clients, clusters []string, checks []doctor.Check) error {
-	files := collect(ctx, c, clusters, checks)
+// Write collects the state of the namespace and writes the archive. Objects that cannot be read are listed in errors.txt. If the network spans
+// several Kubernetes clusters, otherClusters names the additional clusters, and each of them gets a directory.
+func (f *File) Write(ctx context.Context, clients *kube.Clients, otherClusters []string, checks []doctor.Check) error {
+	files := collect(ctx, clients, otherClusters, checks)
 	if ctx.Err() != nil {
 		return fault.New(fault.Transient, "the report was interrupted, and no file was written")
 	}

@@ -1,4 +1,5 @@
-// Package storedgenesis compares a devnet's stored genesis with the inputs that its manifest has now.
+// Package storedgenesis detects settings of a devnet that have changed since its genesis was generated. A Job generates the genesis once and
+// stores it in a ConfigMap, so later changes of the Job's inputs have no effect on the chain.
 package storedgenesis
 
 import (
@@ -20,36 +21,36 @@ const settingsConfigMap = "chain-settings"
 
 // State describes the stored genesis, and the pods that have generated it.
 type State struct {
-	// Pods are those of the genesis Jobs, oldest first. Kubernetes deletes them ten minutes after their end.
+	// Pods are the pods of the genesis Jobs, oldest first. Kubernetes deletes them ten minutes after they end.
 	Pods []corev1.Pod
-	// StoredAt is zero if there is no genesis, or if it cannot be read.
+	// StoredAt is when the genesis was stored. It is zero if there is no genesis, or if it cannot be read.
 	StoredAt time.Time
-	// Edits describes each input that has changed since the genesis was generated.
+	// ChangedInputs describes each input that has changed since the genesis was generated.
 	Edits []string
 }
 
-// Read returns the state of a network's genesis. It ignores objects that it cannot read, because most networks have
-// none of them.
-func Read(ctx context.Context, c *kube.Clients, network string) (s State) {
-	core := c.Kube.CoreV1()
-	jobPods := metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=genesis,rollcall.dev/network=" + network}
-	if list, err := core.Pods(c.Namespace).List(ctx, jobPods); err == nil {
-		s.Pods = slices.SortedFunc(slices.Values(list.Items), func(a, b corev1.Pod) int {
+// Read returns the state of a network's genesis. It ignores objects that it cannot read, because only a devnet has them.
+func Read(ctx context.Context, clients *kube.Clients, networkName string) (state State) {
+	core := clients.Kube.CoreV1()
+	jobPods := metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=genesis,rollcall.dev/network=" + networkName}
+	if list, err := core.Pods(clients.Namespace).List(ctx, jobPods); err == nil {
+		state.Pods = slices.SortedFunc(slices.Values(list.Items), func(a, b corev1.Pod) int {
 			return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
 		})
 	}
-	stored, err := core.ConfigMaps(c.Namespace).Get(ctx, genesis.ConfigMap, metav1.GetOptions{})
-	if err != nil || cmp.Or(stored.Labels["rollcall.dev/network"], network) != network {
-		return s
+	stored, err := core.ConfigMaps(clients.Namespace).Get(ctx, genesis.ConfigMap, metav1.GetOptions{})
+	if err != nil || cmp.Or(stored.Labels["rollcall.dev/network"], networkName) != networkName {
+		return state
 	}
-	s.StoredAt = stored.CreationTimestamp.Time
-	if settings, err := core.ConfigMaps(c.Namespace).Get(ctx, settingsConfigMap, metav1.GetOptions{}); err == nil {
-		s.Edits = genesis.InputsOf([]byte(settings.Data[nodeapi.GenesisEntry]), s.environment()).Edits(stored.Data)
+	state.StoredAt = stored.CreationTimestamp.Time
+	if settings, err := core.ConfigMaps(clients.Namespace).Get(ctx, settingsConfigMap, metav1.GetOptions{}); err == nil {
+		state.Edits = genesis.InputsOf([]byte(settings.Data[nodeapi.GenesisEntry]), state.environment()).Edits(stored.Data)
 	}
-	return s
+	return state
 }
 
-// environment returns the variables of the newest pod; nil if there is none, or if its spec does not show all values.
+// environment returns the environment variables of the newest pod. It returns nil if there is no pod, or if the pod's spec does not show all
+// values, for example because they come from a ConfigMap.
 func (s State) environment() (all []string) {
 	if len(s.Pods) == 0 {
 		return nil
@@ -68,7 +69,7 @@ func (s State) environment() (all []string) {
 	return all
 }
 
-// Author returns the name of the pod that has stored the genesis; empty if that pod is gone.
+// GeneratingPod returns the name of the pod that has stored the genesis, or "" if that pod is gone.
 func (s State) Author() string {
 	for _, pod := range slices.Backward(s.Pods) {
 		if !pod.CreationTimestamp.After(s.StoredAt) {

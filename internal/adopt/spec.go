@@ -15,38 +15,40 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/state/network"
 )
 
-// This file writes the adopted validators and spares into the ValidatorNetwork's spec. A spare is a node without a
-// stake that a scale-up may stake. With a desired count of N, Rollcall stakes the first N nodes of the network's
-// order that are not retired.
+// This file writes the adopted validators and spares into the ValidatorNetwork's spec. A spare is a chain node without a stake that a later
+// scale-up may stake.
+//
+// The position of a name matters. The spec puts the nodes in an order, and with a desired count of N, Rollcall stakes the first N nodes that
+// are not listed in spec.retired. A node's index in that order is its ordinal.
 
 // The CRD's defaults of spec.safety.
 const defaultMinValidators, defaultMaxValidators = 4, 16
 
-// idleInSharedSet reports whether a node is not adopted, but runs in the StatefulSet of a new network's validators.
-// Such a node is added to spec.retired, because Rollcall would otherwise count its pod as a validator.
-func (a *adoption) idleInSharedSet(v *node) bool {
-	return v.role == Ignored && a.existing == nil && a.inSharedSet(v)
+// isIgnoredInSharedSet reports whether a node is not adopted, but runs in the StatefulSet of a new network's validators. Such a node is added
+// to spec.retired, because Rollcall would otherwise count its pod as a validator.
+func (a *adoption) idleInSharedSet(chainNode *node) bool {
+	return chainNode.role == Ignored && a.existing == nil && a.inSharedSet(chainNode)
 }
 
-// describe adds the new nodes to the proposed network.
+// writeValidators adds the new validators and spares to the spec of the proposed network.
 func (a *adoption) describe(context.Context) error {
-	var before []string // the existing network's desired validators
+	var existingValidators []string // the existing network's desired validators
 	if a.existing != nil {
 		order := a.orderOf(a.existing)
-		desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // too few names are an error for reconcile to report
-		before = order.Names(desired)
+		desired, _ := order.First(int(network.Target(a.existing, network.Facts{}))) // if the spec has too few names, reconcile reports that
+		existingValidators = order.Names(desired)
 	}
 	a.listClusters()
-	a.addNames(before)
-	if err := a.setCount(before); err != nil {
+	a.addNames(existingValidators)
+	if err := a.setCount(existingValidators); err != nil {
 		return err
 	}
 	var entries []v1alpha1.NodeSpec
-	for _, v := range a.nodes {
-		if !v.added() && !a.idleInSharedSet(v) {
+	for _, chainNode := range a.nodes {
+		if !chainNode.added() && !a.idleInSharedSet(chainNode) {
 			continue
 		}
-		entry, err := a.entryOf(v)
+		entry, err := a.entryOf(chainNode)
 		if err != nil {
 			return err
 		}
@@ -69,47 +71,47 @@ func (a *adoption) describe(context.Context) error {
 	return nil
 }
 
-// addNames adds the names of the new nodes to the spec. Validators are inserted before all nodes without a stake,
-// so that the desired count selects them. before lists the existing network's desired validators.
-func (a *adoption) addNames(before []string) {
+// addNames adds the names of the new nodes to the spec. Validators are inserted before all nodes without a stake, so that the desired count
+// selects them. existingValidators lists the existing network's desired validators.
+func (a *adoption) addNames(existingValidators []string) {
 	spec := &a.network.Spec
 	if a.shared != nil {
 		spec.Workload.StatefulSet = a.shared.Name
-		for _, v := range a.nodes {
-			if a.idleInSharedSet(v) {
-				spec.Retired = append(spec.Retired, v.name)
+		for _, chainNode := range a.nodes {
+			if a.idleInSharedSet(chainNode) {
+				spec.Retired = append(spec.Retired, chainNode.name)
 			}
 		}
 		return
 	}
 	spec.Workload.StatefulSet = cmp.Or(spec.Workload.StatefulSet, roster.NamePlaceholder)
 	position := 0
-	for _, name := range before {
+	for _, name := range existingValidators {
 		position = max(position, slices.Index(spec.Workload.Names, name)+1)
 	}
 	spec.Workload.Names = slices.Insert(spec.Workload.Names, position, namesOf(a.nodesWith(Validator))...)
 	for _, name := range a.Spares {
-		if v := a.find(name); !slices.Contains(spec.Workload.Names, v.name) {
-			spec.Workload.Names = append(spec.Workload.Names, v.name)
+		if chainNode := a.find(name); !slices.Contains(spec.Workload.Names, chainNode.name) {
+			spec.Workload.Names = append(spec.Workload.Names, chainNode.name)
 		}
 	}
 }
 
 // setCount sets the desired count and its limits. It returns an error if that count would select a node without a
 // stake, because the next operation would then move stake.
-func (a *adoption) setCount(before []string) error {
+func (a *adoption) setCount(existingValidators []string) error {
 	spec, order, staked := &a.network.Spec, a.order(), namesOf(a.nodesWith(Validator))
-	count := len(before) + len(staked)
-	desired, _ := order.First(count) // there is a name for each
+	count := len(existingValidators) + len(staked)
+	desired, _ := order.First(count) // cannot fail, because addNames has added enough names
 	for _, name := range order.Names(desired) {
-		if !slices.Contains(before, name) && !slices.Contains(staked, name) {
+		if !slices.Contains(existingValidators, name) && !slices.Contains(staked, name) {
 			return a.outOfOrder(name, staked)
 		}
 	}
-	limit := max(count, int(spec.Safety.MaxValidators))
+	maxValidators := max(count, int(spec.Safety.MaxValidators))
 	if a.shared != nil {
 		var err error
-		if limit, err = a.sharedLimit(order, limit); err != nil {
+		if maxValidators, err = a.sharedLimit(order, maxValidators); err != nil {
 			return err
 		}
 	}
@@ -117,7 +119,7 @@ func (a *adoption) setCount(before []string) error {
 	case a.existing == nil:
 		spec.Validators, spec.Safety.MinValidators = int32(count), int32(min(count, defaultMinValidators))
 		if a.shared == nil {
-			limit = max(defaultMaxValidators, len(spec.Workload.Names))
+			maxValidators = max(defaultMaxValidators, len(spec.Workload.Names))
 		}
 	case len(staked) > 0:
 		spec.Wanted = int32(count)
@@ -125,7 +127,7 @@ func (a *adoption) setCount(before []string) error {
 			spec.Validators = spec.Wanted
 		}
 	}
-	spec.Safety.MaxValidators = int32(limit)
+	spec.Safety.MaxValidators = int32(maxValidators)
 	return nil
 }
 
@@ -138,19 +140,19 @@ func (a *adoption) outOfOrder(candidate string, staked []string) error {
 	return err.Hint("add %s to spec.retired, and run the command again: %s", candidate, edit.Network(a.existing))
 }
 
-// sharedLimit returns a safety.maxValidators that includes the last spare of a shared StatefulSet. A scale-up may
-// stake any pod of such a StatefulSet, so only this limit keeps out the pods that the user has not named.
+// maxValidatorsForSharedSet raises limit, the value of spec.safety.maxValidators, until it includes the last spare of a shared StatefulSet. A
+// scale-up may stake any pod of such a StatefulSet, so only this limit keeps out the pods that the user has not named.
 func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
-	for _, v := range a.nodesWith(Spare) {
-		ordinal, _ := order.Ordinal(v.name)
-		for all, _ := order.First(limit); !all.Has(ordinal); limit++ {
-			more, _ := order.First(limit + 1) // a StatefulSet has no last ordinal
-			next := order.Name(more.Without(all)[0])
+	for _, chainNode := range a.nodesWith(Spare) {
+		ordinal, _ := order.Ordinal(chainNode.name)
+		for included, _ := order.First(limit); !included.Has(ordinal); limit++ {
+			withNext, _ := order.First(limit + 1) // cannot fail, because a StatefulSet's pod names never run out
+			next := order.Name(withNext.Without(included)[0])
 			if other := a.find(next); other == nil || other.role != Spare {
-				return 0, fault.New(fault.Config, "%s cannot be a spare unless %s is, because the pods of a StatefulSet join in order", v.name, next).
+				return 0, fault.New(fault.Config, "%s cannot be a spare unless %s is, because the pods of a StatefulSet join in order", chainNode.name, next).
 					Hint("add --spare %s", next)
 			}
-			all = more
+			included = withNext
 		}
 	}
 	return limit, nil
@@ -158,34 +160,34 @@ func (a *adoption) sharedLimit(order roster.Order, limit int) (int, error) {
 
 // entryOf returns a node's complete entry for spec.workload.nodes. For a pod that does not exist yet, only the RPC
 // address is known.
-func (a *adoption) entryOf(v *node) (v1alpha1.NodeSpec, error) {
-	entry := v1alpha1.NodeSpec{Name: v.name, Secret: v.source.secret, ConsensusEntry: v.source.entry}
-	if v.source.secret == "" && !v.future {
-		entry.PublicKey = base64.StdEncoding.EncodeToString(v.key)
+func (a *adoption) entryOf(chainNode *node) (v1alpha1.NodeSpec, error) {
+	entry := v1alpha1.NodeSpec{Name: chainNode.name, Secret: chainNode.source.secret, ConsensusEntry: chainNode.source.entry}
+	if chainNode.source.secret == "" && !chainNode.future {
+		entry.PublicKey = base64.StdEncoding.EncodeToString(chainNode.key)
 	}
-	return a.locate(v, entry)
+	return a.locate(chainNode, entry)
 }
 
-// locate adds a node's workload and RPC endpoint to its entry.
-func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
-	switch why, _ := a.whyWatchOnly(v); {
-	case a.inSharedSet(v): // the workload follows from the shared StatefulSet
-	case why == "":
-		entry = v.withWorkload(entry)
+// withLocation returns the entry with the node's workload, cluster and RPC endpoint added.
+func (a *adoption) locate(chainNode *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, error) {
+	switch reason, _ := a.whyWatchOnly(chainNode); {
+	case a.inSharedSet(chainNode): // the workload follows from the shared StatefulSet
+	case reason == "":
+		entry = chainNode.withWorkload(entry)
 	default:
-		selector, err := a.inventoryOf(v.cluster).selectorOf(v)
+		selector, err := a.inventoryOf(chainNode.cluster).selectorOf(chainNode)
 		if err != nil {
 			return entry, err
 		}
 		entry.Selector = selector.String()
 	}
-	if c := a.network.Spec.Clusters; c != nil && v.cluster != c.Default {
-		entry.Cluster = v.cluster
+	if clusters := a.network.Spec.Clusters; clusters != nil && chainNode.cluster != clusters.Default {
+		entry.Cluster = chainNode.cluster
 	}
-	at, err := a.addressOf(v)
-	entry.RPC = at.url()
-	if at.port != v.port {
-		entry.PodPort = v.port
+	addr, err := a.addressOf(chainNode)
+	entry.RPC = addr.url()
+	if addr.port != chainNode.port {
+		entry.PodPort = chainNode.port
 	}
 	return entry, err
 }
@@ -194,6 +196,7 @@ func (a *adoption) locate(v *node, entry v1alpha1.NodeSpec) (v1alpha1.NodeSpec, 
 // validators.
 func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 	order, spec := a.order(), &a.network.Spec
+	const allowSharedName, distinctNames = true, false // whether all validators may use the same name
 	derive := func(allowConstant bool, field func(v1alpha1.NodeSpec) string) string {
 		var ordinals []int
 		values := map[int]string{}
@@ -205,14 +208,14 @@ func (a *adoption) deriveTemplates(entries []v1alpha1.NodeSpec) {
 		return commonTemplate(order, ordinals, values, allowConstant)
 	}
 	if order.Named() {
-		statefulSet := derive(false, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
+		statefulSet := derive(distinctNames, func(e v1alpha1.NodeSpec) string { return e.StatefulSet })
 		spec.Workload.StatefulSet = cmp.Or(statefulSet, roster.NamePlaceholder)
 	}
-	rpc := derive(false, func(e v1alpha1.NodeSpec) string { return e.RPC })
+	rpc := derive(distinctNames, func(e v1alpha1.NodeSpec) string { return e.RPC })
 	spec.Chain.RPC = cmp.Or(rpc, address{roster.NamePlaceholder, defaultRPCPort}.url())
-	spec.Keys.Secret = cmp.Or(derive(true, func(e v1alpha1.NodeSpec) string { return e.Secret }), spec.Keys.Secret)
+	spec.Keys.Secret = cmp.Or(derive(allowSharedName, func(e v1alpha1.NodeSpec) string { return e.Secret }), spec.Keys.Secret)
 	if !slices.ContainsFunc(entries, func(e v1alpha1.NodeSpec) bool { return e.ConsensusEntry == spec.Keys.ConsensusEntry }) {
-		consensusEntry := derive(true, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry })
+		consensusEntry := derive(allowSharedName, func(e v1alpha1.NodeSpec) string { return e.ConsensusEntry })
 		spec.Keys.ConsensusEntry = cmp.Or(consensusEntry, spec.Keys.ConsensusEntry)
 	}
 }
@@ -225,8 +228,8 @@ func (a *adoption) withoutTemplateValues(order roster.Order, entry v1alpha1.Node
 	}
 	// The value of {pod} depends on the entry's workload, so the templates are expanded in a network with that
 	// workload.
-	n := *a.network
-	n.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{
+	scratch := *a.network
+	scratch.Spec.Workload.Nodes = []v1alpha1.NodeSpec{{
 		Name:        entry.Name,
 		StatefulSet: entry.StatefulSet,
 		Replica:     entry.Replica,
@@ -234,11 +237,11 @@ func (a *adoption) withoutTemplateValues(order roster.Order, entry v1alpha1.Node
 		Pod:         entry.Pod,
 		Selector:    entry.Selector,
 	}}
-	order = a.orderOf(&n)
+	order = a.orderOf(&scratch)
 	templates := map[*string]string{
-		&entry.RPC:            n.Spec.Chain.RPC,
-		&entry.Secret:         n.Spec.Keys.Secret,
-		&entry.ConsensusEntry: n.Spec.Keys.ConsensusEntry,
+		&entry.RPC:            scratch.Spec.Chain.RPC,
+		&entry.Secret:         scratch.Spec.Keys.Secret,
+		&entry.ConsensusEntry: scratch.Spec.Keys.ConsensusEntry,
 	}
 	for value, template := range templates {
 		if order.Expand(*value, ordinal) == order.Expand(template, ordinal) {

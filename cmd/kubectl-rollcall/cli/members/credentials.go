@@ -17,7 +17,8 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
-// The objects from which Rollcall's pods get the members' credentials and their own cluster's name.
+// Each Kubernetes cluster of a network (a member cluster) has these two objects. The Secret holds a kubeconfig with which Rollcall's pods
+// reach all members. The ConfigMap holds the cluster's own name.
 const (
 	credentialsSecret, credentialsEntry = "rollcall-clusters", "kubeconfig"
 	nameConfigMap, nameEntry            = "rollcall-cluster", "name"
@@ -25,13 +26,13 @@ const (
 
 const watcherDeployment = "rollcall-watch"
 
-// access has the address and the credentials with which pods reach one member cluster.
+// clusterAccess has the address and the credentials with which pods reach one member cluster.
 type access struct {
 	cluster *clientcmdapi.Cluster
 	user    *clientcmdapi.AuthInfo
 }
 
-// credentials are the content of the Secret, by member.
+// credentials is the content of credentialsSecret, by the name of the member cluster.
 type credentials map[string]access
 
 // storedName returns a cluster's name among the members; empty if it has none.
@@ -45,34 +46,34 @@ func storedName(ctx context.Context, c *kube.Clients) (string, error) {
 
 func storedCredentials(ctx context.Context, c *kube.Clients) (credentials, error) {
 	all := credentials{}
-	s, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, credentialsSecret, metav1.GetOptions{})
+	secret, err := c.Kube.CoreV1().Secrets(c.Namespace).Get(ctx, credentialsSecret, metav1.GetOptions{})
 	if err != nil {
 		return all, ignoreNotFound(err)
 	}
-	config, err := clientcmd.Load(s.Data[credentialsEntry])
-	if err != nil { // the parser's message may quote a token
+	config, err := clientcmd.Load(secret.Data[credentialsEntry])
+	if err != nil { // omit the parser's error, which may quote a token
 		return nil, fault.New(fault.Config, "Secret %s does not contain a kubeconfig", credentialsSecret).
 			Hint("delete that Secret, and run %s from another member", remedy.AddCluster("NAME").InCluster("MEMBER"))
 	}
 	for name, entry := range config.Contexts {
-		if a := (access{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); a.cluster != nil && a.user != nil {
-			all[name] = a
+		if memberAccess := (access{config.Clusters[entry.Cluster], config.AuthInfos[entry.AuthInfo]}); memberAccess.cluster != nil && memberAccess.user != nil {
+			all[name] = memberAccess
 		}
 	}
 	return all, nil
 }
 
-func (all credentials) kubeconfig(namespace string) ([]byte, error) {
+func (c credentials) kubeconfig(namespace string) ([]byte, error) {
 	config := clientcmdapi.NewConfig()
-	for name, a := range all {
-		config.Clusters[name], config.AuthInfos[name] = a.cluster, a.user
+	for name, memberAccess := range c {
+		config.Clusters[name], config.AuthInfos[name] = memberAccess.cluster, memberAccess.user
 		config.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name, Namespace: namespace}
 	}
 	return clientcmd.Write(*config)
 }
 
-// store writes the credentials and the member's own name. Rollcall's watcher reads both only at startup, so store
-// restarts it by putting a checksum of the credentials into its pod template.
+// storeCredentials writes the credentials and the member's own name. Rollcall's watcher Deployment reads both only at startup, so
+// storeCredentials restarts it by putting a checksum of the credentials into its pod template.
 func (m *Member) store(ctx context.Context, all credentials, dryRun bool) error {
 	core, ns, options := m.clients.Kube.CoreV1(), m.clients.Namespace, applyOptions(dryRun)
 	text, err := all.kubeconfig(ns)

@@ -17,6 +17,7 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/fault"
 )
 
+// checkProfileCommand returns the command "profile check". A profile holds the settings of a known chain, such as its denomination.
 func (o *options) checkProfile() *cobra.Command {
 	var profileFile, node string
 	cmd := &cobra.Command{
@@ -52,13 +53,14 @@ with these options would fail.`,
 	return cmd
 }
 
-// comparison compares the configured options of a chain with what a node reports.
+// profileComparison compares the configured options of a chain with what a chain node reports. The configured options come from a profile or
+// from the ValidatorNetwork.
 type comparison struct {
 	title         string // the heading of the column with the configured values
 	options       map[string]string
-	described     cosmos.Described
+	described     cosmos.Described // the binary, key algorithms and commit timeout from the profile
 	node          chain.Endpoint
-	clientOptions []comet.Option // the client options that reach the node
+	clientOptions []comet.Option // the options that the RPC client needs to reach the chain node
 }
 
 // useProfile sets the configured values from a profile.
@@ -71,35 +73,36 @@ func (c *comparison) useProfile(p profile.Profile) {
 	c.described.Pause, _ = time.ParseDuration(p.TimeoutCommit) // a custom profile may omit it
 }
 
-// fillFromNetwork takes the options and the node from the ValidatorNetwork, unless the command line has specified
-// them.
+// fillFromNetwork completes the comparison from the ValidatorNetwork. It sets the chain options if the user has named no profile, and picks a
+// reachable chain node if the user has not set --node.
 func (o *options) fillFromNetwork(cmd *cobra.Command, c *comparison) error {
-	s, n, err := o.read(cmd)
+	session, validatorNetwork, err := o.read(cmd)
 	if err != nil {
 		return err
 	}
-	s.Way = census.NewPodProxy(s.Clients, n)
-	if err := s.Use(n); err != nil {
+	session.Way = census.NewPodProxy(session.Clients, validatorNetwork)
+	if err := session.Use(validatorNetwork); err != nil {
 		return err
 	}
-	adapter, ok := s.Adapter.(*cosmos.Adapter)
+	adapter, ok := session.Adapter.(*cosmos.Adapter)
 	if !ok {
 		return fault.New(fault.Config, "profile check supports only the cosmos adapter, but network %s uses %s",
-			n.Name, n.Spec.Chain.Adapter)
+			validatorNetwork.Name, validatorNetwork.Spec.Chain.Adapter)
 	}
 	if c.title == "" {
-		c.title, c.options = "NETWORK", n.Spec.Chain.Options
+		c.title, c.options = "NETWORK", validatorNetwork.Spec.Chain.Options
 	}
 	if c.node != "" {
 		return nil
 	}
-	c.clientOptions = []comet.Option{comet.Through(s.Way)}
+	c.clientOptions = []comet.Option{comet.Through(session.Way)}
 	return adapter.Ask(cmd.Context(), func(e chain.Endpoint, _ chain.Node) error {
 		c.node = e
 		return nil
 	})
 }
 
+// run queries the chain node and prints the comparison as a table. It returns an error if the options do not match the chain.
 func (c *comparison) run(ctx context.Context, out io.Writer) error {
 	status, err := comet.New(c.clientOptions...).Status(ctx, c.node)
 	if err != nil {
@@ -114,16 +117,16 @@ func (c *comparison) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "%s, a node of chain %s at height %d\n\n", c.node, status.ChainID, status.Height)
-	t := newTable(out)
-	fmt.Fprintf(t, "FACT\t%s\tNODE\t\n", c.title)
-	for _, f := range facts {
+	table := newTable(out)
+	fmt.Fprintf(table, "FACT\t%s\tNODE\t\n", c.title)
+	for _, fact := range facts {
 		note := ""
-		if f.Differs {
+		if fact.Differs {
 			note = "differs"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Name, cmp.Or(f.Configured, "-"), cmp.Or(f.Reported, "not reported"), note)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", fact.Name, cmp.Or(fact.Configured, "-"), cmp.Or(fact.Reported, "not reported"), note)
 	}
-	if err := t.Flush(); err != nil {
+	if err := table.Flush(); err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "\nNodes do not report coinType or their start command. Each network sets its own block interval.")

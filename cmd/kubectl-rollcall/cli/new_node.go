@@ -20,9 +20,10 @@ import (
 	"github.com/rollcall-dev/rollcall/internal/remedy"
 )
 
+// newNodeCommand returns the command "new node". It prints the manifest of chain nodes that join an existing chain as validators.
 func (o *options) newNode() *cobra.Command {
-	m := manifest{Options: devnet.Options{Join: &devnet.Join{}}}
-	var rpc string
+	flags := manifest{Options: devnet.Options{Join: &devnet.Join{}}}
+	var rpcURLs string
 	cmd := &cobra.Command{
 		Use:   "node --chain CHAIN --image IMAGE --join CHAIN-ID --genesis URL --rpc URL,URL",
 		Short: "Print the manifest of nodes that join an existing chain as validators",
@@ -37,54 +38,55 @@ belong to the chain, and that the nodes agree.`,
   kubectl apply -f node.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if m.ChainID == "" {
+			if flags.ChainID == "" {
 				return fault.New(fault.Config, "--join is required").
 					Hint("add --join CHAIN-ID, or create a new chain with %s", remedy.NewDevnet())
 			}
-			if m.Join.SnapshotSHA256, err = nodeapi.ParseDigest(m.Join.SnapshotSHA256); err != nil {
+			if flags.Join.SnapshotSHA256, err = nodeapi.ParseDigest(flags.Join.SnapshotSHA256); err != nil {
 				return fmt.Errorf("--snapshot-sha256: %w", err)
 			}
-			if m.Join.SnapshotSHA256 != "" && m.Join.Snapshot == "" {
+			if flags.Join.SnapshotSHA256 != "" && flags.Join.Snapshot == "" {
 				return fault.New(fault.Config, "--snapshot-sha256 requires --snapshot")
 			}
-			if m.Join.RPC, err = join.Endpoints(rpc); err != nil {
+			if flags.Join.RPC, err = join.Endpoints(rpcURLs); err != nil {
 				return fmt.Errorf("--rpc: %w", err)
 			}
-			if err := m.complete(); err != nil {
+			if err := flags.complete(); err != nil {
 				return err
 			}
-			if err := verifyChain(cmd.Context(), &m.Options); err != nil {
+			if err := verifyChain(cmd.Context(), &flags.Options); err != nil {
 				return err
 			}
-			if err := m.write(cmd, o); err != nil {
+			if err := flags.write(cmd, o); err != nil {
 				return err
 			}
-			to := applierOf(cmd)
-			accounts := remedy.Kubectl("get configmap chain-genesis -o jsonpath='{.data.accounts}'").In(m.Name)
-			fmt.Fprint(cmd.ErrOrStderr(), to.Render(remedy.New(`The manifest has %s to join %s. Next:
+			caller := applierOf(cmd)
+			printAccounts := remedy.Kubectl("get configmap chain-genesis -o jsonpath='{.data.accounts}'").In(flags.Name)
+			fmt.Fprint(cmd.ErrOrStderr(), caller.Render(remedy.New(`The manifest has %s to join %s. Next:
   %s
   %s   # fund each account with its stake and fees
   %s   # stakes the validators when their nodes are synced
-`, plan.Count(m.Validators, "validator"), m.ChainID, remedy.Kubectl("apply -f FILE"), accounts, remedy.Scale(m.Validators).In(m.Name))))
-			if len(m.Operators.Addresses) > 0 {
+`, plan.Count(flags.Validators, "validator"), flags.ChainID, remedy.Kubectl("apply -f FILE"), printAccounts, remedy.Scale(flags.Validators).In(flags.Name))))
+			if len(flags.Operators.Addresses) > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "  %s   # prints each transaction that scale prepares, and how to sign and submit it\n",
-					to.Line(remedy.ShowOnlyTx().In(m.Name)))
+					caller.Line(remedy.ShowOnlyTx().In(flags.Name)))
 			}
 			return nil
 		},
 	}
-	m.addFlags(cmd, 1, 4)
-	addOperatorFlags(cmd, &m.Operators)
-	f := cmd.Flags()
-	f.StringVar(&m.ChainID, "join", "", "ID of the chain to join (required)")
-	f.StringVar(&m.Join.Genesis, "genesis", "", "URL of the chain's genesis.json, which may be compressed or in a tar archive (required)")
-	f.StringVar(&rpc, "rpc", "", "comma-separated RPC URLs of two nodes with different operators (required)")
-	f.StringVar(&m.Join.Snapshot, "snapshot", "",
+	const defaultValidators, defaultAccounts = 1, 4
+	flags.addFlags(cmd, defaultValidators, defaultAccounts)
+	addOperatorFlags(cmd, &flags.Operators)
+	flagSet := cmd.Flags()
+	flagSet.StringVar(&flags.ChainID, "join", "", "ID of the chain to join (required)")
+	flagSet.StringVar(&flags.Join.Genesis, "genesis", "", "URL of the chain's genesis.json, which may be compressed or in a tar archive (required)")
+	flagSet.StringVar(&rpcURLs, "rpc", "", "comma-separated RPC URLs of two nodes with different operators (required)")
+	flagSet.StringVar(&flags.Join.Snapshot, "snapshot", "",
 		"URL of a tar archive of a node's data directory (plain, lz4, zstd or gzip), for chains without state sync")
-	f.StringVar(&m.Join.SnapshotSHA256, "snapshot-sha256", "", "expected SHA-256 of that archive, in hex")
-	f.StringVar(&m.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
-	alias(f, "snapshot-sha256", "sha256")
-	alias(f, "join", "chain-id")
+	flagSet.StringVar(&flags.Join.SnapshotSHA256, "snapshot-sha256", "", "expected SHA-256 of that archive, in hex")
+	flagSet.StringVar(&flags.Join.Stake, "stake", "", "amount that each validator stakes, with its denomination; defaults to one unit of voting power")
+	alias(flagSet, "snapshot-sha256", "sha256")
+	alias(flagSet, "join", "chain-id")
 	return cmd
 }
 
@@ -101,11 +103,11 @@ func verifyChain(ctx context.Context, opts *devnet.Options) error {
 			return err
 		}
 		// A throwaway validator shows whether the chain accepts the keys and addresses that Rollcall generates.
-		id, err := throwawayValidator(adapter)
+		identity, err := throwawayValidator(adapter)
 		if err != nil {
 			return err
 		}
-		if err := adapter.Check(ctx, []chain.Identity{id}); err != nil {
+		if err := adapter.Check(ctx, []chain.Identity{identity}); err != nil {
 			return err
 		}
 		if err := checkOperators(ctx, adapter, opts); err != nil {
@@ -121,8 +123,8 @@ func verifyChain(ctx context.Context, opts *devnet.Options) error {
 				return err
 			}
 		}
-		text, err := join.Genesis(ctx, opts.Join.Genesis, opts.ChainID) // last, since it may be large
-		opts.Join.SHA256 = join.Digest(text)
+		genesisFile, err := join.Genesis(ctx, opts.Join.Genesis, opts.ChainID) // the last check, because the download may be large
+		opts.Join.SHA256 = join.Digest(genesisFile)
 		return err
 	}()
 	if fault.Is(err, fault.Transient) || fault.Is(err, fault.Chain) {
@@ -137,9 +139,9 @@ func throwawayValidator(adapter *cosmos.Adapter) (chain.Identity, error) {
 	if err != nil {
 		return chain.Identity{}, err
 	}
-	k, err := keys.Load(generated, "new keys", 0, keys.Entries{Consensus: genesis.ConsensusEntry, Operator: genesis.OperatorEntry})
+	validatorKeys, err := keys.Load(generated, "new keys", 0, keys.Entries{Consensus: genesis.ConsensusEntry, Operator: genesis.OperatorEntry})
 	if err != nil {
 		return chain.Identity{}, err
 	}
-	return adapter.Identity(k)
+	return adapter.Identity(validatorKeys)
 }
